@@ -16,6 +16,23 @@ pub struct BroadcastMessage {
     pub content: Bytes,
 }
 
+/// Reserved for [`BroadcastMessage::gap`]. Members do not deliver what clients send to it.
+const GAP_TOPIC: &str = "synod/gap";
+
+impl BroadcastMessage {
+    /// A member's notice to its own listeners, of every topic, that they may have missed messages.
+    #[must_use]
+    pub fn gap() -> Self {
+        Self { topic: GAP_TOPIC.to_owned(), content: Bytes::new() }
+    }
+
+    /// Whether this is [`Self::gap`].
+    #[must_use]
+    pub fn is_gap(&self) -> bool {
+        self.topic == GAP_TOPIC
+    }
+}
+
 /// Why a message is not sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BroadcastRefusal {

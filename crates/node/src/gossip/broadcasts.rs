@@ -55,7 +55,9 @@ impl Broadcasts {
     /// Passes on messages that have arrived.
     pub(super) fn hear(&self, messages: Vec<Bytes>) {
         for message in messages {
-            if let Ok(message) = decode(message) {
+            if let Ok(message) = decode(message)
+                && !message.is_gap()
+            {
                 self.proxies.hear(Instant::now(), &message);
                 // It fails if there is no listener.
                 let _ = self.heard.send(message);
