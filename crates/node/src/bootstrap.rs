@@ -15,5 +15,5 @@ pub use absent::create_cluster_without;
 pub(crate) use absent::{AbsenceRequest, BootstrapObstacle};
 pub(crate) use machine::LastStart;
 pub use machine::{Bootstrap, BootstrapConfig, BootstrapError};
-pub use record::{BootstrapMember, BootstrapRecord, URL_BYTES_MAX};
+pub use record::{BootstrapMember, BootstrapRecord, RestoredFrom, URL_BYTES_MAX};
 pub(crate) use record::{consensus_of_tag, consensus_tag};

@@ -37,11 +37,15 @@ pub enum ClusterVersion {
     /// - The tree of ZooKeeper's clients, and its commands.
     /// - Groups that are created while the cluster runs (`groups.rs`).
     V2 = 2,
+    /// - Peers must speak version 3 of the peer protocol, which keeps older releases out.
+    /// - Bootstrap records that name the backup which a cluster was restored from.
+    /// - Key spaces that are restored into the running cluster (`key_spaces/restore.rs`).
+    V3 = 3,
 }
 
 impl ClusterVersion {
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V2;
+    pub const NEWEST: Self = Self::V3;
 
     /// The version's number, as it is stored and shown.
     #[must_use]
@@ -55,13 +59,18 @@ impl ClusterVersion {
         match number {
             1 => Some(Self::V1),
             2 => Some(Self::V2),
+            3 => Some(Self::V3),
             _ => None,
         }
     }
 
     /// The newest version that a node supports which speaks this version of the peer protocol.
     pub(crate) const fn of_protocol(protocol: u32) -> Self {
-        if protocol < Self::V2.oldest_protocol() { Self::V1 } else { Self::V2 }
+        match protocol {
+            0 | 1 => Self::V1,
+            2 => Self::V2,
+            _ => Self::V3,
+        }
     }
 
     /// The oldest version of the peer protocol that members accept.
@@ -69,6 +78,7 @@ impl ClusterVersion {
         match self {
             Self::V1 => 1,
             Self::V2 => 2,
+            Self::V3 => 3,
         }
     }
 }
@@ -89,9 +99,10 @@ mod tests {
 
     #[test]
     fn this_release_speaks_the_protocol_of_every_version() {
-        for version in [ClusterVersion::V1, ClusterVersion::V2] {
+        for version in [ClusterVersion::V1, ClusterVersion::V2, ClusterVersion::V3] {
             let spoken = PROTOCOL_VERSION_MIN..=PROTOCOL_VERSION;
             assert!(spoken.contains(&version.oldest_protocol()), "{version:?}");
+            assert_eq!(ClusterVersion::of_protocol(version.oldest_protocol()), version);
         }
     }
 }

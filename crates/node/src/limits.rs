@@ -199,3 +199,7 @@ pub const EVENTS_BYTES_MAX: usize = EVENTS_MAX * 1024;
 
 /// How long a member may take to send its events. Those that do not answer are left out.
 pub const EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a restored node waits for listed peers before it first serves alone. Nodes that are started together open
+/// their ports within this time.
+pub const OTHER_RESTORES_TIMEOUT: Duration = Duration::from_secs(3);

@@ -165,9 +165,11 @@ pub fn continue_alone(config: &NodeConfig) -> Result<ClusterId, StartErrorCause>
         cluster,
         consensus: config.consensus,
         members: vec![own],
-        cluster_version: ClusterVersion::NEWEST,
+        // Members can join from version 2 on. Anything newer is the operator's decision.
+        cluster_version: data.identity.identity().cluster_version.max(ClusterVersion::V2),
         continues: survivor.cluster,
         absent: Vec::new(),
+        restored_from: None,
     };
     data.identity.save_continued(record).map_err(StartErrorCause::Identity)?;
     info!(old = %survivor.cluster, new = %cluster, "this node continues its cluster alone");

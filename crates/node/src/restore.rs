@@ -144,6 +144,7 @@ impl FirstMember {
             // The lost cluster may still run elsewhere, as the source of a copy.
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         };
         // What cannot be decoded must not be written.
         BootstrapRecord::decode(record.encode()).map_err(RestoreError::Member)

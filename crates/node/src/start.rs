@@ -5,6 +5,7 @@
 //! - The incarnation and the bootstrap record are durable before a peer sees them.
 //! - The groups are durable in the log before they run.
 //! - Before a node votes again, it has asked the others whether its data is that of a copy.
+//! - Before a restored node first serves, it has asked the listed peers whether they are restores, too.
 
 mod bootstrap;
 mod data;
@@ -93,6 +94,10 @@ async fn start_member(
     let mut bootstrap = bootstrap::initial_bootstrap(&config, data.identity.identity())?;
     members::recall(&data, &mut bootstrap)?;
     let has_voted = data.identity.identity().installed;
+    let record = data.identity.identity().bootstrap.as_ref();
+    let is_new_restore =
+        !has_voted && record.is_some_and(|it| it.is_restored_on(data.identity.identity().store));
+    bootstrap.set_new_restore(is_new_restore);
     let admission = PeerAdmission::new(bootstrap, data.identity.identity().cluster_version);
     let core_thread = CoreThread::start().map_err(StartErrorCause::System)?;
     let transport = {
@@ -110,7 +115,9 @@ async fn start_member(
     .await?;
     admission.cluster_version().send_replace(data.identity.identity().cluster_version);
     if has_voted {
-        members::wait_for_answers(&admission, &config).await?;
+        members::wait_for_answers(&admission, &config, config.election_timeout).await?;
+    } else if is_new_restore {
+        members::rule_out_other_restores(&admission, &config).await?;
     }
     let Data { mut identity, lock, mut log, mut groups, engines } = data;
     data::install(&mut identity, &mut log, &mut groups, &record)?;

@@ -43,6 +43,8 @@ pub enum RefusalCode {
     Encryption,
     /// The store was a member, and was removed.
     Removed,
+    /// Both nodes were restored from one backup, each as a cluster of its own.
+    OtherRestore,
     /// A code of a later protocol version.
     Other(u8),
 }
@@ -65,6 +67,7 @@ impl RefusalCode {
             Self::Busy => 13,
             Self::Encryption => 14,
             Self::Removed => 15,
+            Self::OtherRestore => 16,
             Self::Other(tag) => tag,
         }
     }
@@ -86,6 +89,7 @@ impl RefusalCode {
             13 => Self::Busy,
             14 => Self::Encryption,
             15 => Self::Removed,
+            16 => Self::OtherRestore,
             other => Self::Other(other),
         }
     }
@@ -199,6 +203,18 @@ impl Refusal {
              --data-dir and the addresses in --initial-cluster"
         );
         Self::new(RefusalCode::OtherCluster, text)
+    }
+
+    /// The nodes `one` and `other` belong to two clusters that were restored from the same backup.
+    #[must_use]
+    pub fn other_restore(one: &str, other: &str) -> Self {
+        let text = format!(
+            "nodes {one} and {other} were each restored from the same backup, and every restore \
+             is a cluster of its own. Keep the restore on one node and start it. Empty the data \
+             directories of the others, add them with `synod member add`, and start them with \
+             --initial-cluster-state existing"
+        );
+        Self::new(RefusalCode::OtherRestore, text)
     }
 
     /// The peer `name` is joining the cluster `theirs` and cannot prove it yet.

@@ -20,6 +20,8 @@ impl Service {
     pub const GROUP: Self = Self(4);
     /// What the other node has noticed of the cluster.
     pub const EVENTS: Self = Self(5);
+    /// Questions about the other node's replicas and ports of key spaces.
+    pub const REPLICAS: Self = Self(6);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -49,6 +51,7 @@ impl fmt::Display for Service {
             Self::KEY_SPACE => write!(f, "service {} (key space)", self.0),
             Self::GROUP => write!(f, "service {} (groups)", self.0),
             Self::EVENTS => write!(f, "service {} (events)", self.0),
+            Self::REPLICAS => write!(f, "service {} (replicas)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

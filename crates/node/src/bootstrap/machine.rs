@@ -132,6 +132,8 @@ pub struct Bootstrap {
     last_starts: BTreeMap<StoreId, LastStart>,
     /// The current members. `None` as long as they cannot change: then they are those of the record.
     roster: Option<Roster>,
+    /// Whether the node was restored from a backup and has never served.
+    is_new_restore: bool,
     failure: Option<BootstrapError>,
 }
 
@@ -182,7 +184,8 @@ impl Bootstrap {
             }
         };
         let (last_starts, failure) = (BTreeMap::new(), None);
-        let mut bootstrap = Self { config, stage, last_starts, roster: None, failure };
+        let mut bootstrap =
+            Self { config, stage, last_starts, roster: None, is_new_restore: false, failure };
         bootstrap.choose_record_if_complete();
         Ok(bootstrap)
     }
@@ -203,6 +206,12 @@ impl Bootstrap {
             starts: self.config.starts.clone(),
             peer_urls: self.config.peer_urls.clone(),
         }
+    }
+
+    /// While this is set, meeting another restore of the node's backup is a failure. A restore that
+    /// has served only refuses such peers: it has writes that they lack.
+    pub(crate) fn set_new_restore(&mut self, is_new: bool) {
+        self.is_new_restore = is_new;
     }
 
     /// Sets the current members of a cluster whose members can change.
@@ -283,6 +292,7 @@ impl Bootstrap {
     /// Why this node refuses the peer.
     pub fn on_hello(&mut self, peer: &Hello) -> Result<(), Refusal> {
         self.check_settings(peer)?;
+        self.check_restore(peer)?;
         if peer.joining {
             // It takes part in nothing: it may only ask to become a member.
             return Ok(());
@@ -313,6 +323,7 @@ impl Bootstrap {
             RefusalCode::StoreChanged | RefusalCode::UnknownName | RefusalCode::ListsDiffer => {
                 self.record().is_none()
             }
+            RefusalCode::OtherRestore => self.is_new_restore,
             RefusalCode::Version
             | RefusalCode::Token
             | RefusalCode::Consensus
@@ -349,6 +360,21 @@ impl Bootstrap {
             return Err(Refusal::consensus(&peer.name, config.consensus, peer.consensus));
         }
         Ok(())
+    }
+
+    /// Refuses a peer that was restored from the same backup as this node's cluster.
+    fn check_restore(&mut self, peer: &Hello) -> Result<(), Refusal> {
+        let (Some(own), Ok(Some(theirs))) = (self.record(), read_record(peer)) else {
+            return Ok(());
+        };
+        if !own.is_other_restore(&theirs) {
+            return Ok(());
+        }
+        let refusal = Refusal::other_restore(&self.config.name, &peer.name);
+        if self.config.list.contains_key(&peer.name) {
+            self.refused_by(&peer.name, &refusal);
+        }
+        Err(refusal)
     }
 
     /// Checks a peer that, like this node, has no cluster yet.
@@ -543,6 +569,7 @@ impl Bootstrap {
                 .expect("the node has seen itself"),
             continues: ClusterId::NONE,
             absent: absent.iter().cloned().collect(),
+            restored_from: None,
         }
     }
 }

@@ -15,7 +15,19 @@ pub const URL_BYTES_MAX: usize = 512;
 const FIRST_RECORD_VERSION: u8 = 1;
 
 /// The format version with [`BootstrapRecord::cluster_version`].
-const RECORD_VERSION: u8 = 2;
+const SECOND_RECORD_VERSION: u8 = 2;
+
+/// The format version with [`BootstrapRecord::restored_from`].
+const RECORD_VERSION: u8 = 3;
+
+/// The backup that a cluster was restored from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RestoredFrom {
+    /// A hash that every restore of this backup has.
+    pub backup: u64,
+    /// The cluster that was backed up; [`ClusterId::NONE`] for the data of an etcd.
+    pub cluster: ClusterId,
+}
 
 /// A member that the cluster was bootstrapped with.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,6 +56,8 @@ pub struct BootstrapRecord {
     pub continues: ClusterId,
     /// The configured nodes that the cluster was created without, sorted by name.
     pub absent: Vec<String>,
+    /// The backup that the cluster began with. Only clusters that began with version 3 record it.
+    pub restored_from: Option<RestoredFrom>,
 }
 
 impl BootstrapRecord {
@@ -64,6 +78,27 @@ impl BootstrapRecord {
         Membership::of_voters(self.stores())
     }
 
+    /// The cluster whose data this one began with, by a recovery or a restore.
+    #[must_use]
+    pub fn predecessor(&self) -> Option<ClusterId> {
+        let cluster = self.restored_from.map_or(self.continues, |backup| backup.cluster);
+        (cluster != ClusterId::NONE).then_some(cluster)
+    }
+
+    /// Whether a backup was restored into the data directory of `store`. Other members joined later.
+    #[must_use]
+    pub fn is_restored_on(&self, store: StoreId) -> bool {
+        self.restored_from.is_some() && self.stores().any(|founder| founder == store)
+    }
+
+    /// Whether `other` defines another cluster that was restored from the same backup.
+    #[must_use]
+    pub fn is_other_restore(&self, other: &Self) -> bool {
+        self.cluster != other.cluster
+            && self.restored_from.is_some()
+            && self.restored_from == other.restored_from
+    }
+
     /// The members' names, for messages.
     #[must_use]
     pub fn names(&self) -> String {
@@ -75,17 +110,27 @@ impl BootstrapRecord {
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut out = Writer::new();
-        let is_first = self.cluster_version == ClusterVersion::V1;
-        out.u8(if is_first { FIRST_RECORD_VERSION } else { RECORD_VERSION }).u64(self.cluster.0);
+        let version = match self.cluster_version {
+            ClusterVersion::V1 => FIRST_RECORD_VERSION,
+            ClusterVersion::V2 => SECOND_RECORD_VERSION,
+            ClusterVersion::V3 => RECORD_VERSION,
+        };
+        out.u8(version).u64(self.cluster.0);
         out.u8(consensus_tag(self.consensus)).varint(self.members.len() as u64);
         for member in &self.members {
             out.string(&member.name).u64(member.store.0).string(&member.peer_url);
         }
-        if !is_first {
+        if version > FIRST_RECORD_VERSION {
             out.u32(self.cluster_version.number()).u64(self.continues.0);
             out.varint(self.absent.len() as u64);
             for name in &self.absent {
                 out.string(name);
+            }
+        }
+        if version > SECOND_RECORD_VERSION {
+            out.bool(self.restored_from.is_some());
+            if let Some(RestoredFrom { backup, cluster }) = self.restored_from {
+                out.u64(backup).u64(cluster.0);
             }
         }
         out.into_bytes()
@@ -112,9 +157,14 @@ impl BootstrapRecord {
             cluster_version: ClusterVersion::V1,
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         };
         if version > FIRST_RECORD_VERSION {
             record.read_later_fields(&mut reader)?;
+        }
+        if version > SECOND_RECORD_VERSION && reader.bool()? {
+            let (backup, cluster) = (reader.u64()?, ClusterId(reader.u64()?));
+            record.restored_from = Some(RestoredFrom { backup, cluster });
         }
         reader.finish()?;
         record.check()?;
@@ -211,6 +261,8 @@ mod tests {
                 cluster_version: ClusterVersion::of_number(version).unwrap(),
                 continues: ClusterId(if version > 1 { cluster / 2 } else { 0 }),
                 absent: if version > 1 { absent } else { Vec::new() },
+                restored_from: (version > 2 && paxos)
+                    .then_some(RestoredFrom { backup: first, cluster: ClusterId(cluster / 3) }),
             }
         })
     }
@@ -254,6 +306,7 @@ mod tests {
             cluster_version: ClusterVersion::V1,
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         };
         assert!(BootstrapRecord::decode(record.encode()).is_err());
     }

@@ -102,7 +102,7 @@ impl Identity {
     fn format_version(&self) -> u32 {
         match self.cluster_version {
             ClusterVersion::V1 => FIRST_FORMAT_VERSION,
-            ClusterVersion::V2 => IDENTITY_FORMAT_VERSION,
+            ClusterVersion::V2 | ClusterVersion::V3 => IDENTITY_FORMAT_VERSION,
         }
     }
 
@@ -184,7 +184,7 @@ fn read_starts(body: &mut Reader) -> Result<Vec<u64>, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bootstrap::BootstrapMember;
+    use crate::bootstrap::{BootstrapMember, RestoredFrom};
     use proptest::prelude::*;
     use synod_transport::ClusterId;
 
@@ -202,6 +202,7 @@ mod tests {
             cluster_version: ClusterVersion::V1,
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         };
         Identity {
             store: StoreId(7),
@@ -247,6 +248,15 @@ mod tests {
         let second_record = "020300000000000000010101610700000000000000\
                              15687474703a2f2f3132372e302e302e313a32333830020000000500000000000000010162";
         assert_eq!(hexadecimal(&record), second_record);
+        let restored = BootstrapRecord {
+            cluster_version: ClusterVersion::V3,
+            restored_from: Some(RestoredFrom { backup: 0xb0, cluster: ClusterId(2) }),
+            ..example(true).bootstrap.unwrap()
+        };
+        let third_record = "030300000000000000010101610700000000000000\
+                            15687474703a2f2f3132372e302e302e313a3233383003000000000000000000000000\
+                            01b0000000000000000200000000000000";
+        assert_eq!(hexadecimal(&restored.encode()), third_record);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The side of the node that wants to join.
 
 use super::message::{JoinAnswer, JoinRequest, invalid};
+use crate::cluster_version::ClusterVersion;
 use crate::config::{JoinTarget, NodeConfig};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
@@ -166,7 +167,7 @@ impl LocalPeer for Newcomer {
 
     /// The first release cannot tell it from a member whose disk was wiped.
     fn oldest_protocol(&self) -> u32 {
-        PROTOCOL_VERSION
+        ClusterVersion::V2.oldest_protocol()
     }
 
     fn admit(&self, _dialled: Option<&str>, peer: &Hello) -> Result<(), Refusal> {

@@ -111,6 +111,7 @@ mod tests {
             cluster_version: version,
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         };
         for answer in [
             JoinAnswer::Joined { store: StoreId(9), version, record },

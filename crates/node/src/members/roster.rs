@@ -177,6 +177,7 @@ mod tests {
             cluster_version: ClusterVersion::V2,
             continues: ClusterId::NONE,
             absent: Vec::new(),
+            restored_from: None,
         }
     }
 

@@ -63,7 +63,10 @@ pub(super) fn install(
     let continues = bootstrap.continues != ClusterId::NONE && survived;
     // A member that started a group anew, with an empty log, could help to elect a leader that lacks
     // committed entries.
-    if let Some(group) = missing.first().filter(|_| identity.identity().installed || continues) {
+    let had_groups = identity.identity().installed
+        || continues
+        || bootstrap.is_restored_on(identity.identity().store);
+    if let Some(group) = missing.first().filter(|_| had_groups) {
         return Err(StartErrorCause::LogLost(*group));
     }
     if continues && !identity.identity().installed {

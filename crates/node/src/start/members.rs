@@ -5,9 +5,11 @@ use crate::bootstrap::Bootstrap;
 use crate::cluster_version::ClusterVersion;
 use crate::config::NodeConfig;
 use crate::error::StartErrorCause;
+use crate::limits::OTHER_RESTORES_TIMEOUT;
 use crate::members::{Roster, host_port, published_start, published_starts};
 use crate::peer_admission::PeerAdmission;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use synod_consensus::{EntryKind, GroupId};
 use synod_mvcc::{Command, KeySpace, ReadError};
 use synod_transport::PeerAddress;
@@ -71,14 +73,30 @@ pub(super) fn peer_addresses(config: &NodeConfig, admission: &PeerAdmission) -> 
     urls.into_iter().map(address).collect()
 }
 
-/// Waits until every other member has admitted or refused this node, at most for an election timeout:
-/// those that run answer much sooner.
+/// Asks the listed peers before a restored node serves for the first time.
+///
+/// # Errors
+/// One of them is another restore of the same backup.
+pub(super) async fn rule_out_other_restores(
+    admission: &PeerAdmission,
+    config: &NodeConfig,
+) -> Result<(), StartErrorCause> {
+    wait_for_answers(admission, config, OTHER_RESTORES_TIMEOUT.max(config.election_timeout))
+        .await?;
+    let mut bootstrap = admission.bootstrap();
+    bootstrap.set_new_restore(false);
+    bootstrap.failure().cloned().map_or(Ok(()), |it| Err(StartErrorCause::Bootstrap(it)))
+}
+
+/// Waits until every other member has admitted or refused this node, at most for `patience`: those that
+/// run answer much sooner.
 ///
 /// # Errors
 /// A member knows that the data directory is a copy, which may have forgotten votes.
 pub(super) async fn wait_for_answers(
     admission: &PeerAdmission,
     config: &NodeConfig,
+    patience: Duration,
 ) -> Result<(), StartErrorCause> {
     let others: BTreeMap<String, ()> =
         peer_addresses(config, admission).into_iter().map(|peer| (peer.name, ())).collect();
@@ -93,5 +111,5 @@ pub(super) async fn wait_for_answers(
             admission.progressed().await;
         }
     };
-    timeout(config.election_timeout, answers).await.unwrap_or(Ok(()))
+    timeout(patience, answers).await.unwrap_or(Ok(()))
 }

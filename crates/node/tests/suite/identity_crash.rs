@@ -25,6 +25,7 @@ fn record() -> BootstrapRecord {
         cluster_version: ClusterVersion::V1,
         continues: ClusterId::NONE,
         absent: Vec::new(),
+        restored_from: None,
     }
 }
 
