@@ -5,12 +5,12 @@ use super::super::output::Report;
 use super::super::problem::Problem;
 use super::call;
 use clap::Args;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Event, EventsRequest, Node, NodesRequest};
 use synod_client::Kind;
-use synod_tls::day;
 
 use crate::server::parse_duration;
 
@@ -105,10 +105,8 @@ fn report(columns: Vec<&'static str>, rows: Vec<Vec<String>>, json: Value) -> Re
 
 /// A moment in UTC, as in RFC 3339.
 fn time(milliseconds: u64) -> String {
-    let (seconds, milliseconds) = (milliseconds / 1000, milliseconds % 1000);
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    let day = day(i64::try_from(seconds).unwrap_or(i64::MAX));
-    format!("{day}T{hour:02}:{minute:02}:{second:02}.{milliseconds:03}Z")
+    let time = i64::try_from(milliseconds).ok().and_then(|it| Timestamp::from_millisecond(it).ok());
+    format!("{:.3}", time.unwrap_or(Timestamp::MAX))
 }
 
 #[cfg(test)]
