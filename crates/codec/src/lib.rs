@@ -6,8 +6,6 @@
 //! derive: the crate that owns a format spells it out field by field and describes it in
 //! `docs/format/`.
 //!
-//! [`der`] reads the parts of certificates and keys that others have written.
-//!
 //! # Invariants
 //!
 //! - Decoding never panics and never allocates more than the length of its input, whatever the
@@ -18,7 +16,6 @@
 //!
 //! Each module ends with round trips and arbitrary bytes.
 
-pub mod der;
 mod reader;
 mod writer;
 

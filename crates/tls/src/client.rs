@@ -2,14 +2,15 @@
 
 use crate::dates::Dates;
 use crate::error::{FileRole, TlsError};
-use crate::files::{Identity, authorities};
+use crate::files::Identity;
 use crate::handshake::HandshakeError;
 use crate::reload::{ConfigFiles, FileCheck, WatchedConfig};
 use crate::self_signed::SelfSigned;
 use crate::server::{PEER_VERSIONS, Port};
 use crate::stream::Stream;
+use crate::verify::Authorities;
+use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
@@ -73,10 +74,7 @@ impl ConfigFiles for ClientSide {
         let builder = match &self.files.trust {
             Trust::Authorities(file) => {
                 let content = contents.last().expect("ConfigFiles::list puts this file last");
-                let roots = Arc::new(authorities(file, content)?);
-                let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider).build();
-                let verifier = verifier.expect("there is one authority at least");
-                builder.with_custom_certificate_verifier(verifier)
+                builder.with_custom_certificate_verifier(Authorities::parse(file, content)?)
             }
             Trust::AnyCertificate => {
                 builder.with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
@@ -86,8 +84,7 @@ impl ConfigFiles for ClientSide {
             None => (builder.with_no_client_auth(), None),
             Some(identity) => {
                 let chain = identity.parse(&contents[0], &contents[1])?;
-                let config = builder.with_client_auth_cert(chain.certificates, chain.key);
-                (config.map_err(|error| identity.explain(error))?, Some(chain.dates))
+                (builder.with_client_cert_resolver(chain.certified), Some(chain.dates))
             }
         };
         config.resumption = Resumption::disabled();
@@ -155,8 +152,10 @@ impl fmt::Debug for ClientTls {
     }
 }
 
-/// Returns `host:port` without the port and without the brackets of an IPv6 address.
-fn host_of(address: &str) -> &str {
+/// Returns the host of `host:port` or of a URL, without the brackets of an IPv6 address.
+#[must_use]
+pub fn host_of(address: &str) -> &str {
+    let address = address.split_once("://").map_or(address, |(_, rest)| rest);
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }
@@ -208,7 +207,7 @@ mod tests {
 
     #[test]
     fn a_host_is_found_in_every_form_of_address() {
-        let hosts = ["a.b:1", "[::1]:2", "10.0.0.1:3"].map(host_of);
+        let hosts = ["a.b:1", "[::1]:2", "https://10.0.0.1:3/"].map(host_of);
         assert_eq!(hosts, ["a.b", "::1", "10.0.0.1"]);
     }
 }

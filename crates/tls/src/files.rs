@@ -1,22 +1,19 @@
-//! Reads, parses and validates certificate and key files.
+//! Reads and validates certificate and key files.
 
+use crate::certificate::{is_version_1, parse};
 use crate::dates::{self, Dates};
 use crate::error::{FileRole, Problem, TlsError};
-use crate::handshake::certificate_text;
 use crate::limits::FILE_BYTES_MAX;
-use rustls::RootCertStore;
-use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use crate::pem;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-/// PEM labels as they appear in a file.
-const BEGIN_CERTIFICATE: &str = "BEGIN CERTIFICATE";
-const BEGIN_KEY: &str = "BEGIN PRIVATE KEY";
-/// The suffix of every private key's label.
-const ANY_KEY: &str = "PRIVATE KEY-----";
-const ENCRYPTED: [&str; 2] = ["BEGIN ENCRYPTED PRIVATE KEY", "Proc-Type: 4,ENCRYPTED"];
+/// The keys with which `ring` can sign.
+const SUPPORTED_KEYS: &str = "supported keys are RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, \
+                              and Ed25519: create another key and certificate";
 
 /// The files of one side's certificate and private key.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,36 +24,42 @@ pub struct Identity {
     pub key: PathBuf,
 }
 
-/// A parsed certificate chain, its key and its validity period.
+/// A certificate chain with its key, and its validity period.
 pub(crate) struct Chain {
-    pub(crate) certificates: Vec<CertificateDer<'static>>,
-    pub(crate) key: PrivateKeyDer<'static>,
+    pub(crate) certified: Arc<SingleCertAndKey>,
     pub(crate) dates: Dates,
+    /// Whether the certificate has X.509 version 1, and so names no host.
+    pub(crate) is_version_1: bool,
 }
 
 impl Identity {
-    /// Parses the contents of both files and checks the certificate's dates.
+    /// Parses the contents of both files. Checks the certificate's dates, and that the key is its own.
     pub(crate) fn parse(&self, certificate: &[u8], key: &[u8]) -> Result<Chain, TlsError> {
-        let certificates = certificates(FileRole::Certificate, &self.certificate, certificate)?;
         let wrong = |problem| TlsError::new(FileRole::Certificate, &self.certificate, problem);
-        let dates = Dates::of(&certificates[0])
+        let wrong_key = |problem| TlsError::new(FileRole::Key, &self.key, problem);
+        let certificates = pem::certificates(certificate).map_err(wrong)?;
+        let first = parse(&certificates[0])
             .ok_or_else(|| wrong(Problem::Unusable("it has no X.509 certificate".to_owned())))?;
+        let dates = Dates::of(&first);
         check_dates(dates, dates::now()).map_err(wrong)?;
-        Ok(Chain { certificates, key: private_key(&self.key, key)?, dates })
-    }
-
-    /// Turns an error of the TLS library into one that names the file at fault.
-    pub(crate) fn explain(&self, error: rustls::Error) -> TlsError {
-        match error {
-            rustls::Error::InconsistentKeys(_) => {
-                TlsError::new(FileRole::Key, &self.key, Problem::KeyMismatch)
+        let key = pem::private_key(key).map_err(wrong_key)?;
+        let key = crate::provider().key_provider.load_private_key(key);
+        let key = key.map_err(|_| wrong_key(Problem::Unusable(SUPPORTED_KEYS.to_owned())))?;
+        let has_key = |certificate: &[u8]| {
+            let own = key.public_key().zip(parse(certificate));
+            own.is_some_and(|(key, certificate)| *key == *certificate.public_key().raw)
+        };
+        match certificates.iter().position(|certificate| has_key(certificate)) {
+            Some(0) => {}
+            Some(at) => {
+                let text = format!("the key's certificate is number {}: put it first", at + 1);
+                return Err(wrong(Problem::Unusable(text)));
             }
-            rustls::Error::InvalidCertificate(error) => {
-                let problem = Problem::Unusable(certificate_text(&error));
-                TlsError::new(FileRole::Certificate, &self.certificate, problem)
-            }
-            other => TlsError::new(FileRole::Key, &self.key, Problem::Unusable(other.to_string())),
+            None => return Err(wrong_key(Problem::KeyMismatch)),
         }
+        let is_version_1 = is_version_1(&first);
+        let certified = Arc::new(CertifiedKey::new(certificates, key).into());
+        Ok(Chain { certified, dates, is_version_1 })
     }
 }
 
@@ -71,52 +74,6 @@ pub(crate) fn read(role: FileRole, file: &Path) -> Result<Vec<u8>, TlsError> {
         return Err(wrong(Problem::TooLarge));
     }
     Ok(bytes)
-}
-
-/// Parses a file of trusted authorities.
-pub(crate) fn authorities(file: &Path, bytes: &[u8]) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(FileRole::Authority, file, bytes)? {
-        roots.add(certificate).map_err(|error| {
-            TlsError::new(FileRole::Authority, file, Problem::Unusable(error.to_string()))
-        })?;
-    }
-    Ok(roots)
-}
-
-/// Parses at least one certificate.
-fn certificates(
-    role: FileRole,
-    file: &Path,
-    bytes: &[u8],
-) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let found: Result<Vec<_>, pem::Error> = CertificateDer::pem_slice_iter(bytes).collect();
-    let found = found.map_err(|_| TlsError::new(role, file, Problem::NotPem))?;
-    if found.is_empty() {
-        let looks_like = holds(bytes, ANY_KEY).then_some(FileRole::Key);
-        let problem = Problem::Missing { wanted: BEGIN_CERTIFICATE, looks_like };
-        return Err(TlsError::new(role, file, problem));
-    }
-    Ok(found)
-}
-
-fn private_key(file: &Path, bytes: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
-    let wrong = |problem| Err(TlsError::new(FileRole::Key, file, problem));
-    if ENCRYPTED.iter().any(|label| holds(bytes, label)) {
-        return wrong(Problem::EncryptedKey);
-    }
-    match PrivateKeyDer::from_pem_slice(bytes) {
-        Ok(key) => Ok(key),
-        Err(pem::Error::NoItemsFound) => {
-            let looks_like = holds(bytes, BEGIN_CERTIFICATE).then_some(FileRole::Certificate);
-            wrong(Problem::Missing { wanted: BEGIN_KEY, looks_like })
-        }
-        Err(_) => wrong(Problem::NotPem),
-    }
-}
-
-fn holds(bytes: &[u8], text: &str) -> bool {
-    bytes.windows(text.len()).any(|window| window == text.as_bytes())
 }
 
 fn check_dates(dates: Dates, now: i64) -> Result<(), Problem> {

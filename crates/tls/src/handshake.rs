@@ -12,6 +12,12 @@ const HANDSHAKE_RECORD: u8 = 0x16;
 /// The TLS library's text for a certificate of X.509 version 1. It does not export the type.
 const VERSION_1: &str = "UnsupportedCertVersion";
 
+/// The same for a certificate with `CA:TRUE`.
+const AUTHORITY: &str = "CaUsedAsEndEntity";
+
+pub(crate) const VERSION_1_TEXT: &str = "its certificate is X.509 version 1, which has no \
+    extensions: create it again with a subjectAltName or extendedKeyUsage (openssl x509 -extfile)";
+
 /// Why a handshake failed.
 #[derive(Debug)]
 pub enum HandshakeError {
@@ -115,7 +121,7 @@ fn reason_text(error: &rustls::Error) -> String {
 }
 
 /// Describes what is wrong with a certificate.
-pub(crate) fn certificate_text(error: &CertificateError) -> String {
+fn certificate_text(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => {
             "its certificate is signed by none of the authorities that are trusted here".to_owned()
@@ -136,9 +142,21 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
             "its certificate is not made for this side of a connection (extendedKeyUsage)"
                 .to_owned()
         }
-        CertificateError::Other(why) if why.to_string() == VERSION_1 => {
-            "its certificate is X.509 version 1, which has no extensions: create it again with a \
-             subjectAltName or extendedKeyUsage (openssl x509 -extfile)"
+        CertificateError::Other(why) if why.to_string() == VERSION_1 => VERSION_1_TEXT.to_owned(),
+        CertificateError::Other(why) if why.to_string() == AUTHORITY => {
+            "its certificate is marked as an authority, and its issuer is not in the trusted file: \
+             add the issuer there, or create the certificate again with basicConstraints=CA:FALSE"
+                .to_owned()
+        }
+        CertificateError::BadSignature => {
+            "its certificate's signature is not that of the trusted authority of this name: was the \
+             authority created anew?"
+                .to_owned()
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            "its certificate is signed with an unsupported algorithm, such as SHA-1 or P-521: sign \
+             it with SHA-256, by an authority with RSA, P-256, P-384 or Ed25519"
                 .to_owned()
         }
         other => format!("its certificate is invalid: {other}"),
@@ -168,6 +186,11 @@ fn alert_text(alert: AlertDescription) -> String {
         AlertDescription::CertificateRequired => "it demands a certificate of this side".to_owned(),
         AlertDescription::BadCertificate | AlertDescription::HandshakeFailure => {
             format!("it rejects this side's certificate, or the lack of one ({alert:?})")
+        }
+        AlertDescription::UnsupportedCertificate => {
+            "this side's certificate is not made for its side of the connection: add serverAuth and \
+             clientAuth to its extendedKeyUsage"
+                .to_owned()
         }
         AlertDescription::CertificateExpired => "this side's certificate has expired".to_owned(),
         AlertDescription::ProtocolVersion => "it supports no TLS version of this side".to_owned(),

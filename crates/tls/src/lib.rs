@@ -7,8 +7,8 @@
 //! [`ClientTls::watch_files`] runs. [`accept_all`] performs the handshakes of many clients
 //! concurrently. [`SelfSigned`] generates certificates where none are given.
 //!
-//! The crate authenticates but does not authorize: it reports only whether a trusted authority
-//! signed the other side's certificate. It knows neither frames nor HTTP.
+//! The crate authenticates but does not authorize: it reports the other side's [`Certificate`] if a
+//! trusted authority signed it. It knows neither frames nor HTTP.
 //!
 //! # Invariants
 //! - A handshake checks the other side's certificate against the newest valid files. Sessions are
@@ -31,15 +31,17 @@ mod files;
 mod handshake;
 pub mod limits;
 mod peer;
+pub mod pem;
 mod reload;
 mod self_signed;
 mod server;
 mod stream;
 mod subject;
+mod verify;
 
 pub use accept_all::accept_all;
-pub use client::{ClientFiles, ClientTls, Trust};
-pub use dates::day;
+pub use certificate::Certificate;
+pub use client::{ClientFiles, ClientTls, Trust, host_of};
 pub use error::{FileRole, Problem, TlsError};
 pub use files::Identity;
 pub use handshake::{HandshakeError, is_tls};

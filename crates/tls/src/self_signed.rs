@@ -2,6 +2,7 @@
 //!
 //! They protect against eavesdropping only: nobody vouches for the identity of their owner.
 
+use crate::certificate::parse;
 use crate::dates::{self, Dates};
 use crate::error::{FileRole, Problem, TlsError};
 use crate::files::{Identity, read};
@@ -9,8 +10,6 @@ use crate::limits::{SELF_SIGNED_BACKDATE, SELF_SIGNED_RENEWAL, SELF_SIGNED_VALID
 use rcgen::{
     CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -65,7 +64,8 @@ impl SelfSigned {
     }
 
     fn is_fresh(&self, pem: &[u8]) -> bool {
-        let dates = CertificateDer::from_pem_slice(pem).ok().and_then(|one| Dates::of(&one));
+        let chain = crate::pem::certificates(pem).ok();
+        let dates = chain.and_then(|chain| Some(Dates::of(&parse(&chain[0])?)));
         let left = dates.map_or(Duration::ZERO, |dates| dates.left(dates::now()));
         pem.starts_with(self.first_line().as_bytes()) && left > SELF_SIGNED_RENEWAL
     }

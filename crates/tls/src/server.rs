@@ -1,13 +1,14 @@
 //! The accepting side.
 
 use crate::dates::Dates;
-use crate::error::{FileRole, TlsError};
-use crate::files::{Identity, authorities};
-use crate::handshake::{HandshakeError, is_tls};
+use crate::error::{FileRole, Problem, TlsError};
+use crate::files::Identity;
+use crate::handshake::{HandshakeError, VERSION_1_TEXT, is_tls};
 use crate::reload::{ConfigFiles, FileCheck, WatchedConfig};
 use crate::self_signed::SelfSigned;
 use crate::stream::Stream;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use crate::verify::Authorities;
+use rustls::server::NoServerSessionStorage;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ServerConfig, SupportedProtocolVersion};
 use std::fmt;
@@ -66,6 +67,10 @@ impl ConfigFiles for ServerSide {
     fn build(&self, contents: &[Vec<u8>]) -> Result<(Self::Config, Option<Dates>), TlsError> {
         let identity = &self.files.identity;
         let chain = identity.parse(&contents[0], &contents[1])?;
+        if chain.is_version_1 {
+            let problem = Problem::Unusable(VERSION_1_TEXT.to_owned());
+            return Err(TlsError::new(FileRole::Certificate, &identity.certificate, problem));
+        }
         let versions = match self.port {
             Port::Client => CLIENT_VERSIONS,
             Port::Peer => PEER_VERSIONS,
@@ -76,16 +81,10 @@ impl ConfigFiles for ServerSide {
         let builder = match &self.files.client_authorities {
             None => builder.with_no_client_auth(),
             Some(file) => {
-                let roots = Arc::new(authorities(file, &contents[2])?);
-                let verifier =
-                    WebPkiClientVerifier::builder_with_provider(roots, crate::provider()).build();
-                builder
-                    .with_client_cert_verifier(verifier.expect("there is one authority at least"))
+                builder.with_client_cert_verifier(Authorities::parse(file, &contents[2])?)
             }
         };
-        let mut config = builder
-            .with_single_cert(chain.certificates, chain.key)
-            .map_err(|error| identity.explain(error))?;
+        let mut config = builder.with_cert_resolver(chain.certified);
         // No session resumption: after a reload, every connection is checked against the new files.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;

@@ -4,8 +4,8 @@
 //! - Flushed data has been handed to the network.
 //! - Writes have the backpressure of the socket.
 
+use crate::certificate::Certificate;
 use crate::handshake::explained;
-use crate::subject::{common_name, distinguished_name};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -65,18 +65,23 @@ impl Stream {
         matches!(self.0, Inner::Tls(_))
     }
 
-    /// Returns the common name of the other side's certificate, which was verified; `None` without one.
+    /// Returns the other side's certificate, which was verified; `None` without one.
     #[must_use]
-    pub fn certified_name(&self) -> Option<String> {
+    pub fn certificate(&self) -> Option<Certificate> {
         let Inner::Tls(stream) = &self.0 else { return None };
-        common_name(stream.get_ref().1.peer_certificates()?.first()?)
+        Some(stream.get_ref().1.peer_certificates()?.first()?.to_vec().into())
     }
 
-    /// Returns the subject of the other side's certificate, which was verified, as text (RFC 2253); `None` without one.
+    /// Returns the common name of [`Stream::certificate`].
+    #[must_use]
+    pub fn certified_name(&self) -> Option<String> {
+        self.certificate()?.common_name()
+    }
+
+    /// Returns the subject of [`Stream::certificate`] as text (RFC 2253).
     #[must_use]
     pub fn certified_subject(&self) -> Option<String> {
-        let Inner::Tls(stream) = &self.0 else { return None };
-        distinguished_name(stream.get_ref().1.peer_certificates()?.first()?)
+        self.certificate()?.subject()
     }
 
     /// Returns the underlying socket, to set its options.

@@ -1,67 +1,53 @@
 //! The subject of a certificate, which names a user: its common name for etcd's clients, all of it for ZooKeeper's.
 
-use crate::certificate::after_issuer;
-use synod_codec::der::{SEQUENCE, element, expect};
-
-/// DER tags.
-const SET: u8 = 0x31;
-const OBJECT_IDENTIFIER: u8 = 0x06;
-
-/// The identifier of the common name: 2.5.4.3.
-const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
+use x509_parser::asn1_rs::{Tag, ToDer};
+use x509_parser::prelude::{AttributeTypeAndValue, X509Name};
 
 /// The names of attributes that RFC 2253 knows, by their identifiers.
-const ATTRIBUTES: [(&[u8], &str); 9] = [
-    (COMMON_NAME, "CN"),
-    (&[0x55, 0x04, 0x06], "C"),
-    (&[0x55, 0x04, 0x07], "L"),
-    (&[0x55, 0x04, 0x08], "ST"),
-    (&[0x55, 0x04, 0x09], "STREET"),
-    (&[0x55, 0x04, 0x0a], "O"),
-    (&[0x55, 0x04, 0x0b], "OU"),
-    (&[0x09, 0x92, 0x26, 0x89, 0x93, 0xf2, 0x2c, 0x64, 0x01, 0x19], "DC"),
-    (&[0x09, 0x92, 0x26, 0x89, 0x93, 0xf2, 0x2c, 0x64, 0x01, 0x01], "UID"),
+const ATTRIBUTES: [(&str, &str); 9] = [
+    ("2.5.4.3", "CN"),
+    ("2.5.4.6", "C"),
+    ("2.5.4.7", "L"),
+    ("2.5.4.8", "ST"),
+    ("2.5.4.9", "STREET"),
+    ("2.5.4.10", "O"),
+    ("2.5.4.11", "OU"),
+    ("0.9.2342.19200300.100.1.25", "DC"),
+    ("0.9.2342.19200300.100.1.1", "UID"),
 ];
 
-/// Returns the subject of a DER certificate as text (RFC 2253), such as `CN=ann,O=Synod`; `None` if it is invalid.
-pub(crate) fn distinguished_name(certificate: &[u8]) -> Option<String> {
-    let (_, rest) = expect(after_issuer(certificate)?, SEQUENCE)?; // Validity.
-    let (mut subject, _) = expect(rest, SEQUENCE)?;
+/// Returns the last common name, as Go does; `None` if there is none.
+pub(crate) fn common_name(subject: &X509Name<'_>) -> Option<String> {
+    text(subject.iter_common_name().last()?).filter(|name| !name.is_empty())
+}
+
+/// Returns the subject as Java writes it (RFC 2253), which ZooKeeper's ACLs contain.
+pub(crate) fn distinguished_name(subject: &X509Name<'_>) -> Option<String> {
     let mut names = Vec::new();
-    while !subject.is_empty() {
-        let (mut attributes, rest) = expect(subject, SET)?;
-        subject = rest;
-        let mut parts = Vec::new();
-        while !attributes.is_empty() {
-            let (attribute, rest) = expect(attributes, SEQUENCE)?;
-            attributes = rest;
-            let (kind, value) = expect(attribute, OBJECT_IDENTIFIER)?;
-            let (_, text, _) = element(value)?;
-            let name = ATTRIBUTES.iter().find(|(identifier, _)| *identifier == kind);
-            parts.push(match (name, std::str::from_utf8(text)) {
-                (Some((_, name)), Ok(text)) => format!("{name}={}", escaped(text)),
-                _ => format!("{}=#{}", dotted(kind)?, hexadecimal(value)),
-            });
-        }
-        names.push(parts.join("+"));
+    for name in subject.iter_rdn() {
+        names.push(name.iter().map(attribute_text).collect::<Option<Vec<_>>>()?.join("+"));
     }
     // The last one comes first.
     names.reverse();
     Some(names.join(","))
 }
 
-/// The numbers of an object identifier, with dots.
-fn dotted(identifier: &[u8]) -> Option<String> {
-    let (first, rest) = identifier.split_first()?;
-    let mut numbers = vec![u64::from(first / 40), u64::from(first % 40)];
-    let mut number: u64 = 0;
-    for byte in rest {
-        number = number.checked_mul(128)? + u64::from(byte & 0x7f);
-        if byte & 0x80 == 0 {
-            numbers.push(std::mem::take(&mut number));
-        }
+fn attribute_text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let kind = attribute.attr_type().to_id_string();
+    let name = ATTRIBUTES.iter().find(|(identifier, _)| *identifier == kind);
+    Some(match (name, text(attribute)) {
+        (Some((_, name)), Some(text)) => format!("{name}={}", escaped(&text)),
+        _ => format!("{kind}=#{}", hexadecimal(&attribute.attr_value().to_der_vec().ok()?)),
+    })
+}
+
+fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let value = attribute.attr_value();
+    match value.tag() {
+        // Windows writes names beyond ASCII in this form.
+        Tag::BmpString => value.clone().bmpstring().ok().map(|text| text.string()),
+        _ => String::from_utf8(value.data.to_vec()).ok(),
     }
-    Some(numbers.iter().map(u64::to_string).collect::<Vec<_>>().join("."))
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
@@ -79,40 +65,19 @@ fn escaped(text: &str) -> String {
     text.chars().enumerate().flat_map(escape).collect()
 }
 
-/// Returns the last common name of a DER certificate, as Go does; `None` if it has none or is invalid.
-pub(crate) fn common_name(certificate: &[u8]) -> Option<String> {
-    let (_, rest) = expect(after_issuer(certificate)?, SEQUENCE)?; // Validity.
-    let (mut subject, _) = expect(rest, SEQUENCE)?;
-    let mut name = None;
-    while !subject.is_empty() {
-        let (mut attributes, rest) = expect(subject, SET)?;
-        subject = rest;
-        while !attributes.is_empty() {
-            let (attribute, rest) = expect(attributes, SEQUENCE)?;
-            attributes = rest;
-            let (kind, value) = expect(attribute, OBJECT_IDENTIFIER)?;
-            if kind == COMMON_NAME {
-                let (_, text, _) = element(value)?;
-                name = Some(String::from_utf8(text.to_vec()).ok()?);
-            }
-        }
-    }
-    name.filter(|name| !name.is_empty())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
-    use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+    use crate::Certificate;
+    use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, KeyPair};
 
-    fn certificate(names: &[(DnType, &str)]) -> Vec<u8> {
+    fn certificate(names: &[(DnType, impl Into<DnValue> + Clone)]) -> Certificate {
         let mut params = CertificateParams::new(vec!["host".to_owned()]).unwrap();
         params.distinguished_name = DistinguishedName::new();
         for (kind, name) in names {
-            params.distinguished_name.push(kind.clone(), *name);
+            params.distinguished_name.push(kind.clone(), name.clone());
         }
-        params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec()
+        params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec().into()
     }
 
     #[test]
@@ -123,7 +88,7 @@ mod tests {
             (DnType::CommonName, "ann+1"),
         ];
         let expected = r"CN=ann\+1,O=Synod\, Inc.,C=DE";
-        assert_eq!(distinguished_name(&certificate(&all)).as_deref(), Some(expected));
+        assert_eq!(certificate(&all).subject().as_deref(), Some(expected));
         assert_eq!(escaped(" #a=b c "), r"\ \#a\=b c\ ");
     }
 
@@ -131,8 +96,7 @@ mod tests {
     fn an_attribute_without_a_name_has_numbers() {
         // An e-mail address, as OpenSSL puts it there.
         let email = DnType::CustomDnType(vec![1, 2, 840, 113_549, 1, 9, 1]);
-        let subject =
-            distinguished_name(&certificate(&[(email, "a@b"), (DnType::CommonName, "ann")]));
+        let subject = certificate(&[(email, "a@b"), (DnType::CommonName, "ann")]).subject();
         assert_eq!(subject.as_deref(), Some("CN=ann,1.2.840.113549.1.9.1=#0c03614062"));
     }
 
@@ -143,15 +107,15 @@ mod tests {
             (DnType::CommonName, "änn"),
             (DnType::CountryName, "DE"),
         ];
-        assert_eq!(common_name(&certificate(&all)).as_deref(), Some("änn"));
-        assert_eq!(common_name(&certificate(&all[..1])), None);
-        assert_eq!(common_name(&certificate(&[(DnType::CommonName, "")])), None);
+        assert_eq!(certificate(&all).common_name().as_deref(), Some("änn"));
+        assert_eq!(certificate(&all[..1]).common_name(), None);
+        assert_eq!(certificate(&[(DnType::CommonName, "")]).common_name(), None);
     }
 
-    proptest! {
-        #[test]
-        fn arbitrary_bytes_are_read_without_a_panic(raw: Vec<u8>) {
-            let _ = (common_name(&raw), distinguished_name(&raw));
-        }
+    #[test]
+    fn a_name_in_utf_16_is_decoded() {
+        let name = DnValue::BmpString("änn".try_into().unwrap());
+        let certificate = certificate(&[(DnType::CommonName, name)]);
+        assert_eq!(certificate.common_name().as_deref(), Some("änn"));
     }
 }

@@ -1,16 +1,14 @@
 //! The keys of JSON Web Tokens: reads them from PEM files, signs and verifies.
 
-use ring::error::KeyRejected;
+use ring::hmac;
 use ring::rand::SystemRandom;
 use ring::signature::{
     self as ring_signature, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair,
     RsaEncoding, RsaKeyPair, UnparsedPublicKey, VerificationAlgorithm,
 };
-use ring::{hmac, rand};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{AlgorithmIdentifier, PrivateKeyDer, SubjectPublicKeyInfoDer, alg_id};
+use rustls_pki_types::{AlgorithmIdentifier, PrivateKeyDer, alg_id};
 use std::fmt;
-use synod_codec::der::{BIT_STRING, OCTET_STRING, SEQUENCE, element, expect};
+use synod_tls::pem;
 
 /// Signs and verifies tokens, or only verifies them.
 pub struct JwtKey {
@@ -100,8 +98,8 @@ impl fmt::Display for JwtKeyError {
                  issues the tokens (not for HS256, HS384 and HS512)",
             ),
             Self::Public => f.write_str(
-                "pub-key has no public key for this sign-method in PEM format (\"BEGIN PUBLIC KEY\"; RSA needs \
-                 2048 bits)",
+                "pub-key has no public key or certificate for this sign-method in PEM format (RSA needs 2048 \
+                 bits)",
             ),
             Self::Private => f.write_str(
                 "priv-key has no private key for this sign-method in PEM format, without a password (RSA needs \
@@ -121,7 +119,8 @@ impl fmt::Debug for JwtKey {
 }
 
 impl JwtKey {
-    /// Reads keys from the contents of files. A secret is the whole file `private`.
+    /// Reads keys from the contents of files. A secret is every byte of the file `private`, as in etcd, whose
+    /// tokens stay valid.
     ///
     /// # Errors
     /// [`JwtKeyError`].
@@ -184,8 +183,8 @@ impl JwtKey {
 }
 
 impl Private {
-    fn read(kind: Kind, pem: &[u8]) -> Option<Self> {
-        let key = PrivateKeyDer::from_pem_slice(pem).ok()?;
+    fn read(kind: Kind, file: &[u8]) -> Option<Self> {
+        let key = pem::private_key(file).ok()?;
         let random = SystemRandom::new();
         match (kind, &key) {
             (Kind::Rsa(encoding, _), PrivateKeyDer::Pkcs1(key)) => {
@@ -197,7 +196,10 @@ impl Private {
                 key.ok().map(|key| Self::Rsa(encoding, key))
             }
             (Kind::Ecdsa(_, algorithm, _), PrivateKeyDer::Sec1(key)) => {
-                let key = read_sec1(algorithm, key.secret_sec1_der(), &random)?;
+                let (private, public) = pem::sec1_parts(key.secret_sec1_der())?;
+                let key = EcdsaKeyPair::from_private_key_and_public_key(
+                    algorithm, &private, &public, &random,
+                );
                 key.ok().map(Self::Ecdsa)
             }
             (Kind::Ecdsa(_, algorithm, _), PrivateKeyDer::Pkcs8(key)) => {
@@ -222,41 +224,16 @@ impl Private {
     }
 }
 
-/// Reads a key as `openssl ecparam -genkey` writes it (RFC 5915).
-fn read_sec1(
-    algorithm: &'static EcdsaSigningAlgorithm,
-    key: &[u8],
-    random: &dyn rand::SecureRandom,
-) -> Option<Result<EcdsaKeyPair, KeyRejected>> {
-    /// The tag of the public key.
-    const PUBLIC: u8 = 0xa1;
-
-    let (fields, _) = expect(key, SEQUENCE)?;
-    let (_, _, fields) = element(fields)?; // Version.
-    let (private, mut fields) = expect(fields, OCTET_STRING)?;
-    let public = loop {
-        match element(fields)? {
-            (PUBLIC, public, _) => break expect(public, BIT_STRING)?.0.get(1..)?,
-            (_, _, rest) => fields = rest,
-        }
-    };
-    Some(EcdsaKeyPair::from_private_key_and_public_key(algorithm, private, public, random))
-}
-
-/// Reads the public key of a file, as `ring` takes it (RFC 5280, section 4.1.2.7).
-fn public_key(kind: Kind, pem: &[u8]) -> Option<Vec<u8>> {
+/// Reads the public key of a file, if it is of this kind.
+fn public_key(kind: Kind, file: &[u8]) -> Option<Vec<u8>> {
     let expected = match kind {
         Kind::Secret(_) => return None,
         Kind::Rsa(..) => alg_id::RSA_ENCRYPTION,
         Kind::Ecdsa(algorithm, ..) => algorithm,
         Kind::Ed25519 => alg_id::ED25519,
     };
-    let info = SubjectPublicKeyInfoDer::from_pem_slice(pem).ok()?;
-    let (fields, _) = expect(&info, SEQUENCE)?;
-    let (algorithm, fields) = expect(fields, SEQUENCE)?;
-    let (key, _) = expect(fields, BIT_STRING)?;
-    let key = key.get(1..)?;
-    (algorithm == expected.as_ref()).then(|| key.to_vec())
+    let found = pem::public_key(file)?;
+    (found.algorithm == expected.as_ref()).then_some(found.key)
 }
 
 #[cfg(test)]
@@ -289,6 +266,9 @@ mod tests {
             ("ES256", "p256", "p256.pub"),
             ("ES384", "p384", "p384.pub"),
             ("EdDSA", "ed25519", "ed25519.pub"),
+            ("RS256", "rsa", "rsa.certificate"),
+            ("RS256", "rsa", "rsa.pkcs1.pub"),
+            ("ES256", "p256", "p256.certificate"),
         ] {
             let issuer = key(method, Some(public), Some(private)).expect(method);
             let reader = key(method, Some(public), None).expect(method);
@@ -298,6 +278,14 @@ mod tests {
                 assert!(!key.verify(b"test", &signature), "{method}");
             }
             assert_eq!(reader.sign(b"text"), None, "{method}");
+        }
+    }
+
+    #[test]
+    fn keys_are_read_however_an_editor_saved_them() {
+        let forms = |name| synod_text::saved_forms(&String::from_utf8(file(name)).unwrap());
+        for (public, private) in forms("p256.pub").iter().zip(&forms("p256")) {
+            JwtKey::new("ES256", Some(public), Some(private)).unwrap();
         }
     }
 
@@ -313,6 +301,7 @@ mod tests {
         assert_eq!(refused("ES384", None, Some("p256")), JwtKeyError::Private);
         assert_eq!(refused("ES256", None, Some("p256.pub")), JwtKeyError::Private);
         assert_eq!(refused("ES256", Some("p384.pub"), None), JwtKeyError::Public);
+        assert_eq!(refused("ES256", Some("rsa.certificate"), None), JwtKeyError::Public);
         assert_eq!(refused("EdDSA", Some("rsa"), None), JwtKeyError::Public);
         assert_eq!(refused("RS256", Some("rsa"), Some("rsa")), JwtKeyError::Public);
     }

@@ -91,9 +91,19 @@ pub async fn accept_from(
     server: &ServerTls,
     showing: Arc<dyn ResolvesClientCert>,
 ) -> Result<Stream, HandshakeError> {
+    accept_in(&rustls::version::TLS13, place, server, showing).await
+}
+
+/// The same in this version of TLS.
+pub async fn accept_in(
+    version: &'static rustls::SupportedProtocolVersion,
+    place: &Place,
+    server: &ServerTls,
+    showing: Arc<dyn ResolvesClientCert>,
+) -> Result<Stream, HandshakeError> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(&place.authority.file).unwrap()).unwrap();
-    let config = rustls::ClientConfig::builder()
+    let config = rustls::ClientConfig::builder_with_protocol_versions(&[version])
         .with_root_certificates(roots)
         .with_client_cert_resolver(showing);
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));

@@ -170,3 +170,50 @@ fn a_certificate_made_here_that_is_lost_is_made_anew_and_used() {
     assert!(matches!(tls.check_files(), FileCheck::Settling));
     assert!(matches!(tls.check_files(), FileCheck::Replaced));
 }
+
+#[tokio::test]
+async fn files_are_read_however_an_editor_saved_them() {
+    let place = Place::new();
+    let files = [&place.pair.certificate, &place.pair.key, &place.authority.file];
+    let forms = files.map(|file| {
+        let text = fs::read_to_string(file).unwrap();
+        let indented: String = text.lines().map(|line| format!("    {line} \n")).collect();
+        let commented = [b"friendlyName: caf\xe9\n", text.as_bytes()].concat();
+        let others = vec![indented.into(), commented, text.trim_end().into()];
+        [synod_text::saved_forms(&text), others].concat()
+    });
+    for form in 0..forms[0].len() {
+        files.iter().zip(&forms).for_each(|(file, all)| fs::write(file, &all[form]).unwrap());
+        let (server, client) =
+            (server(place.demanding(files[2])), client(place.showing(&place.pair)));
+        handshake(&server, &client).await.0.unwrap_or_else(|error| panic!("{form}: {error}"));
+    }
+}
+
+/// As `cat` joins them: without a line end between them, and each with its byte order mark.
+#[tokio::test]
+async fn a_chain_and_its_key_may_share_a_file() {
+    let place = Place::new();
+    let directory = place.directory.path();
+    let intermediate = place.authority.delegate(directory, "intermediate");
+    let pair = intermediate.issue(directory, "leaf");
+    let all = directory.join("all.pem");
+    let join = |files: [&Path; 3]| {
+        let texts =
+            files.map(|file| format!("\u{feff}{}", fs::read_to_string(file).unwrap().trim()));
+        fs::write(&all, texts.concat()).unwrap();
+    };
+    join([&pair.key, &pair.certificate, &intermediate.file]);
+    let tls = server(with(&place, &all, &all));
+    assert!(believes(&tls, &place.authority).await && believes(&tls, &intermediate).await);
+    join([&intermediate.file, &pair.certificate, &pair.key]);
+    assert!(error_of(with(&place, &all, &all)).to_string().contains("number 2: put it first"));
+}
+
+#[test]
+fn a_key_is_recognized_by_its_content_whatever_its_label() {
+    let place = Place::new();
+    let text = fs::read_to_string(&place.pair.key).unwrap();
+    fs::write(&place.pair.key, text.replace("PRIVATE KEY", "RSA PRIVATE KEY")).unwrap();
+    server(place.server_files());
+}

@@ -5,4 +5,4 @@ mod common;
 mod files;
 mod handshakes;
 mod port;
-mod version_1;
+mod unusual;

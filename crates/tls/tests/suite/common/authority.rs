@@ -26,14 +26,37 @@ pub struct Authority {
 impl Authority {
     /// A new one, whose certificate lies in `directory`.
     pub fn new(directory: &Path, name: &str) -> Self {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        Self::new_with(directory, name, |_| {})
+    }
+
+    /// The same, with something changed.
+    pub fn new_with(
+        directory: &Path,
+        name: &str,
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> Self {
+        let mut params = authority_params(name);
+        change(&mut params);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        Self::saved(directory, name, issuer)
+    }
+
+    /// An intermediate authority below this one.
+    pub fn delegate(&self, directory: &Path, name: &str) -> Self {
+        let key = KeyPair::generate().unwrap();
+        let issuer = CertifiedIssuer::signed_by(authority_params(name), key, &self.issuer).unwrap();
+        Self::saved(directory, name, issuer)
+    }
+
+    fn saved(directory: &Path, name: &str, issuer: CertifiedIssuer<'static, KeyPair>) -> Self {
         let file = directory.join(format!("{name}.pem"));
         fs::write(&file, issuer.pem()).unwrap();
         Self { issuer, file }
+    }
+
+    /// The key with which it signs.
+    pub fn key(&self) -> &KeyPair {
+        self.issuer.key()
     }
 
     /// A certificate for loopback, good for both sides, in `directory/name.pem`.
@@ -76,4 +99,27 @@ pub fn ended(params: &mut CertificateParams) {
 /// Makes a certificate begin far in the future.
 pub fn not_yet(params: &mut CertificateParams) {
     params.not_before = date_time_ymd(2090, 1, 1);
+}
+
+/// Makes a certificate one for clients only.
+pub fn for_clients(params: &mut CertificateParams) {
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+}
+
+/// Makes a certificate one for servers only.
+pub fn for_servers(params: &mut CertificateParams) {
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+}
+
+/// Marks a certificate as an authority, as `openssl req -x509` does.
+pub fn marked_as_authority(params: &mut CertificateParams) {
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+}
+
+fn authority_params(name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    marked_as_authority(&mut params);
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params
 }
