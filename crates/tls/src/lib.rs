@@ -45,7 +45,7 @@ pub use client::{ClientFiles, ClientTls, Trust, host_of};
 pub use error::{FileRole, Problem, TlsError};
 pub use files::Identity;
 pub use handshake::{HandshakeError, is_tls};
-pub use peer::{PeerFiles, PeerTls};
+pub use peer::{AllowedNames, PeerFiles, PeerTls};
 pub use reload::FileCheck;
 pub use self_signed::SelfSigned;
 pub use server::{ServerFiles, ServerTls};

@@ -1,5 +1,6 @@
 //! TLS between nodes: accepting and dialling.
 
+use crate::certificate::Certificate;
 use crate::client::{ClientFiles, ClientTls, Trust};
 use crate::error::TlsError;
 use crate::files::Identity;
@@ -13,17 +14,44 @@ use tokio::net::TcpStream;
 /// How the nodes of a cluster authenticate each other.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PeerFiles {
-    /// Every node presents a certificate signed by one of the authorities. The certificate must be
-    /// valid for servers and for clients, because nodes dial each other.
+    /// Every node presents a certificate signed by one of the authorities.
     Signed {
-        /// The certificate and key of this node.
+        /// The certificate and key of this node. Without `dialling`, the certificate must be valid for
+        /// servers and for clients.
         identity: Identity,
+        /// Another certificate and key for the connections that this node dials.
+        dialling: Option<Identity>,
         /// PEM: the authorities that this node trusts.
         authorities: PathBuf,
+        /// Which of their certificates belong to nodes. If not set, a node's certificate must name the
+        /// host of its peer URL.
+        allowed: Option<AllowedNames>,
     },
     /// Every node generates its own certificate and accepts any other. This protects against
     /// eavesdropping only: anyone who can connect can join.
     SelfSigned(SelfSigned),
+}
+
+/// The names by which the certificates of nodes differ from others of the same authority.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum AllowedNames {
+    /// The common name is one of these.
+    CommonNames(Vec<String>),
+    /// The `subjectAltName` covers one of these hosts.
+    Hosts(Vec<String>),
+}
+
+impl AllowedNames {
+    /// Returns whether `certificate` has one of the names.
+    #[must_use]
+    pub fn allows(&self, certificate: &Certificate) -> bool {
+        match self {
+            Self::CommonNames(names) => {
+                certificate.common_name().is_some_and(|name| names.contains(&name))
+            }
+            Self::Hosts(hosts) => hosts.iter().any(|host| certificate.is_for(host)),
+        }
+    }
 }
 
 /// TLS of the peer port, version 1.3 only. Clones share the configuration.
@@ -31,6 +59,7 @@ pub enum PeerFiles {
 pub struct PeerTls {
     server: ServerTls,
     client: ClientTls,
+    allowed: Option<AllowedNames>,
 }
 
 impl PeerTls {
@@ -39,8 +68,8 @@ impl PeerTls {
     /// # Errors
     /// The file that cannot be used, and why.
     pub fn load(files: PeerFiles) -> Result<Self, TlsError> {
-        let (server, client) = match files {
-            PeerFiles::Signed { identity, authorities } => (
+        let (server, client, allowed) = match files {
+            PeerFiles::Signed { identity, dialling, authorities, allowed } => (
                 ServerFiles {
                     identity: identity.clone(),
                     self_signed: None,
@@ -48,9 +77,10 @@ impl PeerTls {
                 },
                 ClientFiles {
                     trust: Trust::Authorities(authorities),
-                    identity: Some(identity),
+                    identity: Some(dialling.unwrap_or(identity)),
                     self_signed: None,
                 },
+                allowed,
             ),
             PeerFiles::SelfSigned(made) => (
                 ServerFiles {
@@ -59,10 +89,17 @@ impl PeerTls {
                     client_authorities: None,
                 },
                 ClientFiles { trust: Trust::AnyCertificate, identity: None, self_signed: None },
+                None,
             ),
         };
         let server = ServerTls::load(server, Port::Peer)?;
-        Ok(Self { server, client: ClientTls::load(client, Port::Peer)? })
+        Ok(Self { server, client: ClientTls::load(client, Port::Peer)?, allowed })
+    }
+
+    /// Returns the names that the operator allows for peers that dial this node. The caller checks them.
+    #[must_use]
+    pub fn allowed_names(&self) -> Option<&AllowedNames> {
+        self.allowed.as_ref()
     }
 
     /// Reloads the files of both sides when they change. Never returns.

@@ -4,6 +4,7 @@ use crate::dial::read_refusal;
 use crate::limits::{
     FRAME_BODY_BYTES_MAX, HANDSHAKE_TIMEOUT, HELLO_BODY_BYTES_MAX, INBOUND_CONNECTIONS_MAX,
 };
+use crate::peer_certificate::{self, Proof};
 use crate::secure;
 use crate::stream::{Disconnect, FrameReceiver, read_hello, send_refusal, write_frame};
 use crate::transport::Shared;
@@ -13,7 +14,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_consensus::StoreId;
-use synod_tls::{Stream, WriteHalf};
+use synod_tls::{Certificate, Stream, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
@@ -73,6 +74,9 @@ struct Connection {
     store: StoreId,
     /// The version of the protocol.
     version: u32,
+    /// Whether the peer only wants to join. Nobody has checked its store id then.
+    joining: bool,
+    proof: Proof,
     incoming: FrameReceiver,
     write_half: WriteHalf,
 }
@@ -84,31 +88,42 @@ async fn handshake<L: LocalPeer>(
     socket.set_nodelay(true)?;
     let reading = timeout(HANDSHAKE_TIMEOUT, read_first_hello(shared, socket));
     let (mut incoming, mut write_half, heard) = reading.await.unwrap_or(Err(Disconnect::Silent))?;
-    let hello = match heard {
-        Ok(hello) => hello,
+    let (hello, certificate) = match heard {
+        Ok(heard) => heard,
         Err(refusal) => return refuse(write_half, refusal).await,
     };
-    let version = hello.version;
-    if let Err(refusal) =
-        shared.check_version(version).and_then(|()| shared.local.admit(None, &hello))
-    {
-        return refuse(write_half, refusal).await;
-    }
+    let proof = match admit(shared, &hello, certificate).await {
+        Ok(proof) => proof,
+        Err(refusal) => return refuse(write_half, refusal).await,
+    };
+    let Hello { store, version, joining, .. } = hello;
     let welcome = Frame::without_group(FrameKind::Welcome, shared.hello(version).encode());
     write_frame(&mut write_half, &welcome).await?;
     shared.dial_now(&hello.name);
     incoming.set_body_bytes_max(FRAME_BODY_BYTES_MAX);
-    Ok(Connection { store: hello.store, version, incoming, write_half })
+    Ok(Connection { store, version, joining, proof, incoming, write_half })
 }
 
-/// A connection, and the peer's hello or the reason to refuse it.
-type FirstHello = (FrameReceiver, WriteHalf, Result<Hello, Refusal>);
+async fn admit<L: LocalPeer>(
+    shared: &Shared<L>,
+    hello: &Hello,
+    certificate: Option<Certificate>,
+) -> Result<Proof, Refusal> {
+    shared.check_version(hello.version)?;
+    let proof = peer_certificate::check(shared, certificate, hello).await?;
+    shared.local.admit(None, hello)?;
+    Ok(proof)
+}
+
+/// A connection, and the peer's hello and certificate, or the reason to refuse it.
+type FirstHello = (FrameReceiver, WriteHalf, Result<(Hello, Option<Certificate>), Refusal>);
 
 async fn read_first_hello<L: LocalPeer>(
     shared: &Shared<L>,
     socket: TcpStream,
 ) -> Result<FirstHello, Disconnect> {
     let stream = secure::accepted(socket, shared.tls.as_ref()).await?;
+    let certificate = stream.certificate();
     let (read_half, write_half) = stream.into_split();
     let mut incoming = FrameReceiver::new(read_half, HELLO_BODY_BYTES_MAX);
     let frame = incoming.next().await?;
@@ -117,7 +132,7 @@ async fn read_first_hello<L: LocalPeer>(
         other => return Err(Disconnect::Unexpected(other)),
     }
     match read_hello(frame) {
-        Ok(hello) => Ok((incoming, write_half, Ok(hello))),
+        Ok(hello) => Ok((incoming, write_half, Ok((hello, certificate)))),
         Err(Disconnect::Refused(refusal)) => Ok((incoming, write_half, Err(refusal))),
         Err(ended) => Err(ended),
     }
@@ -154,17 +169,17 @@ async fn accept_stream<L: LocalPeer>(
     open: Frame,
     connection_permit: OwnedSemaphorePermit,
 ) -> Result<(), Disconnect> {
-    let Connection { store, incoming, mut write_half, .. } = connection;
+    let Connection { store, joining, proof, incoming, mut write_half, .. } = connection;
     let service = Service::decode(open.body).map_err(Disconnect::Body)?;
     // The dialler writes nothing before the answer, so no data may be buffered.
     let read_half = incoming.into_half(FrameKind::Open)?;
-    let accepted =
-        shared.reserve_stream().ok_or_else(|| Refusal::busy(service)).and_then(|stream_permit| {
-            shared
-                .local
-                .accept_stream(store, service)
-                .map(|take_stream| (take_stream, stream_permit))
-        });
+    let permit = match joining && service != Service::JOIN {
+        true => Err(Refusal::unknown_service(service)),
+        false => shared.reserve_stream().ok_or_else(|| Refusal::busy(service)),
+    };
+    let accepted = permit.and_then(|stream_permit| {
+        shared.local.accept_stream(store, service).map(|take_stream| (take_stream, stream_permit))
+    });
     let (take_stream, stream_permit) = match accepted {
         Ok(accepted) => accepted,
         Err(refusal) => {
@@ -175,7 +190,7 @@ async fn accept_stream<L: LocalPeer>(
     let opened = Frame::without_group(FrameKind::Opened, Bytes::new());
     write_frame(&mut write_half, &opened).await?;
     let whole = Stream::reunite(read_half, write_half);
-    take_stream(InboundStream::new(whole, [connection_permit, stream_permit]));
+    take_stream(InboundStream::new(whole, proof, [connection_permit, stream_permit]));
     Ok(())
 }
 
@@ -185,11 +200,11 @@ async fn receive_messages<L: LocalPeer>(
     connection: Connection,
     first: Frame,
 ) -> Disconnect {
-    let Connection { store, version, mut incoming, mut write_half } = connection;
+    let Connection { store, version, joining, mut incoming, mut write_half, .. } = connection;
     let mut frame = first;
     loop {
         match frame.kind {
-            FrameKind::Group => shared.local.deliver(store, frame.group, frame.body),
+            FrameKind::Group if !joining => shared.local.deliver(store, frame.group, frame.body),
             FrameKind::Ping => {
                 let checked = shared.check_version(version);
                 if let Err(refusal) = checked.and_then(|()| shared.local.still_admits(store)) {

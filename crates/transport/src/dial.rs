@@ -15,6 +15,7 @@ use crate::{Frame, FrameKind, Hello, LocalPeer, PROTOCOL_VERSION, Refusal, Refus
 use bytes::Bytes;
 use std::io;
 use std::sync::Arc;
+use synod_consensus::StoreId;
 use synod_tls::WriteHalf;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -119,31 +120,52 @@ async fn connect_tcp(address: &str) -> Result<TcpStream, Disconnect> {
     Ok(socket)
 }
 
-/// Performs the TLS handshake, if encryption is on, exchanges hellos, and lets the node admit or
-/// refuse the peer.
+/// Exchanges hellos, and lets the node admit or refuse the peer.
 async fn exchange_hello<L: LocalPeer>(
     shared: &Shared<L>,
     peer: &Peer,
     (address, socket): (&str, TcpStream),
     version: u32,
 ) -> Result<Connection, Disconnect> {
-    let stream = secure::dialled(socket, address, shared.tls.as_ref()).await?;
-    let (read_half, mut write_half) = stream.into_split();
-    let mut incoming = FrameReceiver::new(read_half, HELLO_BODY_BYTES_MAX);
-    let hello = Frame::without_group(FrameKind::Hello, shared.hello(version).encode());
-    write_frame(&mut write_half, &hello).await?;
-    let answer = incoming.next().await?;
-    let hello = match answer.kind {
-        FrameKind::Welcome => read_hello(answer)?,
-        FrameKind::Refuse => return Err(read_refusal(answer)),
-        other => return Err(Disconnect::Unexpected(other)),
-    };
+    let (mut incoming, mut write_half, hello) =
+        greet(shared, (address, socket), &shared.hello(version)).await?;
     if let Err(refusal) = check_hello(shared, peer, &hello) {
         send_refusal(&mut write_half, &refusal).await;
         return Err(Disconnect::Refused(refusal));
     }
     incoming.set_body_bytes_max(FRAME_BODY_BYTES_MAX);
     Ok((incoming, write_half, hello))
+}
+
+/// Returns the store that answers at `address` with a certificate for it. Asks as a node that wants to
+/// join, which the other side answers without dialling back in turn.
+pub(crate) async fn store_at<L: LocalPeer>(
+    shared: &Shared<L>,
+    address: &str,
+    version: u32,
+) -> Result<StoreId, Disconnect> {
+    let socket = connect_tcp(address).await?;
+    let own = Hello { joining: true, ..shared.hello(version) };
+    let (_, _, hello) = greet(shared, (address, socket), &own).await?;
+    Ok(hello.store)
+}
+
+/// Sends the hello `own`, after the TLS handshake if encryption is on, and reads the answer.
+async fn greet<L: LocalPeer>(
+    shared: &Shared<L>,
+    (address, socket): (&str, TcpStream),
+    own: &Hello,
+) -> Result<Connection, Disconnect> {
+    let stream = secure::dialled(socket, address, shared.tls.as_ref()).await?;
+    let (read_half, mut write_half) = stream.into_split();
+    let mut incoming = FrameReceiver::new(read_half, HELLO_BODY_BYTES_MAX);
+    write_frame(&mut write_half, &Frame::without_group(FrameKind::Hello, own.encode())).await?;
+    let answer = incoming.next().await?;
+    match answer.kind {
+        FrameKind::Welcome => Ok((incoming, write_half, read_hello(answer)?)),
+        FrameKind::Refuse => Err(read_refusal(answer)),
+        other => Err(Disconnect::Unexpected(other)),
+    }
 }
 
 pub(crate) fn read_refusal(frame: Frame) -> Disconnect {

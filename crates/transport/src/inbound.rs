@@ -3,6 +3,7 @@
 //! # Invariants
 //! The stream counts towards the limits of the peer port until it is dropped.
 
+use crate::peer_certificate::Proof;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -14,20 +15,28 @@ use tokio::sync::OwnedSemaphorePermit;
 #[derive(Debug)]
 pub struct InboundStream {
     stream: Stream,
+    proof: Proof,
     /// One permit for the connection and one for the stream.
     _permits: Vec<OwnedSemaphorePermit>,
 }
 
 impl InboundStream {
-    pub(crate) fn new(stream: Stream, permits: [OwnedSemaphorePermit; 2]) -> Self {
-        Self { stream, _permits: permits.into() }
+    pub(crate) fn new(stream: Stream, proof: Proof, permits: [OwnedSemaphorePermit; 2]) -> Self {
+        Self { stream, proof, _permits: permits.into() }
     }
 
     /// Creates a stream that does not count towards the limits, because it did not come over the
     /// peer port: a node's own end of a stream to itself.
     #[must_use]
     pub fn uncounted(stream: Stream) -> Self {
-        Self { stream, _permits: Vec::new() }
+        Self { stream, proof: Proof::AnyHost, _permits: Vec::new() }
+    }
+
+    /// Returns whether the peer's certificate lets it be the node at the peer URL `url`. Always so
+    /// where certificates are not checked.
+    #[must_use]
+    pub fn is_certified_for(&self, url: &str) -> bool {
+        self.proof.covers(url)
     }
 
     /// Returns the inner stream, which no longer counts towards the limits. The caller must bound

@@ -19,7 +19,8 @@
 //! - Every queue is bounded ([`limits`]), and sending never blocks.
 //! - A byte stream carries exactly what its two ends write.
 //! - A transport with certificates refuses unencrypted connections, and verifies certificates
-//!   before it reads a hello.
+//!   before it reads a hello. A certificate that is not a node's gets no further than its hello.
+//! - A node that wants to join can use [`Service::JOIN`] and nothing else.
 //!
 //! # Tests
 //! The codecs of frames and handshakes are tested beside their modules, including arbitrary bytes.
@@ -35,6 +36,7 @@ pub mod limits;
 mod local;
 mod open;
 mod outbox;
+mod peer_certificate;
 mod refusal;
 mod report;
 mod secure;

@@ -60,6 +60,10 @@ pub const INBOUND_STREAMS_MAX: usize = 128;
 /// The timeout of a handshake, including the TLS handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time to confirm a peer's new address by dialling it. The peer waits meanwhile, so this is less
+/// than [`HANDSHAKE_TIMEOUT`].
+pub const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// The timeout for opening a byte stream after the handshake: one answer, which the peer gives
 /// without consulting other nodes.
 pub const OPEN_TIMEOUT: Duration = HANDSHAKE_TIMEOUT;

@@ -3,12 +3,18 @@
 use crate::hello::{ClusterId, PROTOCOL_VERSION};
 use crate::service::Service;
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::fmt;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{Protocol, StoreId};
+use synod_tls::{AllowedNames, Certificate};
 
 /// The maximum length of a refusal text read from a peer, in bytes.
 const TEXT_BYTES_MAX: usize = 2048;
+
+/// The maximum length of a quotation of a peer's names, in characters: a certificate may have hundreds,
+/// and the text must stay within [`TEXT_BYTES_MAX`].
+const QUOTED_CHARACTERS_MAX: usize = 400;
 
 /// The reason for a refusal, for programs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -151,6 +157,53 @@ impl Refusal {
             "this node encrypts, and the other one answers in plain text: give every node an \
              https:// peer URL and --peer-cert-file, or none",
         )
+    }
+
+    /// The certificate of the peer `name` covers none of the hosts `expected`.
+    pub(crate) fn host_not_certified(
+        name: &str,
+        certificate: &Certificate,
+        expected: BTreeSet<&str>,
+    ) -> Self {
+        let expected = match Vec::from_iter(expected).join(" or ") {
+            none if none.is_empty() => "the host of its peer URL".to_owned(),
+            hosts => quoted(&hosts),
+        };
+        Self::encryption(&format!(
+            "the certificate of node {} ({}) is not for {expected}, so it may be a client's: add \
+             that host to its subjectAltName, or set --peer-cert-allowed-cn or \
+             --peer-cert-allowed-hostname on every node",
+            quoted(name),
+            names_of(certificate)
+        ))
+    }
+
+    /// The certificate of the peer `name` has none of the `allowed` names.
+    pub(crate) fn name_not_allowed(
+        name: &str,
+        certificate: &Certificate,
+        allowed: &AllowedNames,
+    ) -> Self {
+        let flag = match allowed {
+            AllowedNames::CommonNames(_) => "--peer-cert-allowed-cn",
+            AllowedNames::Hosts(_) => "--peer-cert-allowed-hostname",
+        };
+        Self::encryption(&format!(
+            "the certificate of node {} ({}) has no name of {flag}: give it a node's certificate, \
+             or add its name to that flag on every node",
+            quoted(name),
+            names_of(certificate)
+        ))
+    }
+
+    /// The peer `name` was not found at its new peer URLs, for the reasons `why`.
+    pub(crate) fn address_not_confirmed(name: &str, why: &str) -> Self {
+        Self::encryption(&format!(
+            "node {} announces a new peer URL, but is not found there ({}): check its \
+             --initial-advertise-peer-urls, and that its --peer-cert-file is for that host",
+            quoted(name),
+            quoted(why)
+        ))
     }
 
     /// The peer uses version `theirs` of the peer protocol.
@@ -387,6 +440,18 @@ impl Refusal {
         }
         Ok(Self { code, text: text.escape_debug().to_string() })
     }
+}
+
+fn names_of(certificate: &Certificate) -> String {
+    let hosts = certificate.hosts();
+    let hosts = if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") };
+    quoted(&format!("CN={}, hosts: {hosts}", certificate.common_name().unwrap_or_default()))
+}
+
+/// Returns what a peer said, fit for the log and for a refusal: printable ASCII of bounded length.
+fn quoted(text: &str) -> String {
+    let printable = |letter: char| if matches!(letter, ' '..='~') { letter } else { '?' };
+    text.chars().take(QUOTED_CHARACTERS_MAX).map(printable).collect()
 }
 
 #[cfg(test)]

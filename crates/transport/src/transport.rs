@@ -134,6 +134,12 @@ impl<L> Shared<L> {
         peers.values().find(is_its).map(|(peer, _)| Arc::clone(peer))
     }
 
+    /// Returns the addresses at which this node dials the peer `name`.
+    pub(crate) fn addresses_of(&self, name: &str) -> Vec<String> {
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        peers.get(name).map(|(peer, _)| peer.addresses().all.clone()).unwrap_or_default()
+    }
+
     /// Reserves capacity for one more byte stream from a peer, if available.
     pub(crate) fn reserve_stream(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.inbound_streams).try_acquire_owned().ok()

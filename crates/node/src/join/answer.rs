@@ -30,11 +30,19 @@ pub(crate) async fn answer_joining_nodes(node: NodeHandle) {
 }
 
 async fn answer(node: NodeHandle, mut stream: InboundStream) -> io::Result<()> {
-    let request = JoinRequest::decode(receive(&mut stream, JOIN_MESSAGE_BYTES_MAX).await?)
+    let mut request = JoinRequest::decode(receive(&mut stream, JOIN_MESSAGE_BYTES_MAX).await?)
         .map_err(invalid)?;
-    let answer = match node.admit_member(&request).await {
-        Ok(answer) => answer,
-        Err(failure) => JoinAnswer::TryAgain(failure.to_string()),
+    let urls = request.peer_urls.join(",");
+    // Only these can claim a reserved id.
+    request.peer_urls.retain(|url| stream.is_certified_for(url));
+    let answer = if request.peer_urls.is_empty() {
+        JoinAnswer::Refused(format!(
+            "the certificate of this node is not for the host of {urls}, so it may be a client's: add \
+             that host to its subjectAltName, or correct --initial-advertise-peer-urls"
+        ))
+    } else {
+        let admitted = node.admit_member(&request).await;
+        admitted.unwrap_or_else(|failure| JoinAnswer::TryAgain(failure.to_string()))
     };
     send(&mut stream, &answer.encode()).await
 }

@@ -5,7 +5,7 @@ use super::serve::Failed;
 use super::url::{HostPort, Scheme};
 use crate::exit::Exit;
 use synod_node::PeerTls;
-use synod_tls::{FileRole, PeerFiles, ServerTls, TlsError};
+use synod_tls::{FileRole, Identity, PeerFiles, ServerTls, TlsError};
 use tracing::warn;
 
 /// The TLS configuration of each port that has one.
@@ -22,13 +22,25 @@ impl PortTls {
         warn_of_open_ports(plan);
         Ok(Self {
             client: client.map_err(|error| failed("", &error))?,
-            peer: peer.map_err(|error| failed("peer-", &error))?,
+            peer: peer.map_err(|error| failed(peer_prefix(plan, &error), &error))?,
         })
     }
 
     /// Returns the configuration of a client listener: none for `http` URLs.
     pub(super) fn of_clients(&self, scheme: Scheme) -> Option<ServerTls> {
         self.client.clone().filter(|_| scheme == Scheme::Https)
+    }
+}
+
+/// Returns how the flag of the peer file at fault begins.
+fn peer_prefix(plan: &Plan, error: &TlsError) -> &'static str {
+    match &plan.tls.peer {
+        Some(PeerFiles::Signed { dialling: Some(Identity { certificate, key }), .. })
+            if error.role != FileRole::Authority && [certificate, key].contains(&&error.file) =>
+        {
+            "peer-client-"
+        }
+        _ => "peer-",
     }
 }
 

@@ -7,7 +7,7 @@
 use super::url::{HostPort, Scheme};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use synod_tls::{Identity, PeerFiles, SelfSigned, ServerFiles};
+use synod_tls::{AllowedNames, Identity, PeerFiles, SelfSigned, ServerFiles};
 
 /// Directory, in the data directory, of self-signed certificates.
 const SELF_SIGNED_DIRECTORY: &str = "tls";
@@ -48,7 +48,25 @@ pub(crate) struct TlsFlags {
     #[arg(long, value_name = "FILE")]
     peer_key_file: Option<PathBuf>,
 
-    /// Authorities (PEM); other nodes must present a certificate that one of them signed
+    /// Certificate for outgoing connections to other nodes, instead of --peer-cert-file (PEM)
+    #[arg(long, value_name = "FILE")]
+    peer_client_cert_file: Option<PathBuf>,
+
+    /// Private key of --peer-client-cert-file (PEM)
+    #[arg(long, value_name = "FILE")]
+    peer_client_key_file: Option<PathBuf>,
+
+    /// Common names, separated by commas; the certificate of a node that connects must have one.
+    /// Without this flag and the next, it must name the host of that node's peer URL
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    peer_cert_allowed_cn: Vec<String>,
+
+    /// Hosts, separated by commas; the certificate of a node that connects must be valid for one
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    peer_cert_allowed_hostname: Vec<String>,
+
+    /// Authorities (PEM); other nodes must present a certificate that one of them signed. Use
+    /// others than for clients
     #[arg(long, value_name = "FILE")]
     peer_trusted_ca_file: Option<PathBuf>,
 
@@ -134,9 +152,19 @@ fn peer_files(
 ) -> Result<Option<PeerFiles>, String> {
     let given = identity("peer-", flags.peer_cert_file.as_ref(), flags.peer_key_file.as_ref())?;
     let demands = flags.peer_client_cert_auth || flags.peer_trusted_ca_file.is_some();
+    let (certificate, key) = (&flags.peer_client_cert_file, &flags.peer_client_key_file);
+    let dialling = identity("peer-client-", certificate.as_ref(), key.as_ref())?;
+    let allowed = allowed_names(flags)?;
     match (given, &flags.peer_trusted_ca_file) {
         (Some(identity), Some(authorities)) => {
-            Ok(Some(PeerFiles::Signed { identity, authorities: authorities.clone() }))
+            let authorities = authorities.clone();
+            Ok(Some(PeerFiles::Signed { identity, dialling, authorities, allowed }))
+        }
+        (None, _) if allowed.is_some() || dialling.is_some() => {
+            Err("--peer-cert-allowed-cn, --peer-cert-allowed-hostname and --peer-client-cert-file \
+                 need signed certificates: set --peer-cert-file, --peer-key-file and \
+                 --peer-trusted-ca-file"
+                .to_owned())
         }
         (Some(_), None) => Err("--peer-cert-file needs the authorities of the other nodes: set \
                                 --peer-trusted-ca-file"
@@ -152,6 +180,26 @@ fn peer_files(
             Ok(Some(PeerFiles::SelfSigned(SelfSigned { directory, hosts })))
         }
         (None, _) => Ok(None),
+    }
+}
+
+/// Returns the allowed names of peers. An empty value counts as unset, as in etcd.
+fn allowed_names(flags: &TlsFlags) -> Result<Option<AllowedNames>, String> {
+    let names = |given: &[String]| -> Vec<String> {
+        let names = given.iter().map(|name| name.trim().to_owned());
+        names.filter(|name| !name.is_empty()).collect()
+    };
+    let (common, hosts) =
+        (names(&flags.peer_cert_allowed_cn), names(&flags.peer_cert_allowed_hostname));
+    match (common.is_empty(), hosts.is_empty()) {
+        (true, true) => Ok(None),
+        (false, true) => Ok(Some(AllowedNames::CommonNames(common))),
+        (true, false) => Ok(Some(AllowedNames::Hosts(hosts))),
+        (false, false) => {
+            Err("--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each \
+                               other: set one of them"
+                .to_owned())
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
+mod peers;
+
 use crate::common::authority::{Authority, Pair, ended};
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::process::SYNOD;

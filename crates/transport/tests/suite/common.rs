@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 #[path = "../../../tls/tests/suite/common/authority.rs"]
-mod authority;
+pub mod authority;
 
 use authority::Authority;
 use bytes::Bytes;
@@ -42,7 +42,9 @@ pub fn signed_by_new_authority(name: &str) -> PeerTls {
     let authority = Authority::new(directory.path(), name);
     let pair = authority.issue(directory.path(), "node");
     let identity = Identity { certificate: pair.certificate, key: pair.key };
-    PeerTls::load(PeerFiles::Signed { identity, authorities: authority.file }).unwrap()
+    let authorities = authority.file;
+    PeerTls::load(PeerFiles::Signed { identity, dialling: None, authorities, allowed: None })
+        .unwrap()
 }
 
 #[derive(Debug, PartialEq)]
@@ -128,7 +130,7 @@ pub fn start_with(listener: TcpListener, name: &str, store: u64, tls: Option<Pee
         founding: None,
         joining: false,
         starts: Vec::new(),
-        peer_urls: Vec::new(),
+        peer_urls: vec![format!("https://{address}")],
     };
     let node = Shared(Arc::new(TestNode {
         hello: Mutex::new(hello),

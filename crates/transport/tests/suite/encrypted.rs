@@ -7,6 +7,8 @@
 mod common;
 #[path = "connections.rs"]
 mod connections;
+#[path = "peer_certificates.rs"]
+mod peer_certificates;
 #[path = "streams.rs"]
 mod streams;
 #[path = "versions.rs"]

@@ -86,6 +86,8 @@ async fn an_older_peer_is_dialled_in_its_version_until_that_is_no_longer_accepte
 #[tokio::test]
 async fn an_older_dialler_is_welcomed_in_its_version_until_that_is_no_longer_accepted() {
     let (a, b) = (start("a", 1).await, start("b", 2).await);
+    // This version announces no URL, so the certificate must be for the configured one.
+    b.transport.set_peers(&[at("a", a.address)]);
     let (mut socket, mut reader) = (dial(b.address).await, FrameReader::new(1 << 20));
     send(&mut socket, FrameKind::Hello, &old_hello(&a).encode()).await;
     let welcome = receive(&mut socket, &mut reader).await.unwrap();

@@ -63,6 +63,13 @@ fn what_does_not_fit_is_refused_with_what_to_write() {
         ("--trusted-ca-file=a".to_owned(), "--cert-file"),
         (format!("{PEER} --peer-cert-file=c --peer-key-file=k"), "--peer-trusted-ca-file"),
         (format!("{PEER} --peer-auto-tls --peer-client-cert-auth"), "--peer-cert-file"),
+        (format!("{PEER} --peer-auto-tls --peer-cert-allowed-cn=a"), "need signed"),
+        ("--peer-cert-allowed-hostname=a".to_owned(), "need signed"),
+        (format!("{PEER} {peer} --peer-client-cert-file=c"), "--peer-client-key-file"),
+        (
+            format!("{PEER} {peer} --peer-cert-allowed-cn=a --peer-cert-allowed-hostname=b"),
+            "one of",
+        ),
         ("--advertise-client-urls=https://h:1".to_owned(), "needs a certificate"),
     ];
     for (line, text) in cases {
