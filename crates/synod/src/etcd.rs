@@ -10,7 +10,6 @@ mod config_file;
 mod flags;
 mod objection;
 mod settings;
-mod yaml;
 
 use crate::exit::{EXIT_CODES, Exit};
 use crate::server::{self, StartFlags};
@@ -115,7 +114,7 @@ fn translate_file(path: &str, others: &[Setting]) -> Result<Translated, String> 
 /// Reads a configuration file. As in etcd, it replaces all `others`, except Synod's own flags.
 fn read_file(path: &str, others: &[Setting]) -> Result<Translated, String> {
     let failed = |error: String| format!("--config-file: {path}: {error}");
-    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+    let text = synod_text::read_lossy(path).map_err(|error| failed(error.to_string()))?;
     let mut settings = settings::of_file(config_file::read(&text).map_err(failed)?);
     settings.extend(others.iter().filter(|setting| setting.is_of_synod()).cloned());
     let mut file = settings::translate(&settings)?;
@@ -195,6 +194,20 @@ mod tests {
     }
 
     #[test]
+    fn a_configuration_file_is_read_however_an_editor_saved_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("etcd.yml");
+        let text =
+            "# member\nname: no\nforce-new-cluster: no\npeer-transport-security:\n  auto-tls: On\n";
+        for content in synod_text::saved_forms(text) {
+            std::fs::write(&path, &content).unwrap();
+            let file = format!("--config-file={}", path.display());
+            let translated = translate(vec![file], std::iter::empty()).unwrap();
+            assert_eq!(translated.arguments, ["--name=no", "--peer-auto-tls"], "{content:?}");
+        }
+    }
+
+    #[test]
     fn a_configuration_file_replaces_all_other_flags_of_etcd() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("etcd.yml");
@@ -204,9 +217,12 @@ mod tests {
         let variables = [("ETCD_DATA_DIR".into(), "d".into())];
         let translated = translate(arguments.into(), variables.into_iter()).unwrap();
         assert_eq!(translated.arguments, ["--max-txn-ops=200", "--name=n1", "--insecure"]);
-        let variables = [("ETCD_CONFIG_FILE".into(), path.into())];
+        let variables = [("ETCD_CONFIG_FILE".into(), path.clone().into())];
         let translated = translate(vec![], variables.into_iter()).unwrap();
         assert_eq!(translated.arguments, ["--max-txn-ops=200", "--name=n1"]);
+        let own = [format!("--config-file={path}"), "--root-password-file=p".to_owned()];
+        let translated = translate(own.into(), std::iter::empty()).unwrap();
+        assert_eq!(translated.arguments[2..], ["--root-password-file=p"]);
         let missing = ["--config-file=/nowhere/etcd.yml".to_owned()];
         assert!(translate(missing.into(), std::iter::empty()).unwrap_err().contains("/nowhere"));
     }

@@ -1,5 +1,22 @@
 //! The flags of an etcd member (3.4 to 3.7), sorted by what happens if they have no effect.
 
+use crate::server::StartFlags;
+use clap::Args;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// Every flag of etcd 3.4, 3.5.21, 3.6.0 and 3.7.4, except `config-file`, from its help,
+/// `etcdmain/config.go` and `embed/config.go`.
+const OF_ETCD: &str = include_str!("flags/of_etcd.txt");
+
+/// The flags of `synod start`, and whether each takes a value.
+static OF_NODE: LazyLock<BTreeMap<String, bool>> = LazyLock::new(|| {
+    let command = StartFlags::augment_args(clap::Command::new("start"));
+    let named =
+        |flag: &clap::Arg| Some((flag.get_long()?.to_owned(), flag.get_action().takes_values()));
+    command.get_arguments().filter_map(named).collect()
+});
+
 /// How a flag is treated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Kind {
@@ -39,56 +56,9 @@ impl Kind {
     }
 }
 
-const SUPPORTED: &[&str] = &[
-    "name",
-    "data-dir",
-    "listen-client-urls",
-    "listen-client-http-urls",
-    "advertise-client-urls",
-    "listen-peer-urls",
-    "initial-advertise-peer-urls",
-    "initial-cluster",
-    "initial-cluster-state",
-    "initial-cluster-token",
-    "log-level",
-    "heartbeat-interval",
-    "election-timeout",
-    "quota-backend-bytes",
-    "auto-compaction-mode",
-    "auto-compaction-retention",
-    "max-request-bytes",
-    "max-txn-ops",
-    "watch-progress-notify-interval",
-    "consensus",
-    "cert-file",
-    "key-file",
-    "trusted-ca-file",
-    "peer-cert-file",
-    "peer-key-file",
-    "peer-trusted-ca-file",
-    "cors",
-    "listen-metrics-urls",
-    "listen-zookeeper-urls",
-    "keyspace-host",
-    "zone",
-    "capacity",
-    "relay-policy",
-    "repair-after",
-    "zookeeper-min-session-timeout",
-    "zookeeper-max-session-timeout",
-    "zookeeper-super-digest",
-    "journal",
-    "auth-token",
-    "auth-token-ttl",
-    "bcrypt-cost",
-    "root-password-file",
-];
-
 const ARGUMENT_SWITCHES: &[&str] = &["exit-with-stdin", "help", "version"];
 
-const INSECURE_SWITCHES: &[&str] = &["insecure"];
-
-/// Switches that give no further client access.
+/// Switches that give no further client access. The environment cannot set the other ones of a node.
 const SAFE_SWITCHES: &[&str] = &[
     "auto-tls",
     "client-cert-auth",
@@ -109,8 +79,6 @@ const DECISIVE: &[&str] = &[
     "discovery-token",
     "host-whitelist",
     "log-outputs",
-    "peer-cert-allowed-cn",
-    "peer-cert-allowed-hostname",
     "peer-crl-file",
     "proxy",
     "tls-max-version",
@@ -163,8 +131,6 @@ const IGNORED: &[&str] = &[
     "max-snapshots",
     "max-wals",
     "metrics",
-    "peer-client-cert-file",
-    "peer-client-key-file",
     "proxy-dial-timeout",
     "proxy-failure-wait",
     "proxy-read-timeout",
@@ -195,6 +161,7 @@ const IGNORED_SWITCHES: &[&str] = &[
     "initial-corrupt-check",
     "initial-election-tick-advance",
     "memory-mlock",
+    "next-cluster-version-compatible",
     "socket-reuse-address",
     "socket-reuse-port",
     "stop-grpc-service-on-defrag",
@@ -250,10 +217,11 @@ const ONCE_EXPERIMENTAL: &[&str] = &[
     "watch-progress-notify-interval",
 ];
 
-const KINDS: [(&[&str], Kind); 8] = [
-    (SUPPORTED, Kind::Supported),
+/// Other names of flags, and their current ones.
+const ALIASES: [(&str, &str); 2] = [("h", "help"), ("log-output", "log-outputs")];
+
+const KINDS: [(&[&str], Kind); 6] = [
     (ARGUMENT_SWITCHES, Kind::ArgumentSwitch),
-    (INSECURE_SWITCHES, Kind::InsecureSwitch),
     (SAFE_SWITCHES, Kind::SafeSwitch),
     (DECISIVE, Kind::Decisive),
     (INHERENT, Kind::Inherent),
@@ -264,11 +232,24 @@ const KINDS: [(&[&str], Kind); 8] = [
 /// Returns how the flag `name` (without dashes, as [`final_name`] returns it) is treated.
 pub(super) fn kind_of(name: &str) -> Kind {
     let found = KINDS.iter().find(|(names, _)| names.contains(&name));
-    found.map_or(Kind::Unknown, |(_, kind)| *kind)
+    match (found, OF_NODE.get(name)) {
+        (Some((_, kind)), _) => *kind,
+        (None, Some(true)) => Kind::Supported,
+        (None, Some(false)) => Kind::InsecureSwitch,
+        (None, None) => Kind::Unknown,
+    }
 }
 
-/// Returns the name of a flag without `experimental-`, if etcd has or had it with this prefix.
+/// Returns whether a node has the flag `name`, and etcd does not.
+pub(super) fn is_of_synod(name: &str) -> bool {
+    OF_NODE.contains_key(name) && !OF_ETCD.split_whitespace().any(|flag| flag == name)
+}
+
+/// Returns the current name of a flag that has or had another one, such as with `experimental-`.
 pub(super) fn final_name(name: &str) -> &str {
+    if let Some((_, current)) = ALIASES.iter().find(|(alias, _)| *alias == name) {
+        return current;
+    }
     let short = name.strip_prefix(EXPERIMENTAL_PREFIX);
     short.filter(|short| ONCE_EXPERIMENTAL.contains(short)).unwrap_or(name)
 }
@@ -277,9 +258,17 @@ pub(super) fn final_name(name: &str) -> &str {
 mod tests {
     use super::*;
 
-    /// Every flag of etcd 3.4.23, 3.5.21, 3.6.0 and 3.7.4, except `config-file`, from its help,
-    /// `etcdmain/config.go` and `embed/config.go`.
-    const OF_ETCD: &str = include_str!("flags/of_etcd.txt");
+    #[test]
+    fn no_flag_of_a_node_is_ignored() {
+        for name in OF_NODE.keys() {
+            let has_effect = matches!(
+                kind_of(name),
+                Kind::Supported | Kind::ArgumentSwitch | Kind::InsecureSwitch | Kind::SafeSwitch
+            );
+            assert!(has_effect, "{name}");
+        }
+        assert!(is_of_synod("zone") && !is_of_synod("name"));
+    }
 
     #[test]
     fn no_flag_is_listed_twice() {

@@ -121,7 +121,7 @@ mod tests {
             let objection = objection(name, value).expect(name);
             assert!(objection.reason.contains(text) && !objection.always, "{name}");
         }
-        for name in ["client-crl-file", "peer-cert-allowed-cn"] {
+        for name in ["client-crl-file", "client-cert-allowed-hostname"] {
             assert!(objection(name, "x").expect(name).always, "{name}");
         }
     }

@@ -1,6 +1,6 @@
 //! The settings of a member, from arguments, environment variables or a configuration file. Pure.
 
-use super::flags::{Kind, final_name, kind_of};
+use super::flags::{Kind, final_name, is_of_synod, kind_of};
 use super::objection::objection;
 use std::ffi::OsString;
 
@@ -187,18 +187,21 @@ impl Setting {
     }
 
     fn is_on(&self) -> Result<bool, String> {
-        match self.value.as_deref() {
-            None | Some("true" | "1" | "t" | "T" | "TRUE" | "True") => Ok(true),
-            Some("false" | "0" | "f" | "F" | "FALSE" | "False") => Ok(false),
-            Some(other) => Err(format!("{}: '{other}' is neither true nor false", self.shown())),
+        let Some(value) = self.value.as_deref() else { return Ok(true) };
+        // etcd reads YAML 1.1, which has more words for a switch than the command line.
+        let is_yaml = self.origin == Origin::File;
+        match value.to_lowercase().as_str() {
+            "true" | "1" | "t" => Ok(true),
+            "false" | "0" | "f" => Ok(false),
+            "yes" | "y" | "on" if is_yaml => Ok(true),
+            "no" | "n" | "off" if is_yaml => Ok(false),
+            _ => Err(format!("{}: '{value}' is neither true nor false", self.shown())),
         }
     }
 
-    /// Returns whether it has an effect beside a configuration file: etcd does not have this flag,
-    /// and its files cannot set it.
+    /// Returns whether it has an effect beside a configuration file, which replaces only the flags of etcd.
     pub(super) fn is_of_synod(&self) -> bool {
-        let is_switch = [Kind::ArgumentSwitch, Kind::InsecureSwitch].contains(&kind_of(&self.name));
-        is_switch || ["consensus", "journal"].contains(&self.name.as_str())
+        kind_of(&self.name) == Kind::ArgumentSwitch || is_of_synod(&self.name)
     }
 }
 

@@ -83,7 +83,7 @@ fn a_flag_that_restricts_access_is_not_ignored() {
     let refused = of("--peer-crl-file=revoked").unwrap().refusals;
     assert!(refused[0].starts_with("--peer-crl-file: ") && refused.len() == 1, "{refused:?}");
     assert_eq!(of("--peer-crl-file= --force-new-cluster=false"), Ok(Translated::default()));
-    let variable = translate(&variables(&[("ETCD_PEER_CERT_ALLOWED_CN", "a")])).unwrap();
+    let variable = translate(&variables(&[("ETCD_CLIENT_CERT_ALLOWED_HOSTNAME", "a")])).unwrap();
     assert_eq!(variable.refusals.len(), 1);
     assert_eq!(of("--experimental-peer-skip-client-san-verification"), Ok(Translated::default()));
 }
@@ -97,4 +97,18 @@ fn a_file_sets_what_it_has_a_value_for() {
     assert_eq!(translated.arguments, ["--name=a"]);
     assert!(translated.objections[0].starts_with("wal-dir in the configuration file: "));
     assert!(translated.warnings[0].starts_with("odd in the configuration file has no effect"));
+}
+
+#[test]
+fn older_and_shorter_names_of_flags_are_understood() {
+    let translated = of("--log-output stderr --next-cluster-version-compatible -h").unwrap();
+    assert_eq!((translated.arguments, translated.objections), (words("--help"), Vec::new()));
+    assert_eq!(of("--log-output=/var/log/etcd").unwrap().objections.len(), 1);
+}
+
+#[test]
+fn the_flags_of_peer_certificates_have_an_effect() {
+    let line = "--peer-cert-allowed-cn=a,b --peer-cert-allowed-hostname=h \
+                --peer-client-cert-file=c --peer-client-key-file=k";
+    assert_eq!(of(line), Ok(Translated { arguments: words(line), ..Translated::default() }));
 }
