@@ -12,7 +12,6 @@ use super::connection::Cluster;
 use super::output::Report;
 use super::problem::Problem;
 use clap::Args;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// Examples for the help.
@@ -60,12 +59,11 @@ impl Sql {
 }
 
 fn read(file: &Path) -> std::io::Result<String> {
-    if file.as_os_str() != "-" {
-        return std::fs::read_to_string(file);
+    if file.as_os_str() == "-" {
+        synod_text::read_from(std::io::stdin().lock())
+    } else {
+        synod_text::read(file)
     }
-    let mut text = String::new();
-    std::io::stdin().lock().read_to_string(&mut text)?;
-    Ok(text)
 }
 
 #[cfg(feature = "compute")]

@@ -22,7 +22,8 @@ const SIGNS: [&str; 6] = ["(", ")", "!=", "=", "<", ">"];
 /// in operations, values may contain them.
 pub(super) fn tokens(text: &str, signs: bool) -> Result<Vec<Token>, Problem> {
     let mut tokens = Vec::new();
-    let mut rest = text.trim_start();
+    // The argument may be a file's content, as in `--then "$(cat file)"`.
+    let mut rest = text.trim_start_matches('\u{feff}').trim_start();
     while !rest.is_empty() {
         let sign = SIGNS.into_iter().find(|sign| signs && rest.starts_with(sign));
         if let Some(sign) = sign {
@@ -83,4 +84,14 @@ fn escaped(text: &str) -> Result<(u8, &str), &'static str> {
     let digits = text.strip_prefix('x').and_then(|text| text.get(..2));
     let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
     byte.map(|byte| (byte, &text[3..])).ok_or("the escapes are \\\" \\\\ \\n \\t \\xNN")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_marks_of_an_editor_are_no_part_of_a_word() {
+        assert_eq!(tokens("\u{feff}put a 1\r", false), tokens("put a 1", false));
+    }
 }
