@@ -1,0 +1,2 @@
+//! Lets fuzz targets reach this crate's private decoders. Each function returns whether one of its
+//! decoders accepted the input.
