@@ -70,6 +70,14 @@ impl Admission {
         self.pending = self.pending.saturating_sub(1);
     }
 
+    /// Instead of [`Self::finished`]: tells that a request ended with an error. An early error does not show what the servers can do.
+    pub fn failed(&mut self, now: Duration, took: Duration) {
+        if took >= self.deadline {
+            return self.finished(now, took);
+        }
+        self.pending = self.pending.saturating_sub(1);
+    }
+
     fn pass_time(&mut self, now: Duration) {
         let since = now.saturating_sub(self.span);
         if since >= self.deadline {
@@ -118,6 +126,17 @@ mod tests {
             assert_eq!(refused(&mut admission, 0, slow_one_in, slow), 0, "{what}");
             assert_eq!(admission.pending(), 0);
         }
+    }
+
+    #[test]
+    fn fast_errors_do_not_hide_an_overload() {
+        let mut admission = Admission::new(DEADLINE);
+        for _ in 0..1_000 {
+            assert!(admission.admit(DEADLINE) && admission.admit(DEADLINE));
+            admission.failed(DEADLINE, Duration::ZERO);
+            admission.failed(DEADLINE, DEADLINE);
+        }
+        assert_eq!((0..100).filter(|_| admission.admit(DEADLINE)).count(), 10);
     }
 
     #[test]

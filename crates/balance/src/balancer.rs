@@ -16,6 +16,8 @@ const PAUSED_ONE_IN: usize = 2;
 const FAILURE_FACTOR: u32 = 10;
 /// The same while no server has answered yet.
 const FAILURE_TIME: Duration = Duration::from_secs(1);
+/// The latency of a server that has not responded yet; not zero, so that its load counts.
+const LATENCY_MIN: Duration = Duration::from_micros(1);
 /// By how much the load of a server may exceed its share before a key goes to another one, in percent.
 const KEY_EXCESS_PERCENT: u64 = 25;
 /// So many requests in progress are never too much for the server of a key: each is a large part of a small load.
@@ -59,6 +61,9 @@ impl Balancer {
         let is_new = |known: &Known| !tried.contains(&known.server.id);
         let mut open = self.places_of(|known| works(known) && is_new(known));
         if open.is_empty() {
+            open = self.places_of(|known| !known.is_paused(now) && is_new(known));
+        }
+        if open.is_empty() {
             open = self.places_of(is_new);
         }
         if open.is_empty() {
@@ -68,44 +73,59 @@ impl Balancer {
             _ if open.len() < 2 => *open.first()?,
             Policy::Random => self.draw(now, &open),
             Policy::RoundRobin => self.next_in_turn(now, &open),
-            Policy::LeastRequests => {
-                let begin = self.random.below(open.len() as u64) as usize;
-                open.rotate_left(begin);
-                let load = |place: &usize| self.load(now, *place, Duration::from_micros(1));
-                *open.iter().min_by(|a, b| load(a).total_cmp(&load(b)))?
-            }
-            Policy::TwoChoices => {
-                let first = self.draw(now, &open);
-                open.retain(|place| *place != first);
-                let second = self.draw(now, &open);
-                let load = |place: usize| {
-                    // A server that has not answered yet counts as fast.
-                    let expected = self.servers[place].latency.expected(now);
-                    self.load(now, place, expected.max(Duration::from_micros(1)))
-                };
-                if load(first) <= load(second) { first } else { second }
-            }
-            Policy::Key => self.place_of(key, &open),
+            Policy::LeastRequests => self.least_loaded(now, open),
+            Policy::TwoChoices => self.better_of_two(now, open),
+            Policy::Key => self.place_of(now, key, &open),
         };
         self.servers[chosen].pending += 1;
         Some(self.servers[chosen].server.id)
     }
 
-    /// Tells how long an answer took, and whether the server did its work. A request that is refused because it is wrong is a
-    /// success.
+    /// Tells how long an answer took, and whether the server did its work. For a request that is refused because it is wrong, see
+    /// [`Self::rejected`].
     pub fn answered(&mut self, now: Duration, server: u64, took: Duration, succeeded: bool) {
-        let Some(place) = self.place_of_server(server) else { return };
-        if self.servers[place].is_paused(now) {
-            // It says how the server was, and must not count when it returns.
-            return;
+        let Some(place) = self.place_in_use(now, server) else { return };
+        if succeeded {
+            self.servers[place].add_latency(now, took);
+            self.servers[place].errors.count(false);
+        } else {
+            let penalty = self.failure_time();
+            self.servers[place].failed(now, took, penalty);
         }
-        let took = if succeeded { took } else { took.max(self.failure_time()) };
-        let is_broken = self.servers[place].answered(now, took, succeeded);
+        self.eject_if_bad(now, place);
+    }
+
+    /// Tells that the server refused a request as wrong, such as with HTTP's 404. That is no failure, but it counts as taking at least
+    /// the usual time: a server that refuses everything at once gets no more than its share.
+    pub fn rejected(&mut self, now: Duration, server: u64, took: Duration) {
+        let Some(place) = self.place_in_use(now, server) else { return };
+        let usual = self.servers[place].typical_time().or_else(|| self.median(Known::typical_time));
+        let known = &mut self.servers[place];
+        known.errors.count(false);
+        if let Some(usual) = usual {
+            known.add_latency(now, took.max(usual));
+            known.errors.hold(now, usual.saturating_sub(took));
+            self.eject_if_bad(now, place);
+        } else {
+            known.errors.hold(now, FAILURE_TIME / FAILURE_FACTOR);
+        }
+    }
+
+    /// The place of a server, unless it is ejected: its late responses must not count when it returns.
+    fn place_in_use(&self, now: Duration, server: u64) -> Option<usize> {
+        self.place_of_server(server).filter(|place| !self.servers[*place].is_paused(now))
+    }
+
+    fn eject_if_bad(&mut self, now: Duration, place: usize) {
         let is_slow = self.is_slow(place);
         let is_slow = self.servers[place].is_slow_for_long(now, is_slow);
+        let is_other = |(other, known): &(usize, &Known)| *other != place && !known.is_paused(now);
+        let others = self.servers.iter().enumerate().filter(is_other);
+        // Failures that even the best server has are caused by the requests.
+        let usual_rate = others.map(|(_, known)| known.errors.rate).fold(1.0, f64::min);
         let paused = self.servers.iter().filter(|known| known.is_paused(now)).count();
         let may_pause = paused < self.servers.len() / PAUSED_ONE_IN;
-        if may_pause && (is_broken || is_slow) {
+        if may_pause && (is_slow || self.servers[place].is_broken(usual_rate)) {
             self.servers[place].pause(now);
         }
     }
@@ -130,9 +150,12 @@ impl Balancer {
 
     /// Tells that the client gave up after `waited`, without an answer. That counts only if answers usually take less.
     pub fn abandoned(&mut self, now: Duration, server: u64, waited: Duration) {
-        let Some(place) = self.place_of_server(server) else { return };
-        if waited >= self.servers[place].expected(now) {
-            self.answered(now, server, waited, true);
+        let Some(place) = self.place_in_use(now, server) else { return };
+        let known = &self.servers[place];
+        let usual = known.typical_time().or_else(|| self.median(Known::typical_time));
+        if usual.is_some_and(|usual| waited >= usual.max(known.expected(now))) {
+            self.servers[place].add_latency(now, waited);
+            self.eject_if_bad(now, place);
         }
     }
 
@@ -157,14 +180,39 @@ impl Balancer {
         (0..self.servers.len()).filter(|place| is_wanted(&self.servers[*place])).collect()
     }
 
-    /// What a server has to do, including one more request, for its weight.
-    fn load(&self, now: Duration, place: usize, each: Duration) -> f64 {
-        let known = &self.servers[place];
-        each.as_secs_f64() * f64::from(known.pending + 1) / known.weight(now).max(1) as f64
+    /// Draws a server by weight, and keeps it unless another one has less load even with this request. So idle servers, which all
+    /// tie, get requests by their weights.
+    fn least_loaded(&mut self, now: Duration, mut open: Vec<usize>) -> usize {
+        let drawn = self.draw(now, &open);
+        let begin = self.random.below(open.len() as u64) as usize;
+        open.rotate_left(begin);
+        let load = |place: usize, more: f64| {
+            let known = &self.servers[place];
+            (known.load(now) + more) / known.weight(now) as f64
+        };
+        let least = open.into_iter().min_by(|a, b| load(*a, 1.0).total_cmp(&load(*b, 1.0)));
+        least.filter(|least| load(*least, 1.0) <= load(drawn, 0.0)).unwrap_or(drawn)
+    }
+
+    /// Draws two servers by weight, and keeps the first unless the second will respond sooner. Equal idle servers tie, whatever their
+    /// weights, so the draw decides.
+    fn better_of_two(&mut self, now: Duration, mut open: Vec<usize>) -> usize {
+        let first = self.draw(now, &open);
+        open.retain(|place| *place != first);
+        let second = self.draw(now, &open);
+        let (one, other) = (&self.servers[first], &self.servers[second]);
+        let (weight, other_weight) = (one.weight(now) as f64, other.weight(now) as f64);
+        let mut wait = one.load(now) / weight + 1.0 / weight.max(other_weight);
+        let mut other_wait = (other.load(now) + 1.0) / other_weight;
+        if one.is_worse_than(other, now) || other.is_worse_than(one, now) {
+            wait *= one.expected(now).max(LATENCY_MIN).as_secs_f64();
+            other_wait *= other.expected(now).max(LATENCY_MIN).as_secs_f64();
+        }
+        if other_wait < wait { second } else { first }
     }
 
     fn draw(&mut self, now: Duration, open: &[usize]) -> usize {
-        let weight = |place: &usize| self.servers[*place].weight(now).max(1);
+        let weight = |place: &usize| self.servers[*place].weight(now);
         let total = open.iter().map(weight).sum();
         let mut drawn = self.random.below(total);
         let found = open.iter().find(|place| {
@@ -180,7 +228,7 @@ impl Balancer {
     fn next_in_turn(&mut self, now: Duration, open: &[usize]) -> usize {
         let mut total = 0;
         for place in open {
-            let weight = self.servers[*place].weight(now).max(1).cast_signed();
+            let weight = self.servers[*place].weight(now).cast_signed();
             self.servers[*place].credit += weight;
             total += weight;
         }
@@ -190,10 +238,15 @@ impl Balancer {
         chosen
     }
 
-    fn place_of(&self, key: u64, open: &[usize]) -> usize {
+    fn place_of(&self, now: Duration, key: u64, open: &[usize]) -> usize {
+        // A server in slow start takes a growing part of its keys, so that each key moves once.
+        let ramp = |place: &usize| self.servers[*place].ramp_percent(now);
+        let ramp_needed = SplitMix64::new(key).below(open.iter().map(ramp).max().unwrap_or(1));
+        let open: Vec<usize> = open.iter().copied().filter(|it| ramp(it) > ramp_needed).collect();
         let weight = |place: &usize| u64::from(self.servers[*place].server.weight.max(1));
         let weights: u64 = open.iter().map(weight).sum();
-        let pending: u64 = open.iter().map(|place| u64::from(self.servers[*place].pending)).sum();
+        // Errors count in the sum, so that no keys spill over to a server that only looks idle. They push no key off its own server.
+        let pending: u64 = open.iter().map(|place| self.servers[*place].load(now) as u64).sum();
         let has = |place: &&usize, node: NodeId| self.servers[**place].server.id == node.0;
         let has_room = |node: NodeId| {
             let place = open.iter().find(|place| has(place, node));
@@ -278,7 +331,7 @@ mod tests {
 
     #[test]
     fn weights_count() {
-        for policy in [Policy::Random, Policy::RoundRobin, Policy::Key] {
+        for policy in Policy::ALL {
             let shares = shares(&mut Balancer::new(policy, &servers(&[1, 2, 0, 1]), 1), SECOND);
             assert!(shares[&0].abs_diff(250) < 50, "{policy}: {shares:?}");
             assert!(shares[&1].abs_diff(500) < 50, "{policy}: {shares:?}");
@@ -298,10 +351,11 @@ mod tests {
                 balancer.finished(server);
             }
             assert!((1..=5).contains(&failed), "{policy}: {failed}");
+            // Policies that look at the load avoid it before it is ejected.
+            (failed..5).for_each(|_| balancer.answered(SECOND, 3, FAST, false));
             assert!(!shares(&mut balancer, 5 * SECOND).contains_key(&3), "{policy}");
             let (back, later) = (share_of_last(&mut balancer, 7), share_of_last(&mut balancer, 60));
-            // Where a key belongs does not depend on how its server does.
-            assert!(policy == Policy::Key || back < later, "{policy}: {back}, then {later}");
+            assert!(back < later, "{policy}: {back}, then {later}");
             assert!(later > 100, "{policy}: {later}");
         }
     }

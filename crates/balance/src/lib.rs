@@ -4,6 +4,7 @@
 //! request ended. From that alone, a balancer learns which servers are slow or broken: it needs no health checks.
 //!
 //! - Servers that fail several times in a row, or take much longer than the others, get no requests for a while.
+//! - An error never makes a server look fast or idle.
 //! - A server that is new or comes back gets few requests at first, so that its caches fill.
 //!
 //! Three more types protect servers from too many requests: [`Admission`] refuses those that would be answered too late,
@@ -14,11 +15,13 @@
 //! - Equal seeds and equal input give equal answers.
 //!
 //! # Tests
-//! Beside each module. `tests/queues.rs` simulates servers with queues, one of which is slow.
+//! Beside each module. `tests/queues.rs` simulates servers with queues, one of which is slow; `tests/shares.rs` checks
+//! the share of each server under every policy.
 
 mod admission;
 mod balancer;
 mod budget;
+mod errors;
 mod latency;
 mod median;
 mod patience;

@@ -40,6 +40,11 @@ impl Median {
         (self.count > 0).then_some(self.median)
     }
 
+    /// The median, once a single slow answer, such as the first after a start, cannot determine it.
+    pub(crate) fn typical(&self) -> Option<Duration> {
+        (self.count >= 3).then_some(self.median)
+    }
+
     /// The median and the mean, if there were enough answers to compare them with those of another server.
     pub(crate) fn certain(&self) -> Option<[Duration; 2]> {
         (self.count == ANSWERS).then_some([self.median, self.mean])
