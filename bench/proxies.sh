@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Measures `synod proxy` before ten servers on this machine, and compares it with HAProxy.
 #
-#   bench/proxies.sh [SECONDS]
+#   bench/proxies.sh [SECONDS [cpu]]
 #
-# Each run takes so many seconds. HAPROXY and WRK name other binaries than the installed ones (Debian: haproxy, wrk).
+# Each run takes so many seconds. With `cpu`, only the CPU time per request is measured.
+# HAPROXY and WRK name other binaries than the installed ones (Debian: haproxy, wrk).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -76,25 +77,29 @@ measure_cost() {
 cargo build --quiet --release -p synod
 cargo build --quiet --release -p synod-proxy --example http_load
 
-echo "60% of the capacity; then the same with one server that is ten times slower"
-for policy in two-choices least-requests random round-robin haproxy-leastconn haproxy-roundrobin; do
-    for slower in 1 10; do
-        start_servers "$MEAN_MS" "$slower"
-        case "$policy" in
-            haproxy-*) start_haproxy 1 "${policy#haproxy-}" ;;
-            *) start_synod --policy "$policy" ;;
-        esac
-        printf '%-18s slower x%-2s  ' "$policy" "$slower"
-        ask $((CAPACITY * 6 / 10)) 10000
-        stop_all
+measure_latency() {
+    echo "60% of the capacity; then the same with one server that is ten times slower"
+    for policy in two-choices least-requests random round-robin haproxy-leastconn haproxy-roundrobin; do
+        for slower in 1 10; do
+            start_servers "$MEAN_MS" "$slower"
+            case "$policy" in
+                haproxy-*) start_haproxy 1 "${policy#haproxy-}" ;;
+                *) start_synod --policy "$policy" ;;
+            esac
+            printf '%-18s slower x%-2s  ' "$policy" "$slower"
+            ask $((CAPACITY * 6 / 10)) 10000
+            stop_all
+        done
     done
-done
 
-echo "twice the capacity, which is $CAPACITY requests/s; answers after 1 s are of no use"
-start_servers "$MEAN_MS" 1
-start_synod --deadline 1s
-ask $((CAPACITY * 2)) 1000
-stop_all
+    echo "twice the capacity, which is $CAPACITY requests/s; answers after 1 s are of no use"
+    start_servers "$MEAN_MS" 1
+    start_synod --deadline 1s
+    ask $((CAPACITY * 2)) 1000
+    stop_all
+}
+
+[ "${2:-}" = cpu ] || measure_latency
 
 echo "servers that answer at once"
 for _ in 1 2 3; do

@@ -6,20 +6,21 @@
 //! # Invariants
 //! - A request that a server may have seen is sent again only if its method is idempotent and it has no body.
 //! - A client gets one answer, whole or cut off, never one that is put together from two.
+//! - A complete request reaches its server, even if the client does not wait for the response.
+//! - `hyper` parses and frames all HTTP.
 //!
 //! # Tests
 //! Headers are tested beside their module. `tests/suite/` has real clients and servers on loopback.
 
 mod address;
 mod answer;
-mod direct;
-mod framing;
+mod client_stream;
 mod headers;
 mod http1;
 pub mod limits;
 mod pool;
 mod proxy;
-mod rest;
+mod screening;
 mod sender;
 mod server_stream;
 mod service;
@@ -27,6 +28,7 @@ mod settings;
 mod sockets;
 mod tcp;
 mod upload;
+mod upstream;
 mod worker;
 
 pub use proxy::Proxy;

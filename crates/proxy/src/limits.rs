@@ -14,8 +14,31 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
 /// send a byte now and then cannot hold many connections for nothing.
 pub const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Larger requests are passed on as they arrive, which costs more processor time.
-pub const SIMPLE_REQUEST_BYTES_MAX: usize = 16 << 10;
+/// How long the body of a request waits for the server's `100 Continue`. Servers that never send one delay such uploads by this much.
+pub const CONTINUE_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Header lines in a request or response of HTTP/1: several times the cookies that browsers store for one host.
+pub const HEADERS_MAX: usize = 1000;
+
+/// How long a response of unknown length may pause after its client has sent FIN. Such a client has usually left a stream of events, but
+/// may still be reading.
+pub const HALF_CLOSED_PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// The interval of probes to a client that has sent FIN before its response began. It is longer than a round trip, so the second probe
+/// shows whether the client is gone.
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How much is read from a client only to see whether FIN follows. One that sends more is still there.
+pub const READ_AHEAD_BYTES_MAX: usize = 512;
+
+/// How long the rest of a refused upload is discarded before the connection closes: many clients read only after they have sent everything.
+pub const LINGER_MAX: Duration = Duration::from_secs(30);
+/// How long such an upload may pause: a few round trips.
+pub const LINGER_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// A response that is cut off counts as a failure, unless it has made progress for this long. A stream may last for hours, and the balancer
+/// cannot wait for its end.
+pub const SUCCESS_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a server may take to accept a connection. One that is alive answers in a round trip, and one repetition of a lost packet
 /// takes a second.
@@ -27,8 +50,15 @@ pub const IDLE_CONNECTIONS_MAX: usize = 256;
 /// How long an unused connection is kept. Many servers close them after 5 s or more, which is noticed.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How many servers are asked for one request, the first included. If three cannot answer, the fault is rarely theirs.
+/// The same for a request that cannot be retried if the server closes the connection just then. Servers wait for a second or more, which
+/// leaves room for a long round trip.
+pub const IDLE_TIMEOUT_WITHOUT_RETRY: Duration = Duration::from_millis(250);
+
+/// How many servers may see one request, the first included. If three cannot answer, the fault is rarely theirs.
 pub const ATTEMPTS_MAX: usize = 3;
+
+/// How many servers are tried for one request, including those that cannot be reached: enough to find a live one after a zone has failed.
+pub const SERVERS_TRIED_MAX: usize = 16;
 
 /// After so long without a byte, the other end is asked whether it is still there, at this interval and so many times: a machine that has
 /// vanished is noticed after a minute.

@@ -1,6 +1,7 @@
 //! The servers of a proxy, and what all its threads know of them.
 
 use crate::address::number;
+use crate::limits::{ATTEMPTS_MAX, SERVERS_TRIED_MAX, SUCCESS_AFTER};
 use crate::upload::Sent;
 use crate::{Settings, Target};
 use rustix::io::Errno;
@@ -139,24 +140,28 @@ impl Service {
             return None;
         }
         state.budget.add_request();
-        Some(Admitted { service: Arc::clone(self), sent: sent.clone() })
+        Some(Admitted { service: Arc::clone(self), sent: sent.clone(), has_failed: false })
     }
 
-    /// Chooses a server, of those that have not been tried if possible. `sent` tells when the request has been sent, if that can take
-    /// long.
+    /// Chooses a server, of those that have not been tried if possible, and adds it to them. Returns `None` after too many. `sent` tells
+    /// when the request has been sent, if that can take long.
     pub(crate) fn choose(
         self: &Arc<Self>,
         key: u64,
-        tried: &[u64],
+        tried: &mut Vec<u64>,
         sent: Option<&Sent>,
     ) -> Option<Attempt> {
         let now = self.begun.elapsed();
         let mut state = self.state();
+        if tried.len() >= state.servers.len().clamp(ATTEMPTS_MAX, SERVERS_TRIED_MAX) {
+            return None;
+        }
         let server = state.balancer.choose(now, key, tried)?;
+        tried.push(server);
         let address = Arc::clone(&state.servers[&server].address);
         let service = Arc::clone(self);
         let (begun, sent) = (Instant::now(), sent.cloned());
-        Some(Attempt { service, server, address, begun, sent, has_answered: false })
+        Some(Attempt { service, server, address, begun, sent, stage: Stage::Waiting })
     }
 
     /// Whether a request may be sent once more.
@@ -174,12 +179,14 @@ impl Service {
 pub(crate) struct Admitted {
     service: Arc<Service>,
     sent: Sent,
+    pub(crate) has_failed: bool,
 }
 
 impl Drop for Admitted {
     fn drop(&mut self) {
-        let now = self.service.begun.elapsed();
-        self.service.state().admission.finished(now, self.sent.elapsed());
+        let (now, took) = (self.service.begun.elapsed(), self.sent.elapsed());
+        let admission = &mut self.service.state().admission;
+        if self.has_failed { admission.failed(now, took) } else { admission.finished(now, took) }
     }
 }
 
@@ -190,7 +197,19 @@ pub(crate) struct Attempt {
     pub(crate) address: Arc<str>,
     begun: Instant,
     sent: Option<Sent>,
-    has_answered: bool,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Waiting,
+    /// A response began `at` that time, after `took`. It is a success unless it is cut off.
+    Responding {
+        at: Instant,
+        took: Duration,
+    },
+    /// The balancer knows the outcome.
+    Recorded,
 }
 
 impl Attempt {
@@ -203,33 +222,72 @@ impl Attempt {
     /// Takes note that there is no connection to the server, unless this process is the reason.
     pub(crate) fn not_reached(&mut self, error: &io::Error) {
         debug!(server = %self.address, "cannot connect: {error}");
-        let own = [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error);
+        let own =
+            [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM].map(Errno::raw_os_error);
         if error.raw_os_error().is_none_or(|code| !own.contains(&code)) {
-            self.answered(false);
+            self.failed();
         }
     }
 
-    /// Takes note of the answer, or that there will be none.
-    pub(crate) fn answered(&mut self, succeeded: bool) {
-        self.has_answered = true;
-        let (now, took) = (self.service.begun.elapsed(), self.waited());
+    /// Records a failure of the server.
+    pub(crate) fn failed(&mut self) {
+        let took = match self.stage {
+            Stage::Responding { took, .. } => took,
+            Stage::Waiting | Stage::Recorded => self.waited(),
+        };
+        self.stage = Stage::Recorded;
         let mut state = self.service.state();
-        state.balancer.answered(now, self.server, took, succeeded);
-        if succeeded {
-            state.patience.answered(took);
+        state.balancer.answered(self.service.begun.elapsed(), self.server, took, false);
+        state.count(self.server, false);
+    }
+
+    /// Records that the server refused the request as wrong.
+    pub(crate) fn rejected(&mut self) {
+        self.stage = Stage::Recorded;
+        let mut state = self.service.state();
+        state.balancer.rejected(self.service.begun.elapsed(), self.server, self.waited());
+        state.count(self.server, true);
+    }
+
+    /// Notes that a response has begun which is no error.
+    pub(crate) fn responded(&mut self) {
+        self.stage = Stage::Responding { at: Instant::now(), took: self.waited() };
+    }
+
+    /// Notes that the response goes on.
+    pub(crate) fn progressed(&mut self) {
+        if matches!(self.stage, Stage::Responding { at, .. } if at.elapsed() >= SUCCESS_AFTER) {
+            self.succeeded();
         }
-        state.count(self.server, succeeded);
+    }
+
+    /// Records the response as a success, unless its outcome is recorded already.
+    pub(crate) fn succeeded(&mut self) {
+        let Stage::Responding { took, .. } = self.stage else { return };
+        self.stage = Stage::Recorded;
+        let mut state = self.service.state();
+        state.balancer.answered(self.service.begun.elapsed(), self.server, took, true);
+        state.patience.answered(took);
+        state.count(self.server, true);
+    }
+
+    /// Records the response as a failure, unless its outcome is recorded already or the client's upload broke it.
+    pub(crate) fn cut_off(&mut self) {
+        if self.stage != Stage::Recorded && !self.sent.as_ref().is_some_and(Sent::is_broken) {
+            self.failed();
+        }
     }
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        if !self.has_answered && self.sent.as_ref().is_some_and(Sent::is_refused) {
-            self.answered(false);
+        if self.stage == Stage::Waiting && self.sent.as_ref().is_some_and(Sent::is_refused) {
+            self.failed();
         }
+        self.succeeded();
         let (now, waited) = (self.service.begun.elapsed(), self.waited());
         let mut state = self.service.state();
-        if !self.has_answered {
+        if self.stage == Stage::Waiting {
             if waited >= self.service.settings.deadline.mul_f64(LATE_PART) {
                 state.balancer.timed_out(now, self.server, waited);
                 state.count(self.server, false);

@@ -58,6 +58,8 @@ pub struct Settings {
     pub header_timeout: Duration,
     /// How long the body of a request may stand still on its way to a server.
     pub upload_pause_max: Duration,
+    /// How long a server may take to accept or refuse a request with `Expect: 100-continue`, before it gets the body anyway.
+    pub continue_timeout: Duration,
     /// Whether to ask a second server if the first one takes longer than usual.
     pub hedges: bool,
     /// How many clients may be connected, and how many requests may be in progress. Each takes a file of the process.
@@ -73,6 +75,7 @@ impl Default for Settings {
             deadline: Duration::from_secs(30),
             header_timeout: crate::limits::HEADER_TIMEOUT,
             upload_pause_max: crate::limits::UPLOAD_PAUSE_MAX,
+            continue_timeout: crate::limits::CONTINUE_TIMEOUT,
             hedges: false,
             connections_max: crate::limits::CONNECTIONS_MAX,
         }

@@ -1,30 +1,56 @@
 //! Passes on the bytes of connections.
 
 use crate::address::number;
-use crate::limits::ATTEMPTS_MAX;
-use crate::service::Service;
+use crate::limits::SUCCESS_AFTER;
+use crate::service::{Attempt, Service};
 use crate::sockets::connect;
+use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
-use tokio::io::copy_bidirectional;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tokio::io::{AsyncWriteExt, copy};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 /// Connects a client with a server, until both have closed their side.
-pub(crate) async fn pass(service: Arc<Service>, client: IpAddr, mut stream: TcpStream) {
+pub(crate) async fn pass(service: Arc<Service>, client: IpAddr, stream: TcpStream) {
     let key = number(client.to_canonical().to_string().as_bytes());
     let mut tried = Vec::new();
-    while tried.len() < ATTEMPTS_MAX {
-        let Some(mut attempt) = service.choose(key, &tried, None) else { return };
-        tried.push(attempt.server);
-        let connected = connect(&attempt.address).await;
-        match connected {
-            Ok(mut server) => {
-                attempt.answered(true);
+    while let Some(mut attempt) = service.choose(key, &mut tried, None) {
+        match connect(&attempt.address).await {
+            Ok(server) => {
+                attempt.responded();
                 // Either side may end the connection in any way.
-                let _ = copy_bidirectional(&mut stream, &mut server).await;
+                let _ = relay(stream, server, attempt).await;
                 return;
             }
             Err(error) => attempt.not_reached(&error),
         }
     }
+}
+
+/// A server that closes at once, without a byte and before the client does, has failed: port forwarders do that for a dead process.
+async fn relay(
+    mut client: TcpStream,
+    mut server: TcpStream,
+    mut attempt: Attempt,
+) -> io::Result<()> {
+    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
+        (client.split(), server.split());
+    let has_client_closed = AtomicBool::new(false);
+    let requests = async {
+        copy(&mut from_client, &mut to_server).await?;
+        has_client_closed.store(true, Relaxed);
+        to_server.shutdown().await
+    };
+    let responses = async {
+        let first = timeout(SUCCESS_AFTER, from_server.peek(&mut [0])).await;
+        if matches!(first, Ok(Ok(0) | Err(_))) && !has_client_closed.load(Relaxed) {
+            attempt.cut_off();
+        }
+        attempt.succeeded();
+        copy(&mut from_server, &mut to_client).await?;
+        to_client.shutdown().await
+    };
+    tokio::try_join!(biased; responses, requests).map(|_| ())
 }

@@ -1,12 +1,13 @@
 //! The body of a request, on its way from a client to a server.
 
 use bytes::Bytes;
+use http::{Request, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -24,6 +25,8 @@ struct State {
     awaits_client: AtomicBool,
     /// Whether it was given up because the server did not take it.
     is_refused: AtomicBool,
+    /// Whether the client did not send what it had announced.
+    is_broken: AtomicBool,
 }
 
 /// Why a request cannot wait any longer.
@@ -35,11 +38,14 @@ pub(crate) enum Late {
 }
 
 impl Sent {
-    /// For a request that is sent at once.
-    pub(crate) fn now() -> Self {
-        let sent = Self::default();
-        sent.set();
-        sent
+    /// Whether nothing more will be sent.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.at.get().is_some()
+    }
+
+    /// Whether the client did not send what it had announced.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.0.is_broken.load(Relaxed)
     }
 
     /// How long ago that was; zero before.
@@ -76,6 +82,8 @@ impl Sent {
 pub(crate) struct Upload {
     body: Option<Incoming>,
     sent: Sent,
+    /// Completes when the body may be read.
+    permission: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Upload {
@@ -84,11 +92,26 @@ impl Upload {
         if body.is_none() {
             sent.set();
         }
-        Self { body, sent }
+        Self { body, sent, permission: None }
+    }
+
+    /// Holds the body back until the server says `100 Continue`, or has not for `wait_max`. `hyper` sends the client its own
+    /// `100 Continue` when the body is first read, so a server can refuse an upload before it begins.
+    pub(crate) fn await_continue(request: &mut Request<Self>, wait_max: Duration) {
+        let continues = Arc::new(Notify::new());
+        let notify = Arc::clone(&continues);
+        hyper::ext::on_informational(request, move |response| {
+            if response.status() == StatusCode::CONTINUE {
+                notify.notify_one();
+            }
+        });
+        request.body_mut().permission = Some(Box::pin(async move {
+            let _ = timeout(wait_max, continues.notified()).await;
+        }));
     }
 
     pub(crate) fn none() -> Self {
-        Self { body: None, sent: Sent::default() }
+        Self { body: None, sent: Sent::default(), permission: None }
     }
 }
 
@@ -100,10 +123,17 @@ impl Body for Upload {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let Self { body, sent } = self.get_mut();
+        let Self { body, sent, permission } = self.get_mut();
+        if let Some(waiting) = permission {
+            ready!(waiting.as_mut().poll(context));
+            *permission = None;
+        }
         let Some(body) = body else { return Poll::Ready(None) };
         let polled = Pin::new(&mut *body).poll_frame(context);
         sent.0.awaits_client.store(polled.is_pending(), Relaxed);
+        if matches!(polled, Poll::Ready(Some(Err(_)))) {
+            sent.0.is_broken.store(true, Relaxed);
+        }
         if polled.is_ready() {
             sent.0.progress.notify_one();
         }

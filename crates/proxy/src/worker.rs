@@ -1,24 +1,23 @@
 //! A thread that serves clients.
 
-use crate::direct::{self, Served};
+use crate::client_stream::ClientStream;
 use crate::http1::{Http, Tunnel};
 use crate::limits::{
-    HEADER_BYTES_MAX, IDLE_TIMEOUT, KEEP_ALIVE_AFTER, STREAM_BYTES_MAX, STREAMS_BYTES_MAX,
-    STREAMS_MAX,
+    HEADER_BYTES_MAX, HEADERS_MAX, IDLE_TIMEOUT, KEEP_ALIVE_AFTER, STREAM_BYTES_MAX,
+    STREAMS_BYTES_MAX, STREAMS_MAX,
 };
 use crate::pool::Pool;
-use crate::rest::Rest;
-use crate::sender::Sender;
 use crate::service::Service;
 use crate::{Mode, tcp};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
+use std::error::Error;
 use std::net::{IpAddr, TcpStream as StdStream};
 use std::sync::Arc;
 use synod_tls::limits::HANDSHAKE_TIMEOUT;
-use synod_tls::{HandshakeError, ServerTls};
+use synod_tls::{HandshakeError, ServerTls, Stream};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc, watch};
@@ -41,41 +40,38 @@ pub(crate) async fn serve(
     mut accepted: mpsc::UnboundedReceiver<Accepted>,
     stop: watch::Receiver<bool>,
 ) {
-    let (pool, idle) = (Pool::default(), Pool::default());
+    let pool = Pool::default();
     let mut clients = JoinSet::new();
     let mut looks = interval(IDLE_TIMEOUT);
     loop {
         tokio::select! {
             next = accepted.recv() => {
                 let Some((stream, address, permit)) = next else { break };
-                let client = serve_client(service.clone(), (pool.clone(), idle.clone()), stream, address, stop.clone());
+                let client = serve_client(service.clone(), pool.clone(), stream, address, stop.clone());
                 clients.spawn(async move {
                     client.await;
                     drop(permit);
                 });
             }
             Some(_) = clients.join_next() => {}
-            _ = looks.tick() => {
-                pool.expire();
-                idle.expire();
-            }
+            _ = looks.tick() => pool.expire(),
         }
     }
     while clients.join_next().await.is_some() {}
 }
 
 /// Waits until the proxy stops.
-pub(crate) async fn stopping(stop: &mut watch::Receiver<bool>) {
+async fn stopping(stop: &mut watch::Receiver<bool>) {
     // Without a sender, the proxy is gone.
     let _ = stop.wait_for(|stops| *stops).await;
 }
 
 async fn serve_client(
     service: Arc<Service>,
-    (pool, idle): (Pool<Sender>, Pool<TcpStream>),
+    pool: Pool,
     stream: StdStream,
     client: IpAddr,
-    mut stop: watch::Receiver<bool>,
+    stop: watch::Receiver<bool>,
 ) {
     let stream = match TcpStream::from_std(stream) {
         Ok(stream) => stream,
@@ -84,62 +80,71 @@ async fn serve_client(
     if service.settings.mode == Mode::Tcp {
         return tcp::pass(service, client, stream).await;
     }
-    let (tunnel, client_text) = (Tunnel::default(), client.to_canonical().to_string().into());
-    let (hedges, tls) = (service.settings.hedges, service.tls.clone());
-    let header_timeout = service.settings.header_timeout;
-    let http = Http { service, pool, client, client_text, tunnel: tunnel.clone() };
-    if let Some(tls) = tls {
-        return serve_encrypted(http, &tls, stream, stop).await;
-    }
-    let stream = if hedges {
-        Rest::new(stream, Vec::new())
-    } else {
-        match direct::serve(&http, &idle, stream, &stop).await {
-            Ok(Served::LeftOver(stream, read)) => Rest::new(stream, read),
-            Ok(Served::Ended) => return,
-            Err(error) => return debug!(%client, "a connection ended: {error}"),
-        }
+    let stream = match &service.tls {
+        Some(tls) => handshake(tls, stream, client).await,
+        None => Some(stream.into()),
     };
-    let answer = service_fn(move |request| http.clone().answer(request));
-    let mut connection = std::pin::pin!(
-        http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(header_timeout)
-            .serve_connection(TokioIo::new(stream), answer)
-            .with_upgrades()
-    );
-    let served = tokio::select! {
-        served = &mut connection => served,
-        () = stopping(&mut stop) => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
+    let Some(stream) = stream.map(ClientStream::new) else { return };
+    let (tunnel, is_encrypted) = (Tunnel::default(), service.tls.is_some());
+    let http = Http { service, pool, client, stream: stream.clone(), tunnel: tunnel.clone() };
+    let served = match is_encrypted {
+        true => serve_any_version(http, stop).await,
+        false => serve_http1(http, stop).await.map_err(Into::into),
     };
     match served {
         Ok(()) => tunnel.ended().await,
         Err(error) => debug!(%client, "a connection ended: {error}"),
     }
+    stream.linger().await;
 }
 
-async fn serve_encrypted(
-    http: Http,
-    tls: &ServerTls,
-    stream: TcpStream,
-    mut stop: watch::Receiver<bool>,
-) {
-    let (client, tunnel) = (http.client, http.tunnel.clone());
-    let header_timeout = http.service.settings.header_timeout;
-    let stream = match timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await {
-        Ok(Ok(stream)) => stream,
+async fn handshake(tls: &ServerTls, stream: TcpStream, client: IpAddr) -> Option<Stream> {
+    match timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await {
+        Ok(Ok(stream)) => return Some(stream),
         Ok(Err(HandshakeError::NotTls(Some(mut stream)))) => {
             // What is not read would make the system drop the answer. The client is gone if that fails.
             let _ = stream.try_read(&mut [0; READ_BYTES]);
             let _ = stream.write_all(NOT_ENCRYPTED).await;
-            return;
         }
-        Ok(Err(error)) => return debug!(%client, "no handshake: {error}"),
-        Err(_) => return debug!(%client, "no handshake in time"),
+        Ok(Err(error)) => debug!(%client, "no handshake: {error}"),
+        Err(_) => debug!(%client, "no handshake in time"),
+    }
+    None
+}
+
+/// Sets the options of HTTP/1 on either of `hyper`'s builders, which share no trait.
+macro_rules! set_up_http1 {
+    ($builder:expr, $header_timeout:expr) => {
+        $builder
+            .timer(TokioTimer::new())
+            .header_read_timeout($header_timeout)
+            .max_headers(HEADERS_MAX)
+            .preserve_header_case(true)
+            .half_close(true)
     };
+}
+
+async fn serve_http1(http: Http, mut stop: watch::Receiver<bool>) -> hyper::Result<()> {
+    let (stream, header_timeout) = (http.stream.clone(), http.service.settings.header_timeout);
+    let answer = service_fn(move |request| http.clone().answer(request));
+    let mut connection = std::pin::pin!(
+        set_up_http1!(http1::Builder::new(), header_timeout)
+            .serve_connection(TokioIo::new(stream), answer)
+            .with_upgrades()
+    );
+    tokio::select! {
+        served = &mut connection => return served,
+        () = stopping(&mut stop) => {}
+    }
+    connection.as_mut().graceful_shutdown();
+    connection.await
+}
+
+async fn serve_any_version(
+    http: Http,
+    mut stop: watch::Receiver<bool>,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let (stream, header_timeout) = (http.stream.clone(), http.service.settings.header_timeout);
     let requests = Arc::new(Notify::new());
     let begun = Arc::clone(&requests);
     let answer = service_fn(move |request| {
@@ -147,7 +152,7 @@ async fn serve_encrypted(
         http.clone().answer(request)
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(header_timeout);
+    set_up_http1!(builder.http1(), header_timeout);
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -159,21 +164,12 @@ async fn serve_encrypted(
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), answer);
     let mut connection = std::pin::pin!(connection);
     let unused = async { while timeout(header_timeout, requests.notified()).await.is_ok() {} };
-    let served = tokio::select! {
-        served = &mut connection => Some(served),
-        () = stopping(&mut stop) => None,
-        () = unused => None,
-    };
-    let served = match served {
-        Some(served) => served,
-        None => {
-            // Requests in progress are still answered.
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    match served {
-        Ok(()) => tunnel.ended().await,
-        Err(error) => debug!(%client, "a connection ended: {error}"),
+    tokio::select! {
+        served = &mut connection => return served,
+        () = stopping(&mut stop) => {}
+        () = unused => {}
     }
+    // Requests in progress are still answered.
+    connection.as_mut().graceful_shutdown();
+    connection.await
 }

@@ -32,7 +32,7 @@ async fn a_request_arrives_as_it_was_sent() {
     let proxy = proxy(Settings::default(), &[serve(describe).await]);
     let got = request(&proxy, "POST", "some text").await;
     let expected = "POST /a?b HTTP/1.1\nhost: x\ncontent-length: 9\nx-forwarded-for: 127.0.0.1\n\
-                    x-forwarded-proto: http\n\nsome text";
+                    x-forwarded-proto: http\nvia: 1.1 synod\n\nsome text";
     assert_eq!(got, (200, expected.to_owned()));
 }
 
@@ -337,55 +337,6 @@ async fn a_server_that_hangs_is_left_out() {
     }
     assert!((1..20).contains(&late), "{late}");
     assert!(proxy.servers()[0].is_left_out);
-}
-
-/// What a client sees of an answer, without headers that concern the connection and the time.
-fn essence(answer: &str) -> (String, BTreeSet<String>, String) {
-    let (head, body) = answer.split_once("\r\n\r\n").expect("an answer");
-    let (status, headers) = head.split_once("\r\n").unwrap_or((head, ""));
-    let of_connection = ["date:", "connection:", "transfer-encoding:"];
-    let is_kept = |line: &String| !of_connection.iter().any(|name| line.starts_with(name));
-    let headers = headers.lines().map(str::to_lowercase).filter(is_kept).collect();
-    (status[..12].to_owned(), headers, body.to_owned())
-}
-
-#[tokio::test]
-async fn simple_requests_are_answered_like_all_others() {
-    let requests = [
-        "GET /a?b HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",
-        "HEAD / HTTP/1.1\r\nHost: x\r\nconnection: close\r\nX-Forwarded-For: 1.2.3.4\r\n\r\n",
-        "POST / HTTP/1.1\r\nHost: x\r\nconnection: close\r\ncontent-length: 4\r\n\r\n\r\n\r\n",
-        "DELETE / HTTP/1.1\r\nHost: x\r\nconnection: close\r\nkeep-alive: 5\r\nte: gzip\r\n\r\n",
-        "BREW / HTTP/1.1\r\nHost: x\r\nconnection: close\r\n\r\n",
-        "GET / HTTP/1.1\r\nHost: x\r\nHost: y\r\nconnection: close\r\n\r\n",
-        "GET  / HTTP/1.1\r\n\r\n",
-    ];
-    let answers = [
-        "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nX-Own: a\r\nKeep-Alive: timeout=5\r\n\r\ntext",
-        "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4\r\ntext\r\n0\r\n\r\n",
-        "HTTP/1.1 204 No Content\r\n\r\n",
-        "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n",
-        "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok",
-        "HTTP/1.1 500 Oh\r\ncontent-length: 2\r\nconnection: close\r\n\r\nno",
-        "HTTP/1.1 503 Away\r\ncontent-length: 2\r\n\r\nno",
-        "HTTP/1.1 200 OK\r\ncontent-length: +4\r\n\r\ntext",
-        "nonsense\r\n\r\n",
-    ];
-    for answer in answers {
-        for request in requests {
-            let mut seen = Vec::new();
-            // With a second server for slow answers, no request is simple.
-            for hedges in [true, false] {
-                let (server, mut requests) = serve_raw(answer, false).await;
-                let proxy = proxy(Settings { hedges, ..Settings::default() }, &[server]);
-                let answered = essence(&exchange(&proxy, request).await);
-                let sent = requests.try_recv().unwrap_or_default();
-                let sent: BTreeSet<String> = sent.lines().map(str::to_lowercase).collect();
-                seen.push((answered, sent));
-            }
-            assert_eq!(seen[0], seen[1], "{request:?}, {answer:?}");
-        }
-    }
 }
 
 #[tokio::test]

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+mod endings;
+mod errors;
+mod gateway;
 mod http1;
 mod servers;
 mod tcp;

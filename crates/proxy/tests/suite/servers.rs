@@ -131,3 +131,66 @@ pub(crate) async fn serve_raw(
     });
     (target(address), seen)
 }
+
+/// A server whose connections the test handles itself.
+pub(crate) struct Manual(TcpListener);
+
+impl Manual {
+    pub(crate) async fn start() -> Self {
+        Self(TcpListener::bind("127.0.0.1:0").await.unwrap())
+    }
+
+    pub(crate) fn target(&self) -> Target {
+        target(self.0.local_addr().unwrap())
+    }
+
+    /// The next new connection, and the head of its first request.
+    pub(crate) async fn request(&self) -> (TcpStream, String) {
+        let (mut stream, _) = patiently(self.0.accept()).await.unwrap();
+        let head = read_head(&mut stream).await;
+        (stream, head)
+    }
+}
+
+/// A proxy whose clients all share one pool of connections.
+pub(crate) fn proxy_on_one_thread(settings: Settings, servers: &[Target]) -> Proxy {
+    let listener = StdListener::bind("127.0.0.1:0").unwrap();
+    let proxy = Proxy::start(listener, settings, None, 1, 1).unwrap();
+    proxy.set_servers(servers);
+    proxy
+}
+
+/// Sends this over a new connection.
+pub(crate) async fn send(proxy: &Proxy, sent: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
+    stream.write_all(sent.as_bytes()).await.unwrap();
+    stream
+}
+
+/// Reads up to an empty line, and no further.
+pub(crate) async fn read_head(stream: &mut TcpStream) -> String {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(patiently(stream.read_u8()).await.unwrap());
+    }
+    String::from_utf8(head).unwrap()
+}
+
+/// Reads until the connection is closed.
+pub(crate) async fn read_rest(stream: &mut TcpStream) -> std::io::Result<String> {
+    let mut rest = String::new();
+    patiently(stream.read_to_string(&mut rest)).await.map(|_| rest)
+}
+
+pub(crate) async fn patiently<T>(future: impl Future<Output = T>) -> T {
+    timeout(PATIENCE, future).await.expect("it happens soon or never")
+}
+
+pub(crate) async fn until(condition: impl Fn() -> bool) {
+    patiently(async {
+        while !condition() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+}

@@ -33,3 +33,15 @@ async fn without_servers_a_connection_is_closed() {
     assert_eq!(exchange(&proxy(settings(), &[]), "").await, "");
     assert_eq!(exchange(&proxy(settings(), &[absent()]), "").await, "");
 }
+
+#[tokio::test]
+async fn a_server_that_accepts_and_closes_at_once_has_failed() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = proxy(settings(), &[target(listener.local_addr().unwrap())]);
+    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+    for _ in 0..5 {
+        assert_eq!(exchange(&proxy, "").await, "");
+    }
+    // On a busy machine, one may take longer than "at once".
+    assert!(proxy.servers()[0].failures > 0);
+}

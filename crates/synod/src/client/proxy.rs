@@ -23,9 +23,9 @@ use tracing::{info, warn};
 
 /// Notes for the help of `synod proxy`.
 pub(super) const HELP: &str = "\
-Passes each request on to the server that will probably answer first. Servers that fail or are slow get no
-requests for a while. A request that a server may have seen is sent again only if that does no harm: GET,
-HEAD, OPTIONS, PUT and DELETE without a body.
+Passes each request on to the server that will probably answer first. Servers that fail (5xx, lost connections)
+or are slow are ejected for a while. A request that a server may have seen is retried only if that does no
+harm: GET, HEAD, OPTIONS, TRACE, PUT and DELETE without a body.
 
 Policies:
   two-choices     of two random servers, the one that answers sooner and has less to do
