@@ -3,11 +3,22 @@
 //! A server of a service is a key under `NAME/`, attached to a lease, with the value that etcd's packages for Go use
 //! (`go.etcd.io/etcd/client/v3/naming`). So gRPC programs in Go find these servers, and their servers are found here.
 
-use crate::{Client, Error, Get, Keys, Loss, Put, Session, SessionOptions, Watch, Watcher};
+mod registration;
+
+use crate::{Client, Error, Get, Keys, Watch, Watcher};
 use bytes::Bytes;
+pub use registration::Registration;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use synod_api::mvccpb::{Event, event::EventType};
+use std::time::Duration;
+use synod_api::mvccpb::{Event, KeyValue, event::EventType};
+use tokio::time::{Instant, timeout_at};
+
+/// How often what a watch has reported is compared with the keys. A watch does not notice that its cluster was recreated or restored: it
+/// waits for revisions of the old one.
+const VERIFY_INTERVAL: Duration = Duration::from_secs(5);
+/// How long servers stay listed that such a cluster does not know: three times as long as they take to notice it and register again.
+const REREGISTRATION_GRACE: Duration = Duration::from_secs(15);
 
 /// A server of a service.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -40,44 +51,7 @@ impl Instance {
     }
 }
 
-/// A server that is registered until its session ends.
-#[derive(Debug)]
-pub struct Registration {
-    session: Session,
-}
-
-impl Registration {
-    /// Waits until the server is not registered any more, because the cluster could not be reached for long.
-    pub async fn lost(&self) -> Loss {
-        Loss::Session(self.session.expired().await)
-    }
-
-    /// Removes the server from its service.
-    ///
-    /// # Errors
-    /// The cluster may list it until its lease expires.
-    pub async fn end(self) -> Result<(), Error> {
-        self.session.close().await
-    }
-}
-
 impl Client {
-    /// Registers a server. If this process ends, the cluster removes it after the time to live in `options`.
-    ///
-    /// # Errors
-    /// No member could do it in time, or the cluster refused.
-    pub async fn register(
-        &self,
-        service: &str,
-        instance: &Instance,
-        options: SessionOptions,
-    ) -> Result<Registration, Error> {
-        let session = self.session(options).await?;
-        let key = format!("{service}/{}", instance.address);
-        self.put_with(Put::new(key, instance.encode()).lease(session.lease())).await?;
-        Ok(Registration { session })
-    }
-
     /// Returns the servers of a service, and follows their changes.
     ///
     /// # Errors
@@ -85,56 +59,132 @@ impl Client {
     pub async fn instances(&self, service: &str) -> Result<Instances, Error> {
         let prefix = Bytes::from(format!("{service}/"));
         let read = self.get(Get::prefix(prefix.clone())).await?;
-        let known = |kv: synod_api::mvccpb::KeyValue| Some((kv.key, Instance::decode(&kv.value)?));
-        let known = read.kvs.into_iter().filter_map(known).collect();
-        let watcher = self.watch(Watch::new(Keys::prefix(prefix)).from(read.revision + 1)).await?;
-        Ok(Instances { client: self.clone(), service: service.to_owned(), known, watcher })
+        let watcher = self.watch_after(&prefix, read.revision).await?;
+        Ok(Instances {
+            client: self.clone(),
+            known: servers(&prefix, read.kvs),
+            prefix,
+            watcher,
+            verify_at: Instant::now() + VERIFY_INTERVAL,
+            forgotten: Servers::new(),
+            grace_ends_at: Instant::now(),
+        })
     }
+
+    async fn watch_after(&self, prefix: &Bytes, revision: i64) -> Result<Watcher, Error> {
+        self.watch(Watch::new(Keys::prefix(prefix.clone())).from(revision + 1)).await
+    }
+}
+
+/// Servers by their keys.
+type Servers = BTreeMap<Bytes, Instance>;
+
+/// The server that a key under `prefix` describes, unless it belongs to a service with a longer name, as `web/admin` is for `web`.
+fn server(prefix: &[u8], kv: &KeyValue) -> Option<Instance> {
+    let (instance, name) = (Instance::decode(&kv.value)?, kv.key.strip_prefix(prefix)?);
+    let slash = name.iter().position(|byte| *byte == b'/');
+    // Programs in Go may end a key with a URL or a socket's path.
+    let is_own = slash.is_none_or(|slash| name[..slash].ends_with(b":"))
+        || name.starts_with(instance.address.as_bytes());
+    is_own.then_some(instance)
+}
+
+fn servers(prefix: &[u8], kvs: Vec<KeyValue>) -> Servers {
+    kvs.into_iter().filter_map(|kv| server(prefix, &kv).map(|it| (kv.key, it))).collect()
 }
 
 /// The servers of a service.
 #[derive(Debug)]
 pub struct Instances {
     client: Client,
-    service: String,
-    known: BTreeMap<Bytes, Instance>,
+    prefix: Bytes,
+    known: Servers,
     watcher: Watcher,
+    verify_at: Instant,
+    /// Servers of an earlier cluster, which probably still run. They count until `grace_ends_at`.
+    forgotten: Servers,
+    grace_ends_at: Instant,
 }
 
 impl Instances {
     /// The servers, as far as this client has heard, ordered by address.
     #[must_use]
     pub fn current(&self) -> Vec<Instance> {
-        let mut all: Vec<Instance> = self.known.values().cloned().collect();
-        all.sort();
+        let mut all: Vec<Instance> =
+            self.known.values().chain(self.forgotten.values()).cloned().collect();
+        // The sort is stable, so the newest registration of an address comes before those on standby keys.
+        all.sort_by(|one, other| one.address.cmp(&other.address));
         all.dedup_by(|one, other| one.address == other.address);
         all
     }
 
-    /// Waits until servers have come or gone, without a time limit and across lost members.
+    /// Waits until servers have come or gone, without a time limit and across lost members. If the cluster is recreated or restored,
+    /// this follows the new one, and gives the known servers 15 s to register there.
     ///
     /// # Errors
     /// The cluster refused.
     pub async fn changed(&mut self) -> Result<(), Error> {
         let before = self.current();
         while self.current() == before {
-            match self.watcher.next().await {
-                Ok(changes) => changes.events.into_iter().for_each(|event| self.apply(event)),
+            let next = match Instant::now() < self.verify_at {
+                true => timeout_at(self.verify_at, self.watcher.next()).await.ok(),
+                false => None,
+            };
+            match next {
+                Some(Ok(changes)) => changes.events.into_iter().for_each(|event| self.apply(event)),
                 // Some changes are gone, but not what they have led to.
-                Err(Error::Refused(refusal)) if refusal.compacted_at.is_some() => {
-                    *self = self.client.clone().instances(&self.service).await?;
+                Some(Err(Error::Refused(refusal))) if refusal.compacted_at.is_some() => {
+                    let read = self.client.get(Get::prefix(self.prefix.clone())).await?;
+                    self.watcher = self.client.watch_after(&self.prefix, read.revision).await?;
+                    self.known = servers(&self.prefix, read.kvs);
                 }
-                Err(error) => return Err(error),
+                Some(Err(error)) => return Err(error),
+                None => {
+                    let verified = self.verify().await;
+                    self.verify_at = Instant::now() + VERIFY_INTERVAL;
+                    if let Err(error @ Error::Refused(_)) = verified {
+                        return Err(error);
+                    }
+                }
             }
         }
+        Ok(())
+    }
+
+    /// Reads the keys, and begins anew with them if the watch has missed something.
+    async fn verify(&mut self) -> Result<(), Error> {
+        let all = Get::prefix(self.prefix.clone());
+        let read = self.client.get(all.clone()).await?;
+        let (found, followed) = (servers(&self.prefix, read.kvs), self.watcher.next_revision() - 1);
+        if Instant::now() >= self.grace_ends_at {
+            self.forgotten.clear();
+        }
+        if found == self.known && read.revision >= followed {
+            return Ok(());
+        }
+        // The watch may only be late. Then the cluster's history has what this client knows.
+        let is_other_history = read.revision < followed
+            || (self.client.get(all.at(followed)).await)
+                .is_ok_and(|past| servers(&self.prefix, past.kvs) != self.known);
+        self.watcher = self.client.watch_after(&self.prefix, read.revision).await?;
+        let old = std::mem::replace(&mut self.known, found);
+        if is_other_history {
+            self.forgotten.extend(old);
+            self.grace_ends_at = Instant::now() + REREGISTRATION_GRACE;
+        }
+        let is_back = |address: &str| self.known.values().any(|it| it.address == address);
+        self.forgotten.retain(|_, server| !is_back(&server.address));
         Ok(())
     }
 
     fn apply(&mut self, event: Event) {
         let kind = event.r#type();
         let Some(kv) = event.kv else { return };
-        match Instance::decode(&kv.value).filter(|_| kind == EventType::Put) {
-            Some(instance) => drop(self.known.insert(kv.key, instance)),
+        match server(&self.prefix, &kv).filter(|_| kind == EventType::Put) {
+            Some(instance) => {
+                self.forgotten.retain(|_, server| server.address != instance.address);
+                self.known.insert(kv.key, instance);
+            }
             None => drop(self.known.remove(&kv.key)),
         }
     }

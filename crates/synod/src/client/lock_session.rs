@@ -12,7 +12,7 @@ mod watchdog;
 
 pub(super) use child::{code_of, report_unstarted};
 pub(super) use group::Group;
-pub(super) use signals::Signals;
+use signals::Signals;
 pub(crate) use watchdog::EndOrphan;
 pub(super) use watchdog::Watchdog;
 

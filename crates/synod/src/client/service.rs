@@ -1,14 +1,19 @@
 //! `synod service`.
 
+mod signals;
+
 use super::Global;
 use super::connection::{Cluster, connect};
 use super::lock::seconds_or_zero;
-use super::lock_session::{Group, Signals, Watchdog, code_of, report_unstarted};
+use super::lock_session::{Group, Watchdog, code_of, report_unstarted};
 use super::output::Report;
 use super::problem::Problem;
 use clap::{Args, Subcommand};
+use rustix::process::Signal;
 use serde_json::json;
+use signals::{Request, ServerSignals};
 use std::ffi::OsString;
+use std::io::Write;
 use std::time::Duration;
 use synod_client::{Client, Error, Instance, Registration, SessionOptions};
 use tokio::net::TcpStream;
@@ -17,9 +22,12 @@ use tokio::time::{sleep, timeout};
 
 const REGISTER_HELP: &str = "\
 Runs COMMAND, and registers ADDRESS once it accepts connections there. `synod proxy` and gRPC clients with
-etcd's resolver find it by the name of the service. When this gets SIGTERM, it first removes the server
+etcd's resolver find it by the name of the service. On SIGTERM or SIGINT, this first removes the server
 from the service, so that no new requests come. It passes the signal on after --drain seconds, in which the
-server can answer those that it has. A second signal is passed on at once.
+server can answer those that it has. A second such signal is passed on at once.
+
+SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 go to COMMAND at once, and it stays registered for as long as it runs.
+Without a terminal, so do SIGWINCH, SIGTTIN and SIGTTOU.
 
 If this process is killed, the cluster removes the server after --ttl seconds. If no member can be reached
 for that long, COMMAND goes on, and is registered again as soon as possible.
@@ -113,7 +121,7 @@ async fn list(cluster: &Cluster, service: &str) -> Result<Report, Problem> {
 
 impl Register {
     async fn run(self, global: &Global) -> Result<Report, Problem> {
-        let mut signals = Signals::listen()
+        let mut signals = ServerSignals::listen()
             .map_err(|error| Problem::Usage(format!("cannot listen for signals: {error}")))?;
         let client = connect(global)?;
         let exit_with = |code| Ok(Report { exit_code: Some(code), ..Report::default() });
@@ -132,12 +140,12 @@ impl Register {
                     end(registration.take()).await;
                     return exit_with(code);
                 }
-                signal = signals.next() => {
+                signal = next_stop(&mut signals, group.as_ref()) => {
                     end(registration.take()).await;
                     let Some(group) = &group else { return exit_with(0) };
                     tokio::select! {
                         code = ended(&mut child) => return exit_with(code),
-                        _ = signals.next() => {}
+                        _ = next_stop(&mut signals, Some(group)) => {}
                         () = sleep(self.drain) => {}
                     }
                     group.forward(signal);
@@ -164,7 +172,7 @@ impl Register {
     ) -> Result<(), Problem> {
         if let Some(current) = registration {
             let loss = current.lost().await;
-            eprintln!("synod: {} is not registered any more ({loss}); trying again", self.address);
+            tell(&format!("{} is not registered any more ({loss}); trying again", self.address));
             *registration = None;
         }
         self.wait_until_ready().await;
@@ -176,7 +184,7 @@ impl Register {
         };
         match client.register(&self.service, &instance, options).await {
             Ok(new) => {
-                eprintln!("synod: {} is registered as a server of {}", self.address, self.service);
+                tell(&format!("{} is registered as a server of {}", self.address, self.service));
                 *registration = Some(new);
                 told.clear();
             }
@@ -187,7 +195,7 @@ impl Register {
             Err(error) => {
                 let text = format!("cannot register {} yet: {error}", self.address);
                 if *told != text {
-                    eprintln!("synod: {text}");
+                    tell(&text);
                     *told = text;
                 }
                 sleep(RETRY_INTERVAL).await;
@@ -203,10 +211,10 @@ impl Register {
                 return;
             }
             if attempt == ATTEMPTS_TOLD {
-                eprintln!(
-                    "synod: waiting until {} accepts connections (--at-once registers it before)",
+                tell(&format!(
+                    "waiting until {} accepts connections (--at-once registers it before)",
                     self.address
-                );
+                ));
             }
             sleep(RETRY_INTERVAL).await;
         }
@@ -221,11 +229,29 @@ async fn ended(child: &mut Option<Child>) -> u8 {
     }
 }
 
-async fn ended_after(child: &mut Option<Child>, group: &Group, signals: &mut Signals) -> u8 {
+/// Waits for a signal that stops the server, and passes all others on.
+async fn next_stop(signals: &mut ServerSignals, group: Option<&Group>) -> Signal {
+    loop {
+        match (signals.next().await, group) {
+            (Request::Stop(signal), _) | (Request::Control(signal @ Signal::QUIT), None) => {
+                return signal;
+            }
+            (Request::Control(signal), Some(group)) => group.send_to_leader(signal),
+            (Request::Control(_), None) => {}
+        }
+    }
+}
+
+/// Tells the user. `eprintln!` would panic, and so end the server, once the terminal is closed.
+fn tell(text: &str) {
+    let _ = writeln!(std::io::stderr(), "synod: {text}");
+}
+
+async fn ended_after(child: &mut Option<Child>, group: &Group, signals: &mut ServerSignals) -> u8 {
     loop {
         tokio::select! {
             code = ended(child) => return code,
-            signal = signals.next() => group.forward(signal),
+            signal = next_stop(signals, Some(group)) => group.forward(signal),
         }
     }
 }
@@ -234,7 +260,7 @@ async fn end(registration: Option<Registration>) {
     if let Some(registration) = registration
         && let Err(error) = registration.end().await
     {
-        eprintln!("synod: the server stays registered until its lease expires: {error}");
+        tell(&format!("the server stays registered until its lease expires: {error}"));
     }
 }
 

@@ -136,3 +136,28 @@ fn wrong_arguments_are_explained() {
     };
     assert_eq!(code("/no/such/command"), Some(127));
 }
+
+#[test]
+fn a_server_gets_its_control_signals_and_stays_registered() {
+    let node = TestNode::start();
+    let server = node.cluster.nodes[0].client.to_string();
+    // The worker would not survive any of them.
+    let script = "for s in HUP QUIT USR1 USR2; do trap \"echo $s\" $s; done; sleep 600 & worker=$!
+                  trap 'exit 9' TERM; echo ready
+                  while kill -0 $worker; do sleep 0.05; done";
+    let register =
+        ["service", "register", "web", &server, "--drain", "0", "--", "sh", "-c", script];
+    let mut registered = node.start_command(&register);
+    assert_eq!(registered.line(), "ready");
+    let is_listed = || node.run(&["service", "list", "web"]).status.success();
+    until_some("the server", || is_listed().then_some(()));
+    let signals = [Signal::HUP, Signal::QUIT, Signal::USR1, Signal::USR2];
+    for (signal, name) in signals.into_iter().zip(["HUP", "QUIT", "USR1", "USR2"]) {
+        registered.signal(signal);
+        assert_eq!(registered.line(), name);
+        assert!(is_listed(), "after {name}");
+    }
+    registered.signal(Signal::TERM);
+    assert_eq!(registered.code(), Some(9));
+    assert!(!is_listed());
+}

@@ -25,6 +25,11 @@ impl Group {
         }
     }
 
+    /// Sends a signal to the command alone.
+    pub(in crate::client) fn send_to_leader(&self, signal: Signal) {
+        Self { leader: self.leader, foreground: true }.send(signal);
+    }
+
     pub(super) fn send(&self, signal: Signal) {
         let Some(leader) = self.leader else { return };
         // This fails if the processes have ended already.
