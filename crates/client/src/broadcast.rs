@@ -27,6 +27,7 @@ pub enum Route {
 pub struct Listener {
     messages: Streaming<pb::ListenResponse>,
     waiting: VecDeque<Bytes>,
+    is_open: bool,
 }
 
 impl Client {
@@ -82,7 +83,7 @@ impl Client {
             BroadcastsClient::new(call.user_channel()).listen(request).await
         };
         let messages = self.open_stream(listen).await?;
-        let mut listener = Listener { messages, waiting: VecDeque::new() };
+        let mut listener = Listener { messages, waiting: VecDeque::new(), is_open: true };
         // The first response says that the member listens.
         listener.receive().await?;
         Ok(listener)
@@ -93,19 +94,30 @@ impl Listener {
     /// Waits for the next message. Cancel-safe.
     ///
     /// # Errors
-    /// Messages may have been missed: the member was lost ([`Error::Unavailable`]), or they came faster than they were read.
+    /// Messages may have been missed: the member was lost or a long partition has ended ([`Error::Unavailable`]), or they came faster
+    /// than they were read. [`Self::is_open`] says whether further messages follow.
     pub async fn next(&mut self) -> Result<Bytes, Error> {
         loop {
             if let Some(message) = self.waiting.pop_front() {
                 return Ok(message);
             }
-            self.receive().await?;
+            self.receive().await.inspect_err(|_| self.is_open = false)?;
+            if self.waiting.is_empty() {
+                let reason = "members were out of contact for longer than they keep messages";
+                return Err(Error::Unavailable(reason.into()));
+            }
         }
+    }
+
+    /// Whether [`Self::next`] can return further messages, as it does after a partition. Otherwise, call [`Client::listen`] again.
+    #[must_use]
+    pub const fn is_open(&self) -> bool {
+        self.is_open
     }
 
     async fn receive(&mut self) -> Result<(), Error> {
         let lost = |status: &Status| match status.code() {
-            Code::DataLoss => Error::refused(status),
+            Code::DataLoss | Code::PermissionDenied => Error::refused(status),
             _ => Error::Unavailable(format!("the member ended the messages: {}", describe(status))),
         };
         let response = self.messages.message().await.map_err(|status| lost(&status))?;

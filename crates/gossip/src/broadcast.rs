@@ -2,6 +2,10 @@
 //!
 //! A message reaches every node that is alive from its sending on, at least once, as long as its sender lives until then. [`Route`] says
 //! how it travels. Whatever does not arrive is sent again, so only the numbers of packets and the time differ.
+//!
+//! Random pushes and digests may all fall into a partition. So every route also has an acknowledged path, which is retried for
+//! [`MESSAGE_RETENTION`]: a node hands each message to its successor on the ring, or the sender of a star to everybody. A node that returns
+//! gets them from its predecessor and from their senders. These retries travel as [`Route::Ring`], so the receiver continues the chain.
 
 use crate::codec::{put_varint, varint};
 use bytes::{Buf, BufMut, Bytes};
@@ -14,8 +18,11 @@ use synod_random::SplitMix64;
 
 /// The maximum length of a message, in bytes: it has to fit into a packet.
 pub const MESSAGE_BYTES_MAX: usize = 1024;
-/// How many messages a node remembers, its own included: a thousand every second, which take 32 MiB at most. More are refused.
-pub const MESSAGES_MAX: usize = 32 << 10;
+/// How many messages a node remembers, its own included: a thousand every second, which take 64 MiB at most. More are refused.
+pub const MESSAGES_MAX: usize = 64 << 10;
+/// For how long a node remembers a message, so that it is delivered once, and reaches nodes that were cut off meanwhile: a partition of
+/// 30 s, and as long again to find each other and to catch up.
+pub const MESSAGE_RETENTION: Duration = Duration::from_secs(60);
 
 /// With [`Route::Gossip`], a node passes a message to as many others as the natural logarithm of their number, and so many more. Then
 /// most messages reach everybody at once.
@@ -29,8 +36,8 @@ const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_secs(2);
 /// With [`Route::Ring`], a message that has not come back after this time for each node begins again.
 const RING_PATIENCE: Duration = Duration::from_millis(50);
-/// For how long a message is remembered, so that it is delivered once, and reaches nodes that were cut off meanwhile.
-const REMEMBERED: Duration = Duration::from_secs(30);
+/// How many packets a tick retries to one node, so that catching up does not overflow its queue.
+const RETRIES_PER_TICK_MAX: usize = 256;
 /// Everything that is due within this time is done together: a node with many messages has little to do for each.
 const TICK: Duration = Duration::from_millis(50);
 
@@ -188,9 +195,12 @@ impl Broadcast {
         let newcomers: Vec<u64> = peers.difference(&self.peers).copied().collect();
         self.peers = peers;
         // They may have been cut off for a while.
-        let ids: Vec<Id> = self.known.keys().copied().collect();
+        let (node, next) = (self.node, self.next_on_ring());
         for peer in newcomers {
-            ids.chunks(IDS_MAX).for_each(|ids| self.push(peer, &Packet::Has(ids.to_vec())));
+            let ids = self.known.keys().filter(|id| id.0 == node || next == Some(peer));
+            for id in ids.copied().collect::<Vec<Id>>() {
+                self.expect_confirmation(id, peer, now);
+            }
         }
         let lost: Vec<(Id, u64)> = self
             .unconfirmed
@@ -200,9 +210,9 @@ impl Broadcast {
             .collect();
         for (id, peer) in lost {
             self.unconfirmed.remove(&(id, peer));
-            let is_on_ring = self.known.get(&id).is_some_and(|known| known.route == Route::Ring);
-            if let Some(next) = self.next_on_ring().filter(|_| is_on_ring) {
-                self.deliver(now, id, next);
+            let is_on_ring = self.known.get(&id).is_some_and(|known| known.route != Route::Star);
+            if let Some(next) = next.filter(|_| is_on_ring) {
+                self.expect_confirmation(id, next, now);
             }
         }
     }
@@ -235,15 +245,19 @@ impl Broadcast {
                 }
                 if id.0 == self.node {
                     self.returns.remove(&id);
-                    return Ok(());
                 }
                 match self.known.get_mut(&id) {
+                    _ if id.0 == self.node => {}
                     Some(known) if known.turn >= turn => {}
                     Some(known) => {
                         known.turn = turn;
                         self.pass_on(now, id);
                     }
                     None => self.learn(now, id, Known::new(now, route, turn, content)),
+                }
+                if route == Route::Gossip {
+                    // The sender has it, which saves the handover in a small network.
+                    self.unconfirmed.remove(&(id, from));
                 }
             }
             Packet::Taken(id) => drop(self.unconfirmed.remove(&(id, from))),
@@ -263,8 +277,16 @@ impl Broadcast {
     pub fn tick(&mut self, now: Duration) {
         let is_due = |(_, sent): &(&(Id, u64), &Unconfirmed)| sent.retry_at <= now;
         let due: Vec<(Id, u64)> = self.unconfirmed.iter().filter(is_due).map(|it| *it.0).collect();
+        let mut retries = BTreeMap::<u64, usize>::new();
         for (id, peer) in due {
-            self.push_message(peer, id);
+            let count = retries.entry(peer).or_default();
+            *count += 1;
+            if *count > RETRIES_PER_TICK_MAX {
+                continue;
+            }
+            if let Some(Known { turn, content, .. }) = self.known.get(&id).cloned() {
+                self.push(peer, &Packet::Message { id, route: Route::Ring, turn, content });
+            }
             if let Some(sent) = self.unconfirmed.get_mut(&(id, peer)) {
                 sent.pause = (sent.pause * 2).min(RETRY_MAX);
                 sent.retry_at = now + sent.pause;
@@ -285,7 +307,7 @@ impl Broadcast {
         }
         self.tell_what_is_known(now);
         let is_in_use = |id: &Id| self.returns.contains_key(id);
-        let is_old = |known: &Known| now.saturating_sub(known.since) > REMEMBERED;
+        let is_old = |known: &Known| now.saturating_sub(known.since) > MESSAGE_RETENTION;
         let old: Vec<Id> = self
             .known
             .iter()
@@ -294,7 +316,7 @@ impl Broadcast {
             .collect();
         old.iter().for_each(|id| drop(self.known.remove(id)));
         self.unconfirmed.retain(|(id, _), _| self.known.contains_key(id));
-        self.due = self.find_due();
+        self.due = self.find_due().map(|due| due.max(now) + TICK);
     }
 
     /// When [`Self::tick`] is to be called; `None` if there is nothing to wait for.
@@ -306,12 +328,12 @@ impl Broadcast {
     fn find_due(&self) -> Option<Duration> {
         let retries = self.unconfirmed.values().map(|sent| sent.retry_at);
         let next = |known: &Known| match known.digests {
-            0 => known.since + REMEMBERED,
+            0 => known.since + MESSAGE_RETENTION,
             _ => known.digest_at,
         };
         let all =
             retries.chain(self.returns.values().copied()).chain(self.known.values().map(next));
-        all.min().map(|due| due + TICK)
+        all.min()
     }
 
     /// Packets to send, with the nodes that they are for.
@@ -345,6 +367,9 @@ impl Broadcast {
                 for peer in self.draw(fanout) {
                     self.push_message(peer, id);
                 }
+                if let Some(next) = self.next_on_ring() {
+                    self.expect_confirmation(id, next, now + RETRY_MIN);
+                }
             }
             Route::Ring => {
                 if id.0 == self.node && !self.peers.is_empty() {
@@ -371,10 +396,14 @@ impl Broadcast {
 
     /// Sends a message to a node until that has it.
     fn deliver(&mut self, now: Duration, id: Id, peer: u64) {
-        let sent = Unconfirmed { retry_at: now + RETRY_MIN, pause: RETRY_MIN };
-        self.due = Some(self.due.map_or(sent.retry_at, |due| due.min(sent.retry_at)));
-        self.unconfirmed.insert((id, peer), sent);
+        self.expect_confirmation(id, peer, now + RETRY_MIN);
         self.push_message(peer, id);
+    }
+
+    /// Sends a message to a node from `retry_at` on, until that has it.
+    fn expect_confirmation(&mut self, id: Id, peer: u64, retry_at: Duration) {
+        self.due = Some(self.due.map_or(retry_at, |due| due.min(retry_at)));
+        self.unconfirmed.insert((id, peer), Unconfirmed { retry_at, pause: RETRY_MIN });
     }
 
     fn tell_what_is_known(&mut self, now: Duration) {
@@ -489,8 +518,8 @@ mod tests {
         assert_eq!(send(MESSAGE_BYTES_MAX + 1), Err(NotSent::TooLarge));
         (0..MESSAGES_MAX).for_each(|_| assert_eq!(send(MESSAGE_BYTES_MAX), Ok(())));
         assert_eq!(send(1), Err(NotSent::TooMany));
-        broadcast.tick(REMEMBERED * 2);
-        assert_eq!(broadcast.send(REMEMBERED * 2, Route::Star, Bytes::new()), Ok(()));
+        broadcast.tick(MESSAGE_RETENTION * 2);
+        assert_eq!(broadcast.send(MESSAGE_RETENTION * 2, Route::Star, Bytes::new()), Ok(()));
     }
 
     /// Nodes 1 to 3, and what each has received. Packets to and from those that are cut off are lost.
@@ -506,12 +535,18 @@ mod tests {
         }
 
         fn run(&mut self, from: u64, to: u64, cut_off: Option<u64>) {
+            self.run_with(from, to, cut_off, cut_off);
+        }
+
+        /// The nodes take `dead` for dead, whoever is cut off.
+        fn run_with(&mut self, from: u64, to: u64, cut_off: Option<u64>, dead: Option<u64>) {
             for step in from * 20..to * 20 {
                 let now = TICK * step as u32;
                 for place in 0..3 {
                     let node = place as u64 + 1;
                     let is_there = |other: u64| cut_off != Some(other) && cut_off != Some(node);
-                    let peers = (1..4).filter(|other| *other != node && is_there(*other)).collect();
+                    let lives = |other: u64| dead != Some(other) && dead != Some(node);
+                    let peers = (1..4).filter(|other| *other != node && lives(*other)).collect();
                     self.nodes[place].set_peers(now, peers);
                     self.nodes[place].tick(now);
                     assert!(self.nodes[place].next_timeout().is_none_or(|due| due > now));
@@ -538,6 +573,38 @@ mod tests {
             three.run(22, 27, None);
             assert_eq!(three.received, [1, 1, 1], "{route}");
         }
+    }
+
+    #[test]
+    fn a_message_survives_a_partition_whatever_the_nodes_notice_of_it() {
+        for route in Route::ALL {
+            for (cut_off, is_noticed) in (1..4).flat_map(|node| [(node, false), (node, true)]) {
+                let (mut three, cut_off) = (Three::new(), Some(cut_off));
+                let dead = cut_off.filter(|_| is_noticed);
+                three.run(0, 1, None);
+                three.nodes[0].send(Duration::from_secs(1), route, Bytes::new()).unwrap();
+                three.run_with(1, 36, cut_off, dead);
+                // The first packets after the nodes have found each other are lost, too.
+                three.run_with(36, 40, cut_off, None);
+                three.run(40, 45, None);
+                assert_eq!(three.received, [1, 1, 1], "{route}, {cut_off:?}, {is_noticed}");
+                three.run(45, 120, None);
+                assert_eq!(three.received, [1, 1, 1], "{route}: each message arrives once");
+                assert!(three.nodes.iter().all(|node| node.next_timeout().is_none()), "{route}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_node_that_returns_gets_its_backlog_in_portions() {
+        let mut broadcast = Broadcast::new(1, 1, 1);
+        (0..1000).for_each(|_| broadcast.send(Duration::ZERO, Route::Star, Bytes::new()).unwrap());
+        broadcast.set_peers(TICK, BTreeSet::from([2]));
+        let portion = |tick| {
+            broadcast.tick(TICK * tick);
+            broadcast.take_packets().len()
+        };
+        assert_eq!((1..5).map(portion).collect::<Vec<_>>(), [256, 256, 256, 232]);
     }
 
     #[test]

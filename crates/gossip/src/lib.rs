@@ -31,7 +31,9 @@ mod health;
 mod output;
 mod peer;
 
-pub use broadcast::{Broadcast, MESSAGE_BYTES_MAX, MESSAGES_MAX, NotSent, Route};
+pub use broadcast::{
+    Broadcast, MESSAGE_BYTES_MAX, MESSAGE_RETENTION, MESSAGES_MAX, NotSent, Route,
+};
 pub use comparison::{Cost, cost};
 pub use facts::{FACTS_BYTES_MAX, TooLarge};
 pub use gossip::{Gossip, PACKET_BYTES_MAX, Settings};

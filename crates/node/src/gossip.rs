@@ -4,6 +4,7 @@
 mod broadcasts;
 mod facts;
 mod proxies;
+mod silences;
 
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
@@ -13,6 +14,7 @@ use crate::random;
 pub(crate) use broadcasts::Broadcasts;
 use bytes::Bytes;
 pub(crate) use facts::NodeFacts;
+use silences::Silences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -99,6 +101,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
     let mut broadcast = Broadcast::new(peer.node, start, !seed);
     let mut outgoing = node.shared.broadcasts.take();
     let (begun, mut facts) = (Instant::now(), own);
+    let mut silences = Silences::default();
     let mut looks = interval(LOOK_INTERVAL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -122,7 +125,12 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
                 broadcast.tick(begun.elapsed());
             }
             _ = looks.tick() => {
-                node.look(&mut gossip, &mut facts, begun.elapsed());
+                let others = node.other_members();
+                node.look(&others, &mut gossip, &mut facts, begun.elapsed());
+                let connections = others.iter().map(|store| (*store, node.reaches(*store)));
+                if silences.observe(begun.elapsed(), connections) {
+                    node.shared.broadcasts.report_gap();
+                }
                 has_news = true;
             }
         }
@@ -151,14 +159,17 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
 }
 
 impl NodeHandle {
-    /// Tells the others what has changed, and meets members that are new.
-    fn look(&self, gossip: &mut Gossip, facts: &mut NodeFacts, now: Duration) {
+    fn other_members(&self) -> Vec<StoreId> {
         let roster = self.roster().unwrap_or_default();
         let others = roster
             .members
             .iter()
             .filter(|(store, member)| **store != self.store() && member.has_joined());
-        let others: Vec<StoreId> = others.map(|(store, _)| *store).collect();
+        others.map(|(store, _)| *store).collect()
+    }
+
+    /// Tells the others what has changed, and meets members that are new.
+    fn look(&self, others: &[StoreId], gossip: &mut Gossip, facts: &mut NodeFacts, now: Duration) {
         let unreached = others.iter().copied().filter(|store| !self.reaches(*store)).collect();
         let load_percent = load_percent();
         let is_new = facts.unreached != unreached

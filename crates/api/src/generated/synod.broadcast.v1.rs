@@ -24,7 +24,7 @@ pub struct ListenRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListenResponse {
-    /// Empty in the first response.
+    /// Empty in the first response. A later empty response says that messages may have been missed during a long partition.
     #[prost(message, repeated, tag = "1")]
     pub messages: ::prost::alloc::vec::Vec<Message>,
 }

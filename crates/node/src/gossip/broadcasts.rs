@@ -52,6 +52,12 @@ impl Broadcasts {
         receiver
     }
 
+    /// Tells all listeners that they may have missed messages.
+    pub(super) fn report_gap(&self) {
+        // It fails if there is no listener.
+        let _ = self.heard.send(BroadcastMessage::gap());
+    }
+
     /// Passes on messages that have arrived.
     pub(super) fn hear(&self, messages: Vec<Bytes>) {
         for message in messages {

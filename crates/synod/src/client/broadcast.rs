@@ -20,7 +20,7 @@ Examples:
 
 const LISTEN_HELP: &str = "\
 Prints one message per line until interrupted. If the member is lost, this goes on at the next one, and says
-on stderr that messages may have been missed.";
+on stderr that messages may have been missed. It says the same after a long partition between members.";
 
 const COMPARE_HELP: &str = "\
 Simulates a network in which a packet takes a millisecond, without a cluster. The last column is the time if
@@ -123,6 +123,9 @@ async fn listen(
                 Ok(message) => message,
                 Err(Error::Unavailable(reason)) => {
                     eprintln!("synod: messages may have been missed: {reason}");
+                    if listener.is_open() {
+                        continue;
+                    }
                     tokio::time::sleep(RETRY_PAUSE).await;
                     break;
                 }

@@ -3,11 +3,15 @@
 use super::proxy::LOOK_INTERVAL;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 use synod_backend::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
-use synod_client::{Client, Route};
+use synod_client::{Client, Error, Route};
 use synod_proxy::Proxy;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tracing::info;
+
+/// The pause after a refusal, as for a user without rights to the topic. Each is a line in the audit log.
+const REFUSED_PAUSE: Duration = Duration::from_secs(60);
 
 /// Takes part until it is dropped.
 pub(super) async fn take_part(proxy: &Proxy, cluster: &Client, service: &str) {
@@ -45,10 +49,13 @@ async fn send(proxy: &Proxy, cluster: &Client, mut report: ProxyReport) {
         (report.left_out, report.load_percent) = (left_out, synod_node::load_percent());
         let is_first = reported_at.replace(Instant::now()).is_none();
         let sent = cluster.broadcast(PROXIES_TOPIC, report.encode(), Route::Gossip).await;
-        if let Err(error) = sent
+        if let Err(error) = &sent
             && is_first
         {
             info!("other proxies do not learn which servers fail: {error}");
+        }
+        if matches!(sent, Err(Error::Refused(_))) {
+            sleep(REFUSED_PAUSE).await;
         }
     }
 }
@@ -58,9 +65,12 @@ async fn listen(proxy: &Proxy, cluster: &Client, own: &ProxyReport) {
     let mut suspected = BTreeMap::new();
     loop {
         // If there is no answer, or the cluster is too old, `send` tells.
-        if let Ok(mut reports) = cluster.listen(PROXIES_TOPIC).await {
-            while let Ok(report) = reports.next().await {
-                if let Ok(report) = ProxyReport::decode(report)
+        let listened = cluster.listen(PROXIES_TOPIC).await;
+        let is_refused = matches!(listened, Err(Error::Refused(_)));
+        if let Ok(mut reports) = listened {
+            while reports.is_open() {
+                if let Ok(report) = reports.next().await
+                    && let Ok(report) = ProxyReport::decode(report)
                     && report.id != own.id
                     && report.service == own.service
                 {
@@ -68,7 +78,7 @@ async fn listen(proxy: &Proxy, cluster: &Client, own: &ProxyReport) {
                 }
             }
         }
-        sleep(PROXY_REPORT_INTERVAL).await;
+        sleep(if is_refused { REFUSED_PAUSE } else { PROXY_REPORT_INTERVAL }).await;
     }
 }
 
