@@ -20,6 +20,7 @@
 //! - After an error every later write and flush fails.
 
 mod compaction;
+mod damage;
 mod interrupt;
 mod rewrite;
 mod tables;
@@ -30,6 +31,7 @@ use super::{Engine, EngineError, Rewritten, View, WriteBatch, check_batch};
 use crate::private::create_directory;
 use bytes::Bytes;
 use compaction::Compactor;
+use damage::Diagnosis;
 use interrupt::Interrupt;
 use lsm_tree::file::TABLES_FOLDER;
 use lsm_tree::{
@@ -89,6 +91,7 @@ pub struct LsmEngine {
 /// State shared by writers, readers and the compactor.
 struct Shared {
     tree: AnyTree,
+    diagnosis: Arc<Diagnosis>,
     /// The number of the next batch. The tree also takes one for each version of its files.
     next: SequenceNumberCounter,
     /// Locked while a batch is written, the memtable is rotated, or a view is taken.
@@ -124,7 +127,6 @@ impl LsmEngine {
     /// Opens the engine in `directory`, which is created if it does not exist. The engine holds
     /// what the last complete flush made durable.
     pub fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
-        create_directory(directory).map_err(|error| failed("creating", &error.into()))?;
         let shared = Arc::new(Shared::open(directory, options)?);
         let compactor = Compactor::start(shared.clone())?;
         Ok(Self { shared, compactor })
@@ -139,6 +141,9 @@ impl LsmEngine {
 
 impl Shared {
     fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
+        let diagnosis = Arc::new(Diagnosis::new(directory));
+        let created = create_directory(directory);
+        created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;
         let next = SequenceNumberCounter::default();
         // The tree advances its own visible sequence number when its files change, even during a
         // batch. The one in `Writer` advances between batches only.
@@ -149,7 +154,7 @@ impl Shared {
             .use_cache(Arc::clone(&options.blocks))
             .use_descriptor_table(Some(Arc::clone(&options.files)))
             .open()
-            .map_err(|error| failed("opening", &error))?;
+            .map_err(|error| diagnosis.of_opening(&error, options))?;
         // The tree uses zero for entries that every view sees.
         let first = tree.get_highest_persisted_seqno().map_or(1, |highest| highest + 1);
         next.fetch_max(first);
@@ -161,6 +166,7 @@ impl Shared {
         };
         Ok(Self {
             tree,
+            diagnosis,
             next,
             writer: Mutex::new(writer),
             replaced: Mutex::new(Vec::new()),
@@ -223,6 +229,7 @@ impl Shared {
             writer.visible,
             Arc::clone(&writer.memtable),
             writer.tables.clone(),
+            Arc::clone(&self.diagnosis),
             Arc::clone(&self.is_there),
         )
     }
@@ -232,7 +239,7 @@ impl Shared {
         let covered_bytes = self.rotate_memtable()?;
         let flushed =
             write_behind(&self.tables_directory(), || self.tree.flush(&flush, SUPERSEDED));
-        flushed.map_err(|error| failed("flushing", &error))?;
+        flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None))?;
         self.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
         let mut writer = self.lock_writer_between_changes();
         self.replace_tables(&mut writer, None);
@@ -240,6 +247,15 @@ impl Shared {
         // A merge can take minutes, and each flush leaves a memtable.
         self.drop_replaced();
         Ok(())
+    }
+
+    /// Describes the failure of a merge, which may have read any table.
+    fn merge_failed(&self, operation: &str, error: &lsm_tree::Error) -> EngineError {
+        if self.interrupt.is_set() {
+            return self.diagnosis.describe(operation, error, None);
+        }
+        let tables: Vec<_> = self.tree.current_version().iter_tables().cloned().collect();
+        self.diagnosis.of_read(operation, error, &tables)
     }
 
     fn tables_directory(&self) -> PathBuf {
@@ -372,13 +388,6 @@ impl Engine for LsmEngine {
     }
 }
 
-fn failed(operation: &str, error: &lsm_tree::Error) -> EngineError {
-    EngineError(format!(
-        "{operation} failed: {error}; the state may no longer be what was written; check the disk, \
-         and restore this node from its peers if it does not start again"
-    ))
-}
-
 /// No data is lost: the replicated log holds everything since the last flush.
 const MEMTABLE_REPLACED: &str = "the memtable was rotated outside of the engine; this is a bug: \
      restart the node, which replays the missing writes from its log";
@@ -411,6 +420,42 @@ mod tests {
         let (sender, receiver) = std::sync::mpsc::channel();
         engine.rewrite(Box::new(move |result| sender.send(result).unwrap()));
         receiver.recv().unwrap()
+    }
+
+    /// The error of every way to read a table names it: whether its data is damaged, or its end is missing.
+    #[test]
+    fn an_error_names_the_damaged_table() {
+        let (directory, engine) = engine();
+        for keys in [["a", "c"], ["b", "d"]] {
+            keys.into_iter().for_each(|key| put(&engine, key));
+            engine.flush().unwrap();
+        }
+        let version = engine.shared.tree.current_version();
+        let has_b =
+            |table: &&lsm_tree::Table| table.iter().any(|it| it.unwrap().key.user_key == b"b");
+        let path = version.iter_tables().find(has_b).unwrap().path.to_path_buf();
+        drop((version, engine));
+        let mut bytes = std::fs::read(&path).unwrap();
+        let value = bytes.windows(5).position(|found| found == b"value").unwrap();
+        bytes[value] ^= 1;
+        std::fs::write(&path, &bytes).unwrap();
+        let open = || LsmEngine::open(directory.path(), &LsmOptions::default());
+        let assert_named = |EngineError(text)| {
+            assert!(text.contains(&format!("{} is damaged", path.display())), "{text}");
+        };
+
+        let everything = || (Bound::Unbounded, Bound::Unbounded);
+        assert_named(open().unwrap().view().get(b"b").unwrap_err());
+        assert_named(open().unwrap().view().scan(everything()).find_map(Result::err).unwrap());
+        assert_named(open().unwrap().view().scan_back(everything()).find_map(Result::err).unwrap());
+        let engine = open().unwrap();
+        let mut batch = WriteBatch::default();
+        batch.remove("a");
+        engine.write(batch).unwrap();
+        assert_named(rewrite(&engine).unwrap_err());
+        drop(engine);
+        std::fs::write(&path, &bytes[..bytes.len() / 2]).unwrap();
+        assert_named(open().unwrap_err());
     }
 
     /// Fills the engine with `count` values of 100 KiB, and removes all but the last one.

@@ -10,7 +10,7 @@
 
 use super::super::{EngineError, Rewritten};
 use super::interrupt::Interrupt;
-use super::{SUPERSEDED, Shared, failed, write_behind};
+use super::{SUPERSEDED, Shared, write_behind};
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::{CompactionStrategy, Leveled};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -216,7 +216,7 @@ fn merge(
         let before = shared.tree.current_version().id();
         let merge = || shared.tree.compact(strategy.clone(), SUPERSEDED);
         let merged = write_behind(&shared.tables_directory(), merge);
-        merged.map_err(|error| failed("compacting", &error))?;
+        merged.map_err(|error| shared.merge_failed("compacting", &error))?;
         shared.refresh_tables();
         signal.report(shared.tree.l0_run_count());
         if shared.tree.current_version().id() == before || signal.is_stopping() {

@@ -2,7 +2,7 @@
 //! background free it, too, but only after enough has been written.
 
 use super::super::EngineError;
-use super::{SUPERSEDED, Shared, failed, write_behind};
+use super::{SUPERSEDED, Shared, write_behind};
 use lsm_tree::AbstractTree;
 
 /// The size of the new tables, in bytes: that of merges in the background.
@@ -17,7 +17,7 @@ impl Shared {
         }
         let merge = || self.tree.major_compact(TABLE_BYTES, SUPERSEDED);
         let rewritten = write_behind(&self.tables_directory(), merge);
-        rewritten.map_err(|error| failed("rewriting", &error))?;
+        rewritten.map_err(|error| self.merge_failed("rewriting", &error))?;
         self.refresh_tables();
         self.drop_replaced();
         Ok(())

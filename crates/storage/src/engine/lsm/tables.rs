@@ -2,7 +2,7 @@
 
 use super::Sequence;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, Memtable, Slice, Tree};
+use lsm_tree::{AbstractTree, AnyTree, InternalValue, Memtable, Slice, Table, Tree};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -24,6 +24,7 @@ struct Inner {
     /// The memtable that is being flushed, if any.
     sealed: Option<Arc<Memtable>>,
     find_on_disk: Box<FindOnDisk>,
+    files: Box<dyn Fn() -> Vec<Table> + Send + Sync>,
 }
 
 type FindOnDisk = dyn Fn(&[u8], Sequence) -> lsm_tree::Result<Option<InternalValue>> + Send + Sync;
@@ -35,7 +36,9 @@ impl Tables {
         let version = tree.get_version_history_lock().latest_version();
         // Merges may have changed the files since, but not what they contain.
         let files = tree.current_version();
+        let listed = files.clone();
         Self(Arc::new(Inner {
+            files: Box::new(move || listed.iter_tables().cloned().collect()),
             range: Box::new(move |between, sequence| {
                 Box::new(Tree::create_internal_range(version.clone(), &between, sequence, None))
             }),
@@ -52,6 +55,14 @@ impl Tables {
                 Ok(None)
             }),
         }))
+    }
+
+    /// The files that may have keys within the bounds.
+    pub(super) fn files_within(&self, (start, end): &Between) -> Vec<Table> {
+        let bounds = (start.as_ref().map(|key| &**key), end.as_ref().map(|key| &**key));
+        let mut files = (self.0.files)();
+        files.retain(|table| table.metadata.key_range.overlaps_with_bounds(&bounds));
+        files
     }
 
     /// Whether anyone else reads them.

@@ -1,8 +1,9 @@
 //! Reads the tree at one sequence number.
 
 use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, Scan, View, is_empty_range};
+use super::Sequence;
+use super::damage::Diagnosis;
 use super::tables::{Between, Tables};
-use super::{Sequence, failed};
 use bytes::Bytes;
 use lsm_tree::{InternalValue, Memtable};
 use std::ops::Bound;
@@ -14,6 +15,7 @@ pub(super) struct LsmView {
     /// The newest of the tables.
     memtable: Arc<Memtable>,
     tables: Tables,
+    diagnosis: Arc<Diagnosis>,
     /// Goes after the tables, whose files may be deleted with them: until then, no other engine may use the directory.
     _is_there: Arc<()>,
 }
@@ -23,15 +25,26 @@ impl LsmView {
         sequence: Sequence,
         memtable: Arc<Memtable>,
         tables: Tables,
+        diagnosis: Arc<Diagnosis>,
         is_there: Arc<()>,
     ) -> Self {
-        Self { sequence, memtable, tables, _is_there: is_there }
+        Self { sequence, memtable, tables, diagnosis, _is_there: is_there }
     }
 
-    fn range(&self, bounds: KeyBounds) -> impl DoubleEndedIterator<Item = Found> + use<> {
+    fn range(&self, bounds: KeyBounds) -> impl DoubleEndedIterator<Item = Item> + '_ {
         let bounds = (storable_start(bounds.0), storable_end(bounds.1));
         let between = (!is_empty_range(&bounds)).then(|| between(bounds));
-        between.map(|between| self.tables.range(between, self.sequence)).into_iter().flatten()
+        let items = between.map(|between| {
+            self.tables.range(between.clone(), self.sequence).map(move |found| match found {
+                Ok(InternalValue { key, value }) => Ok((key.user_key.into(), value.into())),
+                Err(error) => Err(self.failed(&error, &between)),
+            })
+        });
+        items.into_iter().flatten()
+    }
+
+    fn failed(&self, error: &lsm_tree::Error, between: &Between) -> EngineError {
+        self.diagnosis.of_read("reading", error, &self.tables.files_within(between))
     }
 }
 
@@ -45,7 +58,8 @@ impl View for LsmView {
             Some(found) => Some(found),
             None => {
                 let found = self.tables.find(key, self.sequence);
-                found.map_err(|error| failed("reading", &error))?
+                let only = || Bound::Included(key.into());
+                found.map_err(|error| self.failed(&error, &(only(), only())))?
             }
         };
         let found = found.filter(|found| !found.is_tombstone());
@@ -53,21 +67,16 @@ impl View for LsmView {
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(self.range(bounds).map(item))
+        Box::new(self.range(bounds))
     }
 
     fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(self.range(bounds).rev().map(item))
+        Box::new(self.range(bounds).rev())
     }
 }
 
-/// The next result of the tree.
-type Found = lsm_tree::Result<InternalValue>;
-
-fn item(found: Found) -> Result<(Bytes, Bytes), EngineError> {
-    let InternalValue { key, value } = found.map_err(|error| failed("reading", &error))?;
-    Ok((Bytes::from(key.user_key), Bytes::from(value)))
-}
+/// The next result of a scan.
+type Item = Result<(Bytes, Bytes), EngineError>;
 
 fn between((start, end): KeyBounds) -> Between {
     (start.map(Into::into), end.map(Into::into))

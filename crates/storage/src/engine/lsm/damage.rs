@@ -1,0 +1,88 @@
+//! Finds the file behind an error of the tree, whose own errors name none.
+
+use super::{EngineError, LsmOptions};
+use lsm_tree::checksum::ChecksummedWriter;
+use lsm_tree::file::TABLES_FOLDER;
+use lsm_tree::{Checksum, Error, Table};
+use rustix::io::Errno;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Describes the errors of one tree.
+#[derive(Debug)]
+pub(super) struct Diagnosis {
+    directory: PathBuf,
+    /// The table that was found to be damaged. A search reads whole files, so repeated errors do not repeat it.
+    found: Mutex<Option<Arc<PathBuf>>>,
+}
+
+impl Diagnosis {
+    pub(super) fn new(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), found: Mutex::default() }
+    }
+
+    /// Describes the failure of an operation that has read some of these tables.
+    pub(super) fn of_read(&self, operation: &str, error: &Error, tables: &[Table]) -> EngineError {
+        let damaged = may_be_damage(error).then(|| self.search(tables)).flatten();
+        self.describe(operation, error, damaged.as_deref().map(PathBuf::as_path))
+    }
+
+    /// Describes the failure to open the tree, which reads the metadata of every table.
+    pub(super) fn of_opening(&self, error: &Error, options: &LsmOptions) -> EngineError {
+        let files = std::fs::read_dir(self.directory.join(TABLES_FOLDER)).into_iter().flatten();
+        let files = files.flatten().map(|file| file.path()).filter(|_| may_be_damage(error));
+        let open = |path: &PathBuf| {
+            let (any, blocks) = (Checksum::from_raw(0), Arc::clone(&options.blocks));
+            Table::recover(path.clone(), any, 0, 0, blocks, None, true, true)
+        };
+        // A table that a crash left unfinished fails, too, but is newer than those that count.
+        let number = |path: &PathBuf| path.file_name()?.to_str()?.parse::<u64>().ok();
+        let tables = files.filter(|path| number(path).is_some());
+        let damaged = tables.filter(|path| open(path).is_err()).min_by_key(number);
+        self.describe("opening", error, damaged.as_deref())
+    }
+
+    fn search(&self, tables: &[Table]) -> Option<Arc<PathBuf>> {
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = tables.iter().find(|table| found.as_ref() == Some(&table.path));
+        let damaged = known.or_else(|| tables.iter().find(|table| !is_intact(table)))?;
+        Some(Arc::clone(found.insert(Arc::clone(&damaged.path))))
+    }
+
+    /// Describes a failure, and the file that has caused it if that is known.
+    pub(super) fn describe(
+        &self,
+        operation: &str,
+        error: &Error,
+        file: Option<&Path>,
+    ) -> EngineError {
+        EngineError(match file {
+            Some(file) => format!(
+                "{operation} failed: the table {} is damaged ({error}); check the disk, and replace this \
+                 member: the others have the data",
+                file.display()
+            ),
+            None => format!(
+                "{operation} failed in {}: {error}; the state may no longer be what was written; check the \
+                 disk, and restore this node from its peers if it does not start again",
+                self.directory.display()
+            ),
+        })
+    }
+}
+
+/// Excludes a full disk, a lack of file descriptors and the like, for which no search is worth its time.
+fn may_be_damage(error: &Error) -> bool {
+    let Error::Io(error) = error else { return true };
+    matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData | ErrorKind::NotFound)
+        || Errno::from_io_error(error) == Some(Errno::IO)
+}
+
+/// Whether the file has the checksum with which it was written.
+fn is_intact(table: &Table) -> bool {
+    let mut sum = ChecksummedWriter::new(io::sink());
+    let read = File::open(&*table.path).and_then(|mut file| io::copy(&mut file, &mut sum));
+    read.is_ok() && sum.checksum() == table.checksum()
+}
