@@ -25,18 +25,35 @@ impl Reader {
     /// Hashes every version that can be read at `revision` (`None` is the newest), or between it
     /// and the compact revision. Reads all versions: for checks, not for every request.
     pub fn hash(&self, revision: Option<Revision>) -> Result<StateHash, ReadError> {
+        self.hash_since(revision, |_| self.compact_revision())
+    }
+
+    /// Hashes the keys as they are at `revision` (`None` is the newest), with their values, revisions and leases, but
+    /// without their history. So no compaction up to that revision changes the hash. Reads all versions.
+    pub fn hash_keys(&self, revision: Option<Revision>) -> Result<StateHash, ReadError> {
+        let state = self.hash_since(revision, |revision| revision)?;
+        // A key that came and went has left nothing else.
+        let hash = extend_checksum(state.hash, &state.revision.0.to_le_bytes());
+        Ok(StateHash { hash, ..state })
+    }
+
+    /// Hashes the versions up to a revision that can be read from its `oldest` revision on.
+    fn hash_since(
+        &self,
+        revision: Option<Revision>,
+        oldest: impl FnOnce(Revision) -> Revision,
+    ) -> Result<StateHash, ReadError> {
         self.check_all_shown()?;
         self.check_revision(revision)?;
         let revision = super::read_revision(self.state(), revision);
-        let compact_revision = self.compact_revision();
-        let hash = self.hash_versions(revision)?;
-        Ok(StateHash { hash, revision, compact_revision })
+        let hash = self.hash_versions(oldest(revision), revision)?;
+        Ok(StateHash { hash, revision, compact_revision: self.compact_revision() })
     }
 
     /// Hashes all replicated state: keys, events that watchers may still request, leases, lessor,
     /// intents and transactions, reserved timestamps, and the applied index. Reads everything.
     pub fn hash_everything(&self) -> Result<u32, Fatal> {
-        let mut hash = self.hash_versions(self.revision())?;
+        let mut hash = self.hash_versions(self.compact_revision(), self.revision())?;
         hash = extend_checksum(hash, &self.state().encode());
         let first_event = self.layout().event(self.compact_revision(), 0);
         let events = (std::ops::Bound::Included(first_event), self.layout().all_of(Kind::Event).1);
@@ -57,9 +74,9 @@ impl Reader {
         Ok(hash)
     }
 
-    fn hash_versions(&self, revision: Revision) -> Result<u32, Fatal> {
+    fn hash_versions(&self, oldest: Revision, revision: Revision) -> Result<u32, Fatal> {
         let mut hash = checksum(&[]);
-        // The last key with a version at or before the compaction. Of those versions only the
+        // The last key with a version at or before `oldest`. Of those versions only the
         // newest is visible, and only if it is not a tombstone.
         let mut settled = Bytes::new();
         for found in self.view().scan(self.layout().all_of(Kind::Version)) {
@@ -68,7 +85,7 @@ impl Reader {
             if written > revision || stem == settled {
                 continue;
             }
-            if written <= self.compact_revision() {
+            if written <= oldest {
                 settled = stem;
                 if VersionRecord::new(value.clone())?.is_tombstone() {
                     continue;

@@ -388,6 +388,33 @@ fn the_hash_of_the_compact_revision_is_that_of_the_keys_kept_there() {
 }
 
 #[test]
+fn no_compaction_changes_the_hash_of_the_keys_of_a_revision() {
+    let mut store = Store::new();
+    store.put("a", "old");
+    store.put("a", "new");
+    store.put("b", "1");
+    store.delete("b");
+    store.put("b", "2");
+    store.delete("a");
+    let hashes = |store: &Store, from: i64| -> Vec<u32> {
+        let hash = |at| store.space.reader().hash_keys(Some(Revision(at))).unwrap().hash;
+        (from..=7).map(hash).collect()
+    };
+    let before = hashes(&store, 2);
+    let distinct: std::collections::BTreeSet<_> = before.iter().collect();
+    assert_eq!(distinct.len(), before.len());
+    for (index, revision) in (2..=7).enumerate() {
+        store.compact(revision).unwrap();
+        assert_eq!(hashes(&store, revision), before[index..]);
+        store.collect_garbage();
+        assert_eq!(hashes(&store, revision), before[index..]);
+    }
+    let mut other = Store::new();
+    other.put("a", "other");
+    assert_ne!(other.space.reader().hash_keys(None).unwrap().hash, before[0]);
+}
+
+#[test]
 fn an_unknown_command_stops_the_replica_and_changes_nothing() {
     let mut store = Store::new();
     store.put("a", "1");
