@@ -2,7 +2,9 @@
 //! and a restart is short.
 //!
 //! # Invariants
-//! What is reported as flushed was applied before the flush began.
+//! - What is reported as flushed was applied before the flush began.
+//! - A withdrawal of rights is flushed at the next check, and before the node stops. A node that starts without a majority
+//!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
 use crate::core::Inbox;
 use crate::engines::Engines;
@@ -79,7 +81,10 @@ impl FlushThread {
     pub(crate) fn run(self) {
         let started = Instant::now();
         let mut flushed_at = BTreeMap::new();
-        while !self.signal.wait() {
+        let mut flushed_rights = BTreeMap::new();
+        let mut is_last = false;
+        while !is_last {
+            is_last = self.signal.wait();
             let mut engines: Vec<_> = self.engines.all();
             engines.sort_by_key(|(_, engine)| Reverse(engine.unflushed_bytes()));
             let mut total: u64 = engines.iter().map(|(_, engine)| engine.unflushed_bytes()).sum();
@@ -87,7 +92,10 @@ impl FlushThread {
                 let bytes = engine.unflushed_bytes();
                 let since = flushed_at.entry(group).or_insert(started);
                 let is_late = since.elapsed() >= self.interval && bytes > 0;
-                if bytes < self.bytes && !is_late && total <= FLUSH_TOTAL_BYTES {
+                let is_due = bytes >= self.bytes || is_late || total > FLUSH_TOTAL_BYTES;
+                let rights = self.required_rights(group);
+                let has_new_rights = flushed_rights.insert(group, rights).unwrap_or(0) < rights;
+                if !has_new_rights && (is_last || !is_due) {
                     continue;
                 }
                 if let Err(error) = self.flush(group, &*engine) {
@@ -98,6 +106,12 @@ impl FlushThread {
                 total -= bytes.min(total);
             }
         }
+    }
+
+    /// The version of the rights that the clients' data in an engine requires.
+    fn required_rights(&self, group: Option<GroupId>) -> u64 {
+        let shared = self.status.group(group.unwrap_or(GroupId::DEFAULT));
+        shared.map_or(0, |shared| shared.reader().required_rights())
     }
 
     fn flush(&self, group: Option<GroupId>, engine: &dyn Engine) -> Result<(), EngineError> {
