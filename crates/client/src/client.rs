@@ -252,11 +252,18 @@ impl Client {
         let token = self.token(&reached, deadline).await.map_err(|(_, error)| error)?;
         let attempt = Call::new(&reached.channel, None, token.clone());
         let answer = timeout_at(deadline, call(attempt)).await;
-        if let (Some(login), Ok(Err(status))) = (&self.login, &answer) {
-            // The caller opens the stream again.
-            login.forget(&token, status);
+        if let (Some(login), Ok(Err(status))) = (&self.login, &answer)
+            && login.forget(&token, status)
+        {
+            // The caller opens the stream again, which logs in.
+            return Err(Error::Unavailable(describe(status)));
         }
         self.record_result(&reached, Kind::Read, answer).await.map_err(|(_, error)| error)
+    }
+
+    /// Whether a watch that has ended with this reason can continue after another login.
+    pub(crate) fn logs_in_after(&self, reason: &str) -> bool {
+        self.login.as_ref().is_some_and(|login| login.forget_after_watch(reason))
     }
 
     async fn attempt<T, F>(

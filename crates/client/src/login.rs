@@ -16,6 +16,10 @@ pub(crate) type Token = MetadataValue<Ascii>;
 /// The metadata key of a token.
 const TOKEN: &str = "token";
 
+/// etcd's texts for a token that has ended, and for a missing one.
+const INVALID_TOKEN: &str = "etcdserver: invalid auth token";
+const NO_TOKEN: &str = "etcdserver: user name is empty";
+
 /// See the module's documentation.
 pub(crate) struct Login {
     name: String,
@@ -64,13 +68,23 @@ impl Login {
 
     /// Forgets a token that a member does not accept any more. Returns whether another one may help.
     pub(crate) fn forget(&self, refused: &Option<Token>, status: &Status) -> bool {
-        let is_expired = status.code() == Code::Unauthenticated && refused.is_some();
+        // The Lock and Election services keep only the text.
+        let is_invalid =
+            status.code() == Code::Unauthenticated || status.message() == INVALID_TOKEN;
+        let is_expired = is_invalid && refused.is_some();
         // While nobody needed a login, there was no token.
-        let is_needed = status.message() == "etcdserver: user name is empty" && refused.is_none();
+        let is_needed = status.message() == NO_TOKEN && refused.is_none();
         if is_expired || is_needed {
             self.known().take_if(|known| Some(&*known) == refused.as_ref());
         }
         is_expired || is_needed
+    }
+
+    /// The same for a watch that a member has ended with this reason.
+    pub(crate) fn forget_after_watch(&self, reason: &str) -> bool {
+        let helps = reason.ends_with(INVALID_TOKEN) || reason.ends_with(NO_TOKEN);
+        self.known().take_if(|_| helps);
+        helps
     }
 
     fn known(&self) -> std::sync::MutexGuard<'_, Option<Token>> {

@@ -164,8 +164,11 @@ impl Watcher {
                     // Not reached if each new stream ends right after the watch was created: then the
                     // pause grows.
                     (self.pause, self.interruption) = (RETRY_PAUSE, None);
-                    if let Some(changes) = self.process(response)? {
-                        return Ok(changes);
+                    match self.process(response) {
+                        Ok(Some(changes)) => return Ok(changes),
+                        Ok(None) => {}
+                        Err(error @ Error::Unavailable(_)) => self.interruption = Some(error),
+                        Err(error) => return Err(error),
                     }
                 }
                 Err(error @ Error::Unavailable(_)) => {
@@ -199,6 +202,9 @@ impl Watcher {
             Update::Changes(changes) => Ok(Some(changes)),
             Update::Ended { compacted_at, reason } => {
                 self.stream = None;
+                if self.client.logs_in_after(&reason) {
+                    return Err(Error::Unavailable(reason));
+                }
                 let message = match compacted_at {
                     Some(oldest) => format!("history before revision {oldest} is gone"),
                     None if reason.is_empty() => {
