@@ -36,6 +36,11 @@ pub enum Change {
         /// The new password.
         password: Password,
     },
+    /// Give the user `root` a password, even if it could only use a certificate. It must log in again.
+    ResetRoot {
+        /// The new password.
+        password: Password,
+    },
     /// Give a role to a user.
     GrantRole {
         /// The user.
@@ -178,6 +183,7 @@ impl Change {
             Self::GrantRight { .. }
             | Self::DeleteUser { .. }
             | Self::SetPassword { .. }
+            | Self::ResetRoot { .. }
             | Self::RevokeRole { .. }
             | Self::DeleteRole { .. }
             | Self::RevokeRight { .. }
@@ -214,6 +220,11 @@ impl Change {
                 user.password = user.password.and(Some(password.clone()));
                 user.since = version;
                 user_write(name, Some(&user))
+            }
+            Self::ResetRoot { password } => {
+                let roles = accounts.expect_user(ROOT)?.roles;
+                let root = User { password: Some(password.clone()), since: version, roles };
+                user_write(ROOT, Some(&root))
             }
             Self::GrantRole { user: name, role } => {
                 let mut user = accounts.expect_user(name)?;
@@ -449,6 +460,21 @@ mod tests {
         assert!(world.accounts.settings().enabled);
         assert!(world.accounts.rights_of("root").unwrap().is_root());
         assert_eq!(world.change(found()), Err(ChangeRefusal::UserExists));
+    }
+
+    #[test]
+    fn a_reset_gives_root_a_password_and_ends_its_logins() {
+        let mut world = World::default();
+        let reset = || Change::ResetRoot { password: crate::password::tests::cheap("new") };
+        assert_eq!(world.change(reset()), Err(ChangeRefusal::UserNotFound));
+        world.user("root");
+        world.grant("root", "root");
+        world.change(Change::Enable).unwrap();
+        let login = crate::Caller::User("root".into(), Some(world.accounts.settings().version));
+        world.change(reset()).unwrap();
+        assert!(world.accounts.user("root").unwrap().password.as_ref().unwrap().verify("new"));
+        assert_eq!(world.roles("root"), ["root"]);
+        assert_eq!(world.accounts.require_root(&login), Err(crate::Denied::InvalidToken));
     }
 
     #[test]

@@ -35,6 +35,6 @@ pub use login::{Known, KnownLogins, LoginKey};
 pub use password::{HashCost, Password, Salts};
 pub use realm::Realm;
 pub use records::{ACCOUNTS_PREFIX, settings_key};
-pub use rights::{Denied, Grant, Permission, Resource, Rights};
+pub use rights::{Denied, Grant, Need, Permission, Resource, Rights};
 pub use token::{Token, TokenKey};
 pub use transfer::{ForeignRole, ForeignUser};

@@ -108,6 +108,24 @@ impl Password {
         }
     }
 
+    /// Encodes the hashes, as in the record of a user.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::new();
+        self.write(&mut out);
+        out.into_vec()
+    }
+
+    /// Decodes [`Password::encode`].
+    ///
+    /// # Errors
+    /// The bytes are damaged.
+    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        let mut fields = Reader::new(bytes);
+        let password = Self::read(&mut fields)?;
+        fields.finish().map(|()| password)
+    }
+
     pub(crate) fn write(&self, out: &mut Writer) {
         out.bool(self.scram.is_some());
         if let Some(Scram { iterations, salt, stored_key, server_key }) = &self.scram {

@@ -1,6 +1,7 @@
 //! What a user may do, and the decision on a command.
 
 use bytes::Bytes;
+use std::fmt;
 use std::sync::Arc;
 use synod_mvcc::{Command, KeyRange, KeySet, KeyUse, LeaseId, RangeEnd};
 
@@ -83,6 +84,32 @@ pub enum Denied {
     VerifiesOnly,
 }
 
+impl fmt::Display for Denied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoUser => "no login",
+            Self::InvalidToken => "the login is invalid, or has ended",
+            Self::NotPermitted => "permission denied",
+            Self::WrongLogin => "wrong user or password",
+            Self::NotEnabled => "authentication is not enabled",
+            Self::VerifiesOnly => "this node only verifies tokens",
+        })
+    }
+}
+
+/// What a request needs of its user.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Need {
+    /// Any login.
+    Login,
+    /// The role `root`.
+    Root,
+    /// The right to read these keys.
+    Read(KeyRange),
+    /// The right to write these keys.
+    Write(KeyRange),
+}
+
 /// The rights of one user.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rights {
@@ -127,6 +154,17 @@ impl Rights {
     #[must_use]
     pub fn readable(&self) -> Option<&Arc<KeySet>> {
         self.keys.as_ref().map(|keys| &keys.readable)
+    }
+
+    /// Whether the user has what is needed.
+    #[must_use]
+    pub fn meet(&self, need: &Need) -> bool {
+        self.keys.as_ref().is_none_or(|keys| match need {
+            Need::Login => true,
+            Need::Root => false,
+            Need::Read(range) => keys.readable.contains(range),
+            Need::Write(range) => keys.writable.contains(range),
+        })
     }
 
     /// Decides on a command. `attached` has the keys of a lease.

@@ -5,6 +5,13 @@
 //!   new event. Each group requires the change's version. An access whose copy of the rights is older waits for
 //!   that version and decides again.
 //! - A refusal is decided by rights that are at least as new as the request.
+//! - Every refusal that leaves an access is in the audit log, if the access [has a request](Access::for_request).
+
+mod alarms;
+mod listener;
+mod request;
+
+pub use listener::{Heard, Listener};
 
 use crate::limits::RIGHTS_CONFIRMED_FOR;
 use crate::{
@@ -13,23 +20,28 @@ use crate::{
     PlacementPlan, Refused, Route, Status, Unknown,
 };
 use bytes::Bytes;
+use request::Request;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_auth::{Accounts, Caller, Change, Denied, Rights};
+use synod_auth::{Accounts, Caller, Change, Denied, Need, Rights};
 use synod_consensus::StoreId;
 use synod_mvcc::{
-    Applied, Command, IntentOwner, KeyRange, KeyUse, LeaseId, LeaseTime, ReadError, Reader,
+    Applied, Command, IntentOwner, KeyRange, KeySet, KeyUse, LeaseId, LeaseTime, ReadError, Reader,
     Refusal, Renewals, RightsCheck,
 };
-use tokio::sync::{broadcast, watch};
+use tokio::sync::watch;
+
+/// For rights, a topic of broadcasts counts as the key of this prefix and its name.
+const TOPIC_PREFIX: &str = "broadcast:";
 
 /// The cluster as one caller may use it. The calls are those of [`Backend`].
 #[derive(Clone, Debug)]
 pub struct Access {
-    pub(crate) access_control: AccessControl,
-    pub(crate) context: Context,
-    pub(crate) caller: Caller,
+    access_control: AccessControl,
+    context: Context,
+    caller: Caller,
+    request: Option<Arc<Request>>,
 }
 
 /// The rights of a caller at one moment.
@@ -40,6 +52,10 @@ struct Authority {
 }
 
 impl Access {
+    pub(crate) fn new(access_control: AccessControl, context: Context, caller: Caller) -> Self {
+        Self { access_control, context, caller, request: None }
+    }
+
     /// The same for this node itself.
     #[must_use]
     pub fn as_node(&self) -> Self {
@@ -52,9 +68,21 @@ impl Access {
     /// [`Denied::InvalidToken`].
     pub fn refuse_bad_token(&self) -> Result<(), Failure> {
         match self.authority() {
-            Err(Denied::InvalidToken) => Err(denied(Denied::InvalidToken)),
+            Err(Denied::InvalidToken) => Err(denied(self.refuse_with(Denied::InvalidToken))),
             _ => Ok(()),
         }
+    }
+
+    /// The version of the users, roles and rights that this node knows.
+    #[must_use]
+    pub fn accounts_version(&self) -> u64 {
+        self.access_control.0.accounts.version()
+    }
+
+    /// Whether authentication is enabled, as far as this node knows.
+    #[must_use]
+    pub fn checks_rights(&self) -> bool {
+        self.access_control.0.accounts.open_check().is_none()
     }
 
     fn backend(&self) -> &dyn Backend {
@@ -73,15 +101,27 @@ impl Access {
         Ok(Authority { rights: Some(rights), check: RightsCheck::at(accounts.settings().version) })
     }
 
-    /// Decides, and once more by confirmed rights if the answer is no.
+    /// Decides, and once more by confirmed rights and alarms if the answer is no.
     async fn decide<T>(&self, decision: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
         match decision() {
-            Err(Failure::Refused(Refused::Denied(_))) => {
-                self.backend().confirm_accounts().await?;
-                decision()
+            Err(Failure::Refused(Refused::Denied(_) | Refused::DiskFull | Refused::Corrupt)) => {
+                self.confirm_rights().await?;
+                decision().map_err(|failure| self.audited(failure))
             }
             decided => decided,
         }
+    }
+
+    /// Decides by the rights that this node knows.
+    fn meets(&self, need: &Need) -> Result<(), Denied> {
+        let is_met = self.authority()?.rights.is_none_or(|rights| rights.meet(need));
+        if is_met { Ok(()) } else { Err(Denied::NotPermitted) }
+    }
+
+    /// Refuses a caller who lacks something now, and makes the request depend on it.
+    async fn require(&self, need: Need) -> Result<(), Failure> {
+        self.depend_on(need.clone());
+        self.decide(|| self.meets(&need).map_err(denied)).await
     }
 
     /// Refuses a caller who has not logged in.
@@ -89,7 +129,7 @@ impl Access {
     /// # Errors
     /// [`Denied`].
     pub async fn require_login(&self) -> Result<(), Failure> {
-        self.decide(|| self.authority().map(|_| ()).map_err(denied)).await
+        self.require(Need::Login).await
     }
 
     /// Refuses everybody but administrators.
@@ -97,8 +137,10 @@ impl Access {
     /// # Errors
     /// [`Denied`], or group 0 cannot confirm who they are.
     pub async fn require_root(&self) -> Result<(), Failure> {
+        // First, so that the audit log also gets a request that fails here.
+        self.depend_on(Need::Root);
         self.confirm_rights().await?;
-        self.access_control.0.accounts.read().require_root(&self.caller).map_err(denied)
+        self.meets(&Need::Root).map_err(|reason| denied(self.refuse_with(reason)))
     }
 
     /// The same as far as this node knows, for what must work without the others and changes nothing.
@@ -106,8 +148,7 @@ impl Access {
     /// # Errors
     /// [`Denied`].
     pub async fn require_known_root(&self) -> Result<(), Failure> {
-        let accounts = &self.access_control.0.accounts;
-        self.decide(|| accounts.read().require_root(&self.caller).map_err(denied)).await
+        self.require(Need::Root).await
     }
 
     /// The name of the user; `None` if there is none.
@@ -122,8 +163,11 @@ impl Access {
     /// See [`Backend::propose`].
     ///
     /// # Errors
-    /// [`Denied`] in addition.
+    /// [`Denied`] in addition, and [`Refused::DiskFull`] or [`Refused::Corrupt`] for a client while an alarm is raised.
     pub async fn propose(&self, command: &Command) -> Result<Applied, Failure> {
+        if let Command::Compact { .. } = command {
+            self.depend_on(Need::Root);
+        }
         if self.needs_newest_leases(command) {
             self.linearize().await?;
         }
@@ -131,6 +175,9 @@ impl Access {
             let check = self.decide(|| self.check(command)).await?;
             let context = self.context.checked(check);
             let applied = self.backend().propose(&context, command).await?;
+            if matches!(applied.result, Err(Refusal::NotPermitted)) {
+                self.refuse();
+            }
             let Err(Refusal::OldRights { required }) = applied.result else { return Ok(applied) };
             // It certainly had no effect.
             self.access_control.reach(required).await?;
@@ -150,6 +197,15 @@ impl Access {
     }
 
     fn check(&self, command: &Command) -> Result<RightsCheck, Failure> {
+        let check = self.check_rights(command)?;
+        // A node still ends what its clients have begun, such as claims and sessions.
+        if self.caller != Caller::Node {
+            self.access_control.0.alarms.check(command).map_err(Failure::Refused)?;
+        }
+        Ok(check)
+    }
+
+    fn check_rights(&self, command: &Command) -> Result<RightsCheck, Failure> {
         let Authority { rights, check } = self.authority().map_err(denied)?;
         let Some(rights) = rights.filter(|rights| !rights.is_root()) else { return Ok(check) };
         let reader = self.backend().reader(&self.context)?;
@@ -177,6 +233,24 @@ impl Access {
     /// # Errors
     /// [`Denied`] in addition. [`Refused::OldRights`] if the node cannot find out what is allowed.
     pub async fn reader(&self) -> Result<Reader, Failure> {
+        self.confirmed_reader().await.map_err(|failure| self.audited(failure))
+    }
+
+    /// Like [`Access::reader`], for a stream of several requests: a caller without any right gets a reader that shows
+    /// `nothing`, and the reason. The stream's protocol [refuses](Access::refuse) each request on its own.
+    ///
+    /// # Errors
+    /// As [`Access::reader`], except for [`Denied`].
+    pub async fn reader_or(&self, nothing: &Arc<KeySet>) -> Result<(Reader, Denied), Failure> {
+        match self.confirmed_reader().await {
+            Err(Failure::Refused(Refused::Denied(reason))) => {
+                Ok((self.backend().reader(&self.context)?.showing(Arc::clone(nothing)), reason))
+            }
+            reader => Ok((reader?, Denied::NotPermitted)),
+        }
+    }
+
+    async fn confirmed_reader(&self) -> Result<Reader, Failure> {
         if self.needs_confirmation() {
             self.linearize().await?;
         }
@@ -196,7 +270,8 @@ impl Access {
         }
     }
 
-    /// Like [`Access::reader`], but refuses with [`Refused::OldRights`] instead of waiting.
+    /// Like [`Access::reader`], but refuses with [`Refused::OldRights`] instead of waiting. Its refusals are not
+    /// final, so they are not logged: ask [`Access::reader`] then.
     ///
     /// # Errors
     /// As [`Access::reader`].
@@ -290,8 +365,9 @@ impl Access {
     /// go on without its client.
     pub async fn renew(&self, lease: LeaseId) -> Result<Option<LeaseTime>, Failure> {
         if self.backend().reader(&self.context)?.tree_clients().has_session(lease) {
-            return Err(denied(Denied::NotPermitted));
+            return Err(denied(self.refuse()));
         }
+        self.reach_rights().await?;
         let decision = || {
             let rights = self.authority().map_err(denied)?.rights;
             let Some(rights) = rights.filter(|rights| !rights.is_root()) else { return Ok(()) };
@@ -308,7 +384,7 @@ impl Access {
     /// [`Denied`] for everybody but the node itself, which renews the sessions of its clients.
     pub async fn renew_all(&self, leases: Vec<LeaseId>) -> Result<Renewals, Failure> {
         if self.caller != Caller::Node {
-            return Err(denied(Denied::NotPermitted));
+            return Err(denied(self.refuse()));
         }
         self.backend().renew_all(&self.context, leases).await
     }
@@ -416,19 +492,20 @@ impl Access {
     /// See [`Backend::broadcast`].
     ///
     /// # Errors
-    /// [`Denied`] in addition.
+    /// [`Denied`] in addition, unless the caller may write the key of the topic.
     pub async fn broadcast(&self, message: BroadcastMessage, route: Route) -> Result<(), Failure> {
-        self.require_login().await?;
+        self.require(Need::Write(topic_key(&message.topic))).await?;
+        self.confirm_dependencies().await?;
         self.backend().broadcast(message, route).await
     }
 
-    /// See [`Backend::listen`].
+    /// The messages of a topic that arrive at this member from now on: see [`Backend::listen`].
     ///
     /// # Errors
-    /// [`Denied`] in addition.
-    pub async fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
-        self.require_login().await?;
-        self.backend().listen()
+    /// [`Denied`] in addition, unless the caller may read the key of the topic.
+    pub async fn listen(&self, topic: String) -> Result<Listener, Failure> {
+        self.require(Need::Read(topic_key(&topic))).await?;
+        Ok(Listener::new(self.clone(), topic, self.backend().listen()?))
     }
 
     /// See [`Backend::nodes`].
@@ -469,7 +546,9 @@ impl Access {
     /// # Errors
     /// [`Denied`] in addition.
     pub async fn change_accounts(&self, change: Change) -> Result<(), Failure> {
-        self.backend().change_accounts(change, self.caller.clone()).await
+        self.depend_on(Need::Root);
+        let changed = self.backend().change_accounts(change, self.caller.clone()).await;
+        changed.map_err(|failure| self.audited(failure))
     }
 
     /// See [`Backend::leadership`].
@@ -508,6 +587,10 @@ impl From<Denied> for Refusing {
 
 pub(crate) fn denied(reason: Denied) -> Failure {
     Failure::Refused(Refused::Denied(reason))
+}
+
+fn topic_key(topic: &str) -> KeyRange {
+    KeyRange::single(format!("{TOPIC_PREFIX}{topic}").into())
 }
 
 /// The keys of a lease.

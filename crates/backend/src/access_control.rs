@@ -8,7 +8,9 @@ use crate::limits::RIGHTS_TIMEOUT;
 use crate::lines::Crowded;
 use crate::logins::Logins;
 use crate::tokens::{TokenKind, Tokens};
-use crate::{Audit, Backend, Context, Failure, Refused, SharedAccounts, SharedBackend};
+use crate::{
+    Audit, Backend, Context, Failure, Refused, SharedAccounts, SharedAlarms, SharedBackend,
+};
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,6 +35,7 @@ pub struct AccessControl(pub(crate) Arc<Shared>);
 pub(crate) struct Shared {
     pub(crate) backend: SharedBackend,
     pub(crate) accounts: SharedAccounts,
+    pub(crate) alarms: SharedAlarms,
     logins: Logins,
     tokens: Tokens,
     hash_cost: HashCost,
@@ -73,6 +76,7 @@ impl AccessControl {
     pub fn new(backend: SharedBackend, options: LoginOptions, audit: Audit) -> Self {
         Self(Arc::new(Shared {
             accounts: backend.accounts(),
+            alarms: backend.alarms(),
             backend,
             logins: Logins::new(&draw().expect("the operating system has random numbers")),
             tokens: Tokens::new(options.tokens),
@@ -99,7 +103,7 @@ impl AccessControl {
     /// consequences of a request that was allowed.
     #[must_use]
     pub fn as_node(&self, context: Context) -> Access {
-        Access { access_control: self.clone(), context, caller: Caller::Node }
+        Access::new(self.clone(), context, Caller::Node)
     }
 
     /// The access of a client. One with an invalid token is refused by whatever needs a user.
@@ -119,7 +123,7 @@ impl AccessControl {
             Credentials { certificate: Some(name), .. } => Caller::User(Arc::clone(name), None),
             Credentials { token: None, certificate: None } => Caller::Nobody,
         };
-        Access { access_control: self.clone(), context, caller }
+        Access::new(self.clone(), context, caller)
     }
 
     /// Verifies a password, and returns a token.
@@ -133,12 +137,18 @@ impl AccessControl {
         password: &str,
         from: Option<IpAddr>,
     ) -> Result<String, Failure> {
+        self.0.backend.confirm_accounts().await?;
+        if self.0.accounts.open_check().is_some() {
+            return Err(denied(Denied::NotEnabled));
+        }
         let settings = self.verify(name, password, from).await?;
         let token = self.0.tokens.issue(name, &settings, unix_seconds(), draw()?);
         token.ok_or_else(|| denied(Denied::VerifiesOnly))
     }
 
     /// Verifies a password for a protocol whose connections stay who they are. The access ends with the password.
+    /// The right password of a user also counts while authentication is disabled, so that the connection works on
+    /// after it is enabled.
     ///
     /// # Errors
     /// As [`AccessControl::log_in`].
@@ -149,9 +159,10 @@ impl AccessControl {
         password: &str,
         from: Option<IpAddr>,
     ) -> Result<Access, Failure> {
+        self.0.backend.confirm_accounts().await?;
         let settings = self.verify(name, password, from).await?;
         let caller = Caller::User(name.into(), Some(settings.version));
-        Ok(Access { access_control: self.clone(), context, caller })
+        Ok(Access::new(self.clone(), context, caller))
     }
 
     /// Verifies a password, and returns the settings with which it was right.
@@ -161,18 +172,18 @@ impl AccessControl {
         password: &str,
         from: Option<IpAddr>,
     ) -> Result<Settings, Failure> {
-        self.0.backend.confirm_accounts().await?;
         loop {
             let (settings, user) = {
                 let accounts = self.0.accounts.read();
                 (accounts.settings().clone(), accounts.user(name).cloned())
             };
-            if !settings.enabled {
+            if !settings.enabled && user.is_none() {
                 return Err(denied(Denied::NotEnabled));
             }
             let verified = self.0.logins.verify(name, user.as_ref(), password, from).await;
             if !verified.map_err(|Crowded| Failure::Refused(Refused::TooManyRequests))? {
-                return Err(denied(Denied::WrongLogin));
+                let reason = if settings.enabled { Denied::WrongLogin } else { Denied::NotEnabled };
+                return Err(denied(reason));
             }
             let is_current = self.0.accounts.read().user(name) == user.as_ref();
             // The password may have changed meanwhile.

@@ -91,9 +91,15 @@ impl SharedAccounts {
 
     /// Waits until the copy has this version. The caller limits the time.
     pub async fn reach(&self, version: u64) {
-        let mut changed = self.0.version.subscribe();
+        let mut changed = self.changed();
         // The sender lives as long as this copy.
         let _ = changed.wait_for(|own| *own >= version).await;
+    }
+
+    /// The version of the copy, and every change of it.
+    #[must_use]
+    pub fn changed(&self) -> watch::Receiver<u64> {
+        self.0.version.subscribe()
     }
 
     /// If everybody may do everything: how their commands count as checked.

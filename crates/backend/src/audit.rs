@@ -34,20 +34,63 @@ pub enum AuditResult {
     Unknown,
 }
 
+/// How the audit log names a request. Its methods are called only if there is something to log.
+pub trait Audited: Send + Sync + 'static {
+    /// See [`AuditEvent::address`].
+    fn address(&self) -> Option<IpAddr>;
+    /// See [`AuditEvent::request`].
+    fn name(&self) -> String;
+    /// See [`AuditEvent::resource`].
+    fn resource(&self) -> String;
+}
+
+/// A request whose names are known already.
+#[derive(Clone, Debug)]
+pub struct AuditedRequest {
+    address: Option<IpAddr>,
+    name: String,
+    resource: String,
+}
+
+impl AuditedRequest {
+    /// See [`AuditEvent`] for the parts.
+    pub fn new(address: Option<IpAddr>, name: impl Into<String>, resource: String) -> Self {
+        Self { address, name: name.into(), resource }
+    }
+}
+
+impl Audited for AuditedRequest {
+    fn address(&self) -> Option<IpAddr> {
+        self.address
+    }
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+
+    fn resource(&self) -> String {
+        self.resource.clone()
+    }
+}
+
+/// An event, and the team's key space that it happened in, if any.
+pub type AuditLine = (Option<Arc<str>>, AuditEvent);
+
 /// Where protocols send events. Clones share the log; the default one drops everything.
 #[derive(Clone, Debug, Default)]
 pub struct Audit(Option<Log>);
 
 #[derive(Clone, Debug)]
 struct Log {
-    events: Sender<AuditEvent>,
+    events: Sender<AuditLine>,
+    key_space: Option<Arc<str>>,
     lost: Arc<AtomicU64>,
 }
 
 /// The events for whoever writes them. They end once all clones of their [`Audit`] are gone.
 #[derive(Debug)]
 pub struct AuditEvents {
-    events: Receiver<AuditEvent>,
+    events: Receiver<AuditLine>,
     lost: Arc<AtomicU64>,
 }
 
@@ -57,15 +100,21 @@ impl Audit {
     pub fn channel() -> (Self, AuditEvents) {
         let (sender, events) = mpsc::channel(AUDIT_EVENTS_MAX);
         let lost = Arc::<AtomicU64>::default();
-        let log = Log { events: sender, lost: Arc::clone(&lost) };
+        let log = Log { events: sender, key_space: None, lost: Arc::clone(&lost) };
         (Self(Some(log)), AuditEvents { events, lost })
+    }
+
+    /// The same log for the port of a team's key space, whose users are not the cluster's.
+    #[must_use]
+    pub fn of_key_space(&self, name: &str) -> Self {
+        Self(self.0.clone().map(|log| Log { key_space: Some(name.into()), ..log }))
     }
 
     /// Logs an administrative request, as soon as there is room.
     pub async fn administrative(&self, event: AuditEvent) {
         if let Some(log) = &self.0 {
             // Without a writer, the node is stopping.
-            let _ = log.events.send(event).await;
+            let _ = log.events.send((log.key_space.clone(), event)).await;
         }
     }
 
@@ -73,7 +122,7 @@ impl Audit {
     /// sender nothing, and must not delay others.
     pub fn refusal(&self, event: AuditEvent) {
         if let Some(log) = &self.0
-            && log.events.try_send(event).is_err()
+            && log.events.try_send((log.key_space.clone(), event)).is_err()
         {
             log.lost.fetch_add(1, Ordering::Relaxed);
         }
@@ -83,11 +132,16 @@ impl Audit {
 impl AuditEvents {
     /// The next event.
     pub async fn next(&mut self) -> Option<AuditEvent> {
-        self.events.recv().await
+        self.events.recv().await.map(|(_, event)| event)
     }
 
-    /// The next event, for a thread that may wait.
-    pub fn next_blocking(&mut self) -> Option<AuditEvent> {
+    /// The next event, if one waits.
+    pub fn try_next(&mut self) -> Option<AuditEvent> {
+        self.events.try_recv().ok().map(|(_, event)| event)
+    }
+
+    /// The next line, for a thread that may wait.
+    pub fn next_blocking(&mut self) -> Option<AuditLine> {
         self.events.blocking_recv()
     }
 

@@ -1,6 +1,6 @@
 //! Why a request has no answer, and what is known of its effect.
 
-use crate::{BroadcastRefusal, KeySpaceRefusal, MemberRefusal, PlanRefusal};
+use crate::{AlarmRefusal, BroadcastRefusal, KeySpaceRefusal, MemberRefusal, PlanRefusal};
 use std::fmt;
 use synod_auth::{ChangeRefusal, Denied};
 
@@ -30,8 +30,12 @@ pub enum Refused {
     TooLarge,
     /// This node is stopping.
     Stopped,
-    /// The disk is full, or the quota is used up.
+    /// The disk is full, the quota is used up, or the alarm NOSPACE is raised.
     DiskFull,
+    /// The alarm CORRUPT is raised.
+    Corrupt,
+    /// The alarm is not raised.
+    Alarm(AlarmRefusal),
     /// This member is a learner and does not serve such requests.
     Learner,
     /// Only the leader can do this.

@@ -1,9 +1,9 @@
 //! Replicated groups, as a protocol uses them.
 
 use crate::{
-    BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, Identity, KeySpace,
-    KeySpaceChange, Leadership, Member, MemberChange, NodeMetrics, NodeView, PlacementPlan,
-    Refused, Route, SharedAccounts, Status,
+    AlarmChange, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, Identity,
+    KeySpace, KeySpaceChange, Leadership, Member, MemberChange, NodeMetrics, NodeView,
+    PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status,
 };
 use std::future::{Future, ready};
 use std::pin::Pin;
@@ -132,12 +132,23 @@ pub trait Backend: Send + Sync + 'static {
     /// This node's copy of the users, roles and rights.
     fn accounts(&self) -> SharedAccounts;
 
-    /// Completes once [`Backend::accounts`] has every change that returned before this call.
+    /// Completes once [`Backend::accounts`] and [`Backend::alarms`] have every change that returned before this call.
     fn confirm_accounts(&self) -> Answer<()>;
 
     /// Changes the users, roles or rights, if the caller is an administrator at that moment. Completes once no node accepts any longer what the change
     /// forbids. Fails with [`crate::Refused::Accounts`] in addition to what any request may meet.
     fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()>;
+
+    /// This node's copy of the alarms that were raised.
+    fn alarms(&self) -> SharedAlarms {
+        SharedAlarms::default()
+    }
+
+    /// Raises or disarms an alarm, and returns whether that changed anything. Completes once [`Backend::alarms`] shows it; other
+    /// nodes follow as they apply group 0. Fails with [`crate::Refused::Alarm`] in addition to what any request may meet.
+    fn change_alarm(&self, _context: &Context, _change: AlarmChange) -> Answer<bool> {
+        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
+    }
 
     /// The leader that this node believes in; none for an unknown group. Called for every answer,
     /// so it must be cheap.

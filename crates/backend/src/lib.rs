@@ -17,6 +17,7 @@
 mod access;
 mod access_control;
 mod accounts;
+mod alarms;
 mod audit;
 mod broadcasts;
 mod context;
@@ -37,10 +38,13 @@ mod status;
 mod tokens;
 mod tree;
 
-pub use access::Access;
+pub use access::{Access, Heard, Listener};
 pub use access_control::{AccessControl, Credentials, LoginOptions, draw};
 pub use accounts::SharedAccounts;
-pub use audit::{Audit, AuditEvent, AuditEvents, AuditResult};
+pub use alarms::{
+    ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
+};
+pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;
 pub use events::{ClusterEvent, NodeView};

@@ -5,8 +5,9 @@
 
 use crate::access::denied;
 use crate::{
-    Answer, Backend, ClusterVersions, Context, Failure, Identity, Leadership, Member, MemberChange,
-    MemberRefusal, MemberVersion, NodeMetrics, Refused, SharedAccounts, Status, draw,
+    AlarmChange, Answer, Backend, BroadcastMessage, ClusterVersions, Context, Failure, Identity,
+    Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics, Refused, Route,
+    SharedAccounts, SharedAlarms, Status, draw,
 };
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,13 +20,16 @@ use synod_mvcc::{
     Renewals, Reply, Revision, RightsCheck,
 };
 use synod_storage::MemoryEngine;
-use tokio::sync::watch;
+use tokio::sync::{broadcast, watch};
 
 /// How often leases are checked. Shorter than the shortest lease by an order of magnitude.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many events are garbage-collected after a compaction, at a time.
 const GARBAGE_COLLECTION_EVENTS: usize = 1000;
+
+/// How many broadcasts wait for a listener. Tests send a few.
+const BROADCASTS_WAITING_MAX: usize = 16;
 
 /// The only group.
 const GROUP: GroupId = GroupId::DEFAULT;
@@ -48,6 +52,8 @@ struct Shared {
     started: tokio::time::Instant,
     intent_waits: AtomicUsize,
     accounts: SharedAccounts,
+    alarms: SharedAlarms,
+    broadcasts: broadcast::Sender<BroadcastMessage>,
 }
 
 struct State {
@@ -89,6 +95,8 @@ impl MemoryBackend {
             started: tokio::time::Instant::now(),
             intent_waits: AtomicUsize::new(0),
             accounts: SharedAccounts::default(),
+            alarms: SharedAlarms::default(),
+            broadcasts: broadcast::Sender::new(BROADCASTS_WAITING_MAX),
         };
         let backend = Self { shared: Arc::new(shared) };
         backend.become_lessor();
@@ -368,6 +376,33 @@ impl Backend for MemoryBackend {
         answer(self.shared.change_accounts(&change, &caller))
     }
 
+    fn alarms(&self) -> SharedAlarms {
+        self.shared.alarms.clone()
+    }
+
+    fn change_alarm(&self, _context: &Context, change: AlarmChange) -> Answer<bool> {
+        let state = self.shared.lock();
+        answer(state.check().map(|()| {
+            let mut alarms = self.shared.alarms.raised();
+            let has_changed = match change {
+                AlarmChange::Raise(alarm) => alarms.insert(alarm),
+                AlarmChange::Disarm(alarm) => alarms.remove(&alarm),
+            };
+            self.shared.alarms.replace(alarms);
+            has_changed
+        }))
+    }
+
+    fn broadcast(&self, message: BroadcastMessage, _route: Route) -> Answer<()> {
+        // An error means that nobody listens.
+        let _ = self.shared.broadcasts.send(message);
+        answer(Ok(()))
+    }
+
+    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
+        Ok(self.shared.broadcasts.subscribe())
+    }
+
     fn leadership(&self, _context: &Context) -> Leadership {
         let leaderless = self.shared.lock().failure == Some(Failure::Refused(Refused::NoLeader));
         Leadership { leader: (!leaderless).then_some(IDENTITY.member_id), term: TERM }
@@ -379,6 +414,8 @@ impl Backend for MemoryBackend {
             committed_index: applied,
             applied_index: applied,
             protocol: "memory",
+            // It has no peers that could lack a feature.
+            cluster_version: u32::MAX,
             ..Status::default()
         }
     }

@@ -60,6 +60,10 @@ pub struct Status {
     pub database_bytes: u64,
     /// The part of that which holds live data.
     pub database_used_bytes: u64,
+    /// Whether its data exceeds the quota, so that it refuses writes that add data.
+    pub is_over_quota: bool,
+    /// The cluster version that it has adopted.
+    pub cluster_version: u32,
     /// Whether it follows without a vote.
     pub learner: bool,
     /// The consensus protocol: `raft` or `paxos`.

@@ -1,225 +1,98 @@
-//! Tells the audit log of administrative calls, and of all that were refused for lack of a right.
+//! Names gRPC calls for the audit log, and logs the outcome of administrative ones. `Access` logs refusals.
 
 mod body;
 mod resource;
 
-use crate::errors::is_denial;
-use crate::service_base::ServiceBase;
-use crate::socket::Peer;
-use body::{AuditedBody, FirstMessage};
-use bytes::Bytes;
-use std::convert::Infallible;
-use std::future::Future;
-use std::pin::Pin;
-use std::task::{Context, Poll};
-use synod_backend::{AuditEvent, AuditResult};
-use tonic::body::Body;
-use tonic::codegen::http::{Extensions, HeaderMap, HeaderValue, Request, Response, Uri};
-use tonic::{Code, Status};
-use tower::{Layer, Service};
+pub(crate) use body::FirstMessage;
 
-/// The calls of administrators that change something, or that copy all data.
-const ADMINISTRATIVE: [&str; 30] = [
-    "/etcdserverpb.Auth/AuthDisable",
-    "/etcdserverpb.Auth/AuthEnable",
-    "/etcdserverpb.Auth/RoleAdd",
-    "/etcdserverpb.Auth/RoleDelete",
-    "/etcdserverpb.Auth/RoleGrantPermission",
-    "/etcdserverpb.Auth/RoleRevokePermission",
-    "/etcdserverpb.Auth/UserAdd",
-    "/etcdserverpb.Auth/UserChangePassword",
-    "/etcdserverpb.Auth/UserDelete",
-    "/etcdserverpb.Auth/UserGrantRole",
-    "/etcdserverpb.Auth/UserRevokeRole",
-    "/etcdserverpb.Cluster/MemberAdd",
-    "/etcdserverpb.Cluster/MemberPromote",
-    "/etcdserverpb.Cluster/MemberRemove",
-    "/etcdserverpb.Cluster/MemberUpdate",
-    "/etcdserverpb.KV/Compact",
-    "/etcdserverpb.Maintenance/Defragment",
-    "/etcdserverpb.Maintenance/Downgrade",
-    "/etcdserverpb.Maintenance/MoveLeader",
-    "/etcdserverpb.Maintenance/Snapshot",
-    "/synod.backup.v1.Backup/Export",
-    "/synod.cluster.v1.Cluster/Apply",
-    "/synod.cluster.v1.Cluster/Drain",
-    "/synod.cluster.v1.Cluster/Upgrade",
-    "/synod.compute.v1.Compute/MapReduce",
-    "/synod.compute.v1.Compute/Sql",
-    "/synod.keyspace.v1.KeySpaces/Create",
-    "/synod.keyspace.v1.KeySpaces/Delete",
-    "/synod.keyspace.v1.KeySpaces/Update",
-    "/synod.tree.v1.Tree/Import",
+use crate::call::Call;
+use crate::socket::Peer;
+use bytes::Bytes;
+use std::net::IpAddr;
+use synod_backend::{Access, Audit, AuditResult, Audited};
+use tonic::Status;
+use tonic::codegen::http::{Extensions, Uri};
+
+/// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
+const ONLY_SHOWING: [&str; 6] = [
+    "/etcdserverpb.Auth/RoleGet",
+    "/etcdserverpb.Auth/RoleList",
+    "/etcdserverpb.Auth/UserGet",
+    "/etcdserverpb.Auth/UserList",
+    "/etcdserverpb.Maintenance/Hash",
+    "/etcdserverpb.Maintenance/HashKV",
 ];
 
-/// Who sent a call, for the case that it must be logged.
-#[derive(Clone)]
-pub(crate) struct Sender {
-    token: Option<HeaderValue>,
-    peer: Option<Peer>,
+/// The message of a call, as far as it has arrived.
+pub(crate) trait CallMessage: Send + Sync + 'static {
+    fn get(&self) -> Option<Bytes>;
 }
 
-impl Sender {
-    pub(crate) fn new(headers: &HeaderMap, peer: Option<Peer>) -> Self {
-        Self { token: ServiceBase::token_header(headers).cloned(), peer }
-    }
-
-    pub(crate) fn of(headers: &HeaderMap, extensions: &Extensions) -> Self {
-        Self::new(headers, extensions.get().cloned())
+impl CallMessage for Bytes {
+    fn get(&self) -> Option<Bytes> {
+        Some(self.clone())
     }
 }
 
-/// The layer that logs.
-#[derive(Clone)]
-pub(crate) struct AuditLayer(pub(crate) ServiceBase);
-
-impl AuditLayer {
-    /// Logs the refusal of a call, if that is what its error means.
-    pub(crate) fn refused(
-        &self,
-        path: &str,
-        sender: &Sender,
-        resource: impl FnOnce() -> String,
-        error: &Status,
-    ) {
-        if is_denial(error) {
-            let result = AuditResult::Refused(error.message().to_owned());
-            let event = event(path, sender, self.user(sender), resource(), result);
-            self.0.audit().refusal(event);
-        }
-    }
-
-    fn user(&self, Sender { token, peer }: &Sender) -> Option<String> {
-        self.0.user_of(token.as_ref(), peer.as_ref())
-    }
+/// Where a request came from.
+pub(crate) fn address_of(extensions: &Extensions) -> Option<IpAddr> {
+    extensions.get::<Peer>().and_then(|peer| peer.address)
 }
 
-fn event(
-    path: &str,
-    sender: &Sender,
-    user: Option<String>,
-    resource: String,
-    result: AuditResult,
-) -> AuditEvent {
-    let address = sender.peer.as_ref().and_then(|peer| peer.address);
-    let request = path.trim_start_matches('/').to_owned();
-    AuditEvent { user, address, request, resource, result }
-}
-
-/// A call that has no answer yet.
-struct Pending {
-    layer: AuditLayer,
+/// A call, as the audit log names it.
+pub(crate) struct GrpcCall<M> {
     uri: Uri,
-    sender: Sender,
-    /// The user of an administrative call. The call may end the login that names it.
-    administrator: Option<Option<String>>,
-    message: FirstMessage,
-    is_logged: bool,
+    address: Option<IpAddr>,
+    message: M,
 }
 
-impl Pending {
-    fn begin(layer: AuditLayer, request: &Request<Body>) -> Self {
-        let (uri, sender) =
-            (request.uri().clone(), Sender::of(request.headers(), request.extensions()));
-        let is_administrative = ADMINISTRATIVE.contains(&uri.path());
-        let administrator = is_administrative.then(|| layer.user(&sender));
-        let message = FirstMessage::default();
-        Self { layer, uri, sender, administrator, message, is_logged: false }
+impl<M> GrpcCall<M> {
+    pub(crate) fn new(uri: Uri, address: Option<IpAddr>, message: M) -> Self {
+        Self { uri, address, message }
+    }
+}
+
+impl<M: CallMessage> Audited for GrpcCall<M> {
+    fn address(&self) -> Option<IpAddr> {
+        self.address
     }
 
-    fn event(&self, user: Option<String>, result: AuditResult) -> AuditEvent {
-        let path = self.uri.path();
-        event(path, &self.sender, user, resource::of_call(path, self.message.take()), result)
+    fn name(&self) -> String {
+        self.uri.path().trim_start_matches('/').to_owned()
+    }
+
+    fn resource(&self) -> String {
+        resource::of_call(self.uri.path(), self.message.get())
+    }
+}
+
+/// A call that has no response yet, and may turn out to be administrative.
+pub(crate) struct Administration(Option<(Access, Audit)>);
+
+impl Administration {
+    pub(crate) fn begin(call: &Call, audit: &Audit, path: &str) -> Self {
+        Self((!ONLY_SHOWING.contains(&path)).then(|| (call.access.clone(), audit.clone())))
     }
 
     /// Logs how the call ended, as far as the head of its response tells.
-    async fn answered(&mut self, error: Option<&Status>) {
-        match (error, self.administrator.clone()) {
-            (Some(error), _) if is_denial(error) => self.refused(error),
-            (error, Some(user)) => {
-                let failed = |error: &Status| AuditResult::Failed(error.message().to_owned());
-                let event = self.event(user, error.map_or(AuditResult::Done, failed));
-                self.layer.0.audit().administrative(event).await;
-            }
-            (_, None) => {}
+    pub(crate) async fn answered(mut self, error: Option<&Status>) {
+        let Some((access, audit)) = &self.0 else { return };
+        let failed = |error: &Status| AuditResult::Failed(error.message().to_owned());
+        let result = || error.map_or(AuditResult::Done, failed);
+        if let Some(event) = access.administrative_event(result) {
+            audit.administrative(event).await;
         }
-        self.is_logged = true;
-    }
-
-    fn refused(&self, error: &Status) {
-        let resource = || resource::of_call(self.uri.path(), self.message.take());
-        self.layer.refused(self.uri.path(), &self.sender, resource, error);
+        self.0 = None;
     }
 }
 
-impl Drop for Pending {
+impl Drop for Administration {
     /// The client has left. What it asked for may happen all the same.
     fn drop(&mut self) {
-        if let Some(user) = self.administrator.take()
-            && !self.is_logged
+        if let Some((access, audit)) = &self.0
+            && let Some(event) = access.administrative_event(|| AuditResult::Unknown)
         {
-            self.layer.0.audit().refusal(self.event(user, AuditResult::Unknown));
+            audit.refusal(event);
         }
-    }
-}
-
-/// What the call at a path is about.
-pub(crate) fn resource_of(path: &str, message: Bytes) -> String {
-    resource::of_call(path, Some(message))
-}
-
-impl<S> Layer<S> for AuditLayer {
-    type Service = AuditService<S>;
-
-    fn layer(&self, inner: S) -> AuditService<S> {
-        AuditService { inner, layer: self.clone() }
-    }
-}
-
-/// See [`AuditLayer`].
-#[derive(Clone)]
-pub(crate) struct AuditService<S> {
-    inner: S,
-    layer: AuditLayer,
-}
-
-impl<S> Service<Request<Body>> for AuditService<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
-    S::Future: Send + 'static,
-{
-    type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let mut pending = Pending::begin(self.layer.clone(), &request);
-        let message = pending.message.clone();
-        let response = self.inner.call(request.map(|body| message.observe(body)));
-        Box::pin(async move {
-            let Ok(response) = response.await;
-            let error = Status::from_header_map(response.headers());
-            pending.answered(error.filter(|status| status.code() != Code::Ok).as_ref()).await;
-            let ended = move |status: &Status| pending.refused(status);
-            Ok(response.map(|body| Body::new(AuditedBody::new(body, Box::new(ended)))))
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::http::pool;
-
-    #[test]
-    fn the_names_of_administrative_calls_exist() {
-        for path in ADMINISTRATIVE.iter().filter(|path| !path.contains("compute")) {
-            assert!(resource::input_of(path).is_some(), "{path}");
-        }
-        assert!(pool().services().len() > 5);
     }
 }

@@ -7,7 +7,6 @@ use crate::header;
 use crate::proto::authpb;
 use crate::proto::etcdserverpb as pb;
 use crate::service_base::ServiceBase;
-use crate::socket::Peer;
 use authpb::permission::Type;
 use bytes::Bytes;
 use synod_auth::{Accounts, Change, Password, ROOT, Resource};
@@ -123,10 +122,8 @@ impl pb::auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Result<Response<pb::AuthenticateResponse>, Status> {
-        let from = request.extensions().get::<Peer>().and_then(|peer| peer.address);
         let (call, pb::AuthenticateRequest { name, password }) = self.0.admit(request)?;
-        let token =
-            self.0.access_control().log_in(&name, &password, from).await.map_err(failure)?;
+        let token = call.access.log_in(&name, &password).await.map_err(failure)?;
         Ok(Response::new(pb::AuthenticateResponse { header: Some(header::now(&call)?), token }))
     }
 

@@ -5,10 +5,9 @@ use crate::header;
 use crate::proto::synod::broadcast::v1 as pb;
 use crate::service_base::ServiceBase;
 use futures::StreamExt;
-use futures::stream::{BoxStream, once, unfold};
+use futures::stream::{BoxStream, once, try_unfold};
 use std::future::ready;
-use synod_backend::{BroadcastMessage, Route};
-use tokio::sync::broadcast::error::RecvError;
+use synod_backend::{BroadcastMessage, Heard, Listener, Route};
 use tonic::{Request, Response, Status};
 
 /// The service.
@@ -38,31 +37,23 @@ impl pb::broadcasts_server::Broadcasts for Broadcasts {
         request: Request<pb::ListenRequest>,
     ) -> Result<Response<Self::ListenStream>, Status> {
         let (call, pb::ListenRequest { topic }) = self.0.admit(request)?;
-        let messages = call.access.listen().await.map_err(failure)?;
-        let closing = self.0.closing.clone();
-        let next = move |(mut messages, topic): (tokio::sync::broadcast::Receiver<_>, String)| {
-            let mut closing = closing.clone();
-            async move {
-                loop {
-                    let received = tokio::select! {
-                        received = messages.recv() => received,
-                        () = closing.wait() => return None,
-                    };
-                    let response = match received {
-                        Ok(BroadcastMessage { topic: other, .. }) if other != topic => continue,
-                        Ok(BroadcastMessage { content, .. }) => {
-                            Ok(pb::ListenResponse { messages: vec![pb::Message { content }] })
-                        }
-                        Err(RecvError::Lagged(lost)) => Err(Status::data_loss(format!(
-                            "{lost} messages are lost: they came faster than they were read"
-                        ))),
-                        Err(RecvError::Closed) => return None,
-                    };
-                    return Some((response, (messages, topic)));
-                }
-            }
-        };
+        let listener = call.access.listen(topic).await.map_err(failure)?;
         let first = once(ready(Ok(pb::ListenResponse::default())));
-        Ok(Response::new(first.chain(unfold((messages, topic), next)).boxed()))
+        let others = try_unfold(listener, next).take_until(self.0.closing.clone().signal());
+        Ok(Response::new(first.chain(others).boxed()))
     }
+}
+
+async fn next(mut listener: Listener) -> Result<Option<(pb::ListenResponse, Listener)>, Status> {
+    let messages = match listener.next().await.map_err(failure)? {
+        Some(Heard::Message(content)) => vec![pb::Message { content }],
+        // A later response without messages says that some may have been missed.
+        Some(Heard::Gap) => Vec::new(),
+        Some(Heard::Lost(lost)) => {
+            let text = format!("{lost} messages are lost: they came faster than they were read");
+            return Err(Status::data_loss(text));
+        }
+        None => return Ok(None),
+    };
+    Ok(Some((pb::ListenResponse { messages }, listener)))
 }

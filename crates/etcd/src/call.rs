@@ -1,6 +1,6 @@
 //! One request: what the services do for it with the rights of its user.
 
-use crate::errors::{failure, no_leader_yet, read_error, refusal};
+use crate::errors::{Error, failure, no_leader_yet, read_error, refusal};
 use crate::header::check_leader;
 use crate::intents::IntentRetry;
 use crate::limits::FIRST_LEADER_CHECK_INTERVAL;
@@ -163,9 +163,22 @@ impl Call {
                     self.access.confirm_rights().await.map_err(failure)?;
                     has_newest_rights = true;
                 }
-                Err(error) => return Err(read_error(error)),
+                Err(error) => return Err(self.read_error(error)),
             }
         }
+    }
+
+    /// Converts the error of a read with this call's reader, which refuses the keys that the user may not read.
+    pub(crate) fn read_error(&self, error: ReadError) -> Status {
+        match error {
+            ReadError::Refused(Refusal::NotPermitted) => self.refuse(),
+            error => read_error(error),
+        }
+    }
+
+    /// Refuses the call for lack of a right.
+    pub(crate) fn refuse(&self) -> Status {
+        Error::from(self.access.refuse()).into()
     }
 
     /// Waits until the local state is recent enough for a linearizable read.

@@ -26,6 +26,7 @@ pub use synod_api::outcome::{
 pub fn failure(failure: Failure) -> Status {
     match failure {
         Failure::Refused(Refused::KeySpaces(reason)) => key_space_refused(reason),
+        Failure::Refused(Refused::Alarm(reason)) => alarm_refused(reason),
         Failure::Refused(Refused::Plan(reason)) => plan_refused(reason),
         Failure::Refused(Refused::Broadcast(reason)) => broadcast_refused(reason),
         Failure::Refused(reason) => Error::from(reason).into(),
@@ -52,13 +53,11 @@ pub fn blocked_by_intent() -> Status {
     status(code, text, true)
 }
 
-/// Whether an error means that the user has no right to the request, or is not known. Only the text tells:
-/// the Lock service changes codes.
+/// A job ends because its user is no administrator any more. It may have had its effect just before.
 #[must_use]
-pub fn is_denial(status: &Status) -> bool {
-    let denials =
-        [Error::AuthFailed, Error::InvalidAuthToken, Error::PermissionDenied, Error::UserEmpty];
-    denials.iter().any(|error| error.parts().1 == status.message())
+pub fn withdrawn_from_job(refusal: Failure) -> Status {
+    let refusal = failure(refusal);
+    status(refusal.code(), refusal.message(), false)
 }
 
 /// Converts the error of a read.

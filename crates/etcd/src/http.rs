@@ -14,7 +14,6 @@ pub use gateway::gateway_paths;
 pub(crate) use gateway::pool;
 pub use origins::Origins;
 
-use crate::audit::{AuditLayer, Sender};
 use crate::call::Call;
 use crate::limits::REQUEST_OVERHEAD_BYTES;
 use crate::metrics::{Metrics, page};
@@ -22,6 +21,7 @@ use crate::service_base::ServiceBase;
 use crate::version;
 use gateway::Gateway;
 use health::Query;
+use prost_reflect::MethodDescriptor;
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
@@ -130,11 +130,11 @@ fn not_found() -> Response<Body> {
     reply::error(StatusCode::NOT_FOUND, "404 page not found")
 }
 
-/// Whether a gRPC path belongs to a service that decides by itself what its users may do. The services that
-/// others add to the port are for administrators.
-fn is_of_this_api(path: &str) -> bool {
-    let service = path.strip_prefix('/').and_then(|path| path.split('/').next());
-    service.is_some_and(|service| pool().get_service_by_name(service).is_some())
+/// The method of this crate's services that a gRPC path names.
+pub(crate) fn method_at(path: &str) -> Option<MethodDescriptor> {
+    let (service, call) = path.strip_prefix('/')?.split_once('/')?;
+    let service = pool().get_service_by_name(service)?;
+    service.methods().find(|method| method.name() == call)
 }
 
 /// The call that a path of the gateway names, also under the prefixes of etcd's betas.
@@ -194,21 +194,7 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Answer {
         if is_grpc(&request) {
-            if is_of_this_api(request.uri().path()) {
-                return self.grpc.call(request);
-            }
-            let (base, mut grpc) = (self.http.base.clone(), self.grpc.clone());
-            return Box::pin(async move {
-                match base.call_of(&request).require_root().await {
-                    Ok(()) => grpc.call(request).await,
-                    Err(status) => {
-                        let sender = Sender::of(request.headers(), request.extensions());
-                        let path = request.uri().path();
-                        AuditLayer(base).refused(path, &sender, String::new, &status);
-                        Ok(status.into_http())
-                    }
-                }
-            });
+            return self.grpc.call(request);
         }
         let (http, grpc) = (self.http.clone(), self.grpc.clone());
         Box::pin(async move { Ok(http.answer(request, grpc).await) })

@@ -1,11 +1,12 @@
 //! The KV service: reads, writes, transactions, compaction.
 //!
 //! Reads wait for a confirmation of leadership unless they are serializable. A transaction that
-//! only reads is handled as a read. Every write is one proposal.
+//! only reads is handled as a read. Every write is one proposal. The fast path calls the functions
+//! that the service calls.
 
 use crate::call::Call;
 use crate::convert;
-use crate::errors::{read_error, refusal};
+use crate::errors::refusal;
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::range_stream::{self, Chunks};
@@ -24,8 +25,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        validate::range(&request)?;
-        read_range(&call, request).await.map(Response::new)
+        range(&call, request).await.map(Response::new)
     }
 
     type RangeStreamStream = Chunks;
@@ -49,11 +49,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::PutRequest>,
     ) -> Result<Response<pb::PutResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        validate::put(&request)?;
-        validate::size(&request, &call.limits)?;
-        let (reply, revision) = call.propose(Command::Put(convert::put(request))).await?;
-        let Reply::Put(reply) = reply else { unreachable!("a put is answered as a put") };
-        Ok(Response::new(convert::put_reply(reply, header::at(&call, revision))))
+        put(&call, request).await.map(Response::new)
     }
 
     async fn delete_range(
@@ -61,11 +57,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::DeleteRangeRequest>,
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        validate::delete(&request)?;
-        validate::size(&request, &call.limits)?;
-        let (reply, revision) = call.propose(Command::Delete(convert::delete(request))).await?;
-        let Reply::Delete(reply) = reply else { unreachable!("a delete is answered as a delete") };
-        Ok(Response::new(convert::delete_reply(reply, header::at(&call, revision))))
+        delete_range(&call, request).await.map(Response::new)
     }
 
     async fn txn(
@@ -73,17 +65,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        validate::txn(&request, &call.limits)?;
-        validate::size(&request, &call.limits)?;
-        let serializable = convert::is_serializable(&request);
-        let txn = convert::txn(request);
-        txn.check_duplicates().map_err(refusal)?;
-        let response = if txn.is_read_only() {
-            read_txn(&call, txn, serializable).await
-        } else {
-            write_txn(&call, txn).await
-        };
-        response.map(Response::new)
+        txn(&call, request).await.map(Response::new)
     }
 
     async fn compact(
@@ -97,6 +79,46 @@ impl pb::kv_server::Kv for Kv {
     }
 }
 
+pub(crate) async fn range(
+    call: &Call,
+    request: pb::RangeRequest,
+) -> Result<pb::RangeResponse, Status> {
+    validate::range(&request)?;
+    read_range(call, request).await
+}
+
+pub(crate) async fn put(call: &Call, request: pb::PutRequest) -> Result<pb::PutResponse, Status> {
+    validate::put(&request)?;
+    validate::size(&request, &call.limits)?;
+    let (reply, revision) = call.propose(Command::Put(convert::put(request))).await?;
+    let Reply::Put(reply) = reply else { unreachable!("a put is answered as a put") };
+    Ok(convert::put_reply(reply, header::at(call, revision)))
+}
+
+pub(crate) async fn delete_range(
+    call: &Call,
+    request: pb::DeleteRangeRequest,
+) -> Result<pb::DeleteRangeResponse, Status> {
+    validate::delete(&request)?;
+    validate::size(&request, &call.limits)?;
+    let (reply, revision) = call.propose(Command::Delete(convert::delete(request))).await?;
+    let Reply::Delete(reply) = reply else { unreachable!("a delete is answered as a delete") };
+    Ok(convert::delete_reply(reply, header::at(call, revision)))
+}
+
+pub(crate) async fn txn(call: &Call, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
+    validate::txn(&request, &call.limits)?;
+    validate::size(&request, &call.limits)?;
+    let serializable = convert::is_serializable(&request);
+    let txn = convert::txn(request);
+    txn.check_duplicates().map_err(refusal)?;
+    if txn.is_read_only() {
+        read_txn(call, txn, serializable).await
+    } else {
+        write_txn(call, txn).await
+    }
+}
+
 async fn read_range(call: &Call, request: pb::RangeRequest) -> Result<pb::RangeResponse, Status> {
     let serializable = request.serializable;
     let range = convert::range(request);
@@ -104,7 +126,7 @@ async fn read_range(call: &Call, request: pb::RangeRequest) -> Result<pb::RangeR
     let (reply, revision) = if serializable {
         let read = move |reader: &Reader| (reader.range_stale(&range), reader.revision());
         let (reply, revision) = call.read(small, read).await?;
-        (reply.map_err(read_error)?, revision)
+        (reply.map_err(|error| call.read_error(error))?, revision)
     } else {
         call.read_newest(small, range, |reader, range| reader.range(range)).await?
     };
@@ -115,7 +137,7 @@ async fn read_txn(call: &Call, txn: Txn, serializable: bool) -> Result<pb::TxnRe
     let (reply, revision) = if serializable {
         let read = move |reader: &Reader| (reader.read_only_txn_stale(&txn), reader.revision());
         let (reply, revision) = call.read(false, read).await?;
-        (reply.map_err(read_error)?, revision)
+        (reply.map_err(|error| call.read_error(error))?, revision)
     } else {
         call.read_newest(false, txn, |reader, txn| reader.read_only_txn(txn)).await?
     };

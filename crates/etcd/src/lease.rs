@@ -4,7 +4,7 @@
 //! which acknowledges only what it can still guarantee.
 
 use crate::call::Call;
-use crate::errors::{Error, failure, fatal, read_error};
+use crate::errors::{Error, failure, fatal};
 use crate::grant::grant;
 use crate::header;
 use crate::limits::KEEP_ALIVES_WAITING_MAX;
@@ -86,7 +86,7 @@ impl pb::lease_server::Lease for Lease {
             response.granted_ttl = remaining.granted_seconds;
             if request.keys {
                 let keys = call.read(false, move |reader| reader.lease_keys(lease)).await?;
-                response.keys = keys.map_err(read_error)?;
+                response.keys = keys.map_err(|error| call.read_error(error))?;
             }
         }
         Ok(Response::new(response))
@@ -102,7 +102,7 @@ impl pb::lease_server::Lease for Lease {
             |reader: &Reader| Ok::<_, Fatal>((reader.shows_all_attached()?, reader.leases()?));
         let (may_know, leases) = call.read(false, read).await?.map_err(|it| fatal(&it))?;
         if !may_know {
-            return Err(Error::PermissionDenied.into());
+            return Err(call.refuse());
         }
         // For clients, a lingering lease is gone.
         let live = leases.into_iter().filter(|info| !info.lingering);

@@ -21,6 +21,8 @@
 //! `tests/` uses real sockets: with the generated clients, with the real `etcdctl`, and side by
 //! side with a real etcd server. Pure functions are tested in their modules.
 
+mod admission;
+mod alarms;
 mod audit;
 mod auth;
 mod backup;

@@ -1,20 +1,24 @@
-//! The Maintenance service: status, hashes, snapshots, leadership transfer, and responses for
+//! The Maintenance service: status, alarms, hashes, snapshots, leadership transfer, and responses for
 //! features that Synod does not need.
 
+use crate::alarms;
 use crate::call::Call;
-use crate::errors::{Error, failure, read_error, unimplemented};
+use crate::errors::{Error, failure, unimplemented};
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::service_base::ServiceBase;
 use crate::snapshot::{self, Blobs};
 use crate::version::{self, ETCD_VERSION};
-use pb::alarm_request::AlarmAction;
 use synod_api::CONSENSUS_KEY;
 use synod_backend::{Leadership, Status as MemberStatus};
 use synod_consensus::StoreId;
-use synod_mvcc::{Revision, StateHash};
+use synod_mvcc::{ReadError, Reader, Revision, StateHash};
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
+
+/// The cluster version from which `HashKV` hashes the keys of one revision. Before, members may run a release that hashes
+/// their history, too, and the hashes of all members must be comparable.
+const KEYS_HASH_VERSION: u32 = 3;
 
 /// The service.
 pub(crate) struct Maintenance(pub(crate) ServiceBase);
@@ -34,21 +38,13 @@ impl pb::maintenance_server::Maintenance for Maintenance {
         Ok(response)
     }
 
-    /// Synod has no alarms to list or to disarm. Activating one is not supported.
     async fn alarm(
         &self,
         request: Request<pb::AlarmRequest>,
     ) -> Result<Response<pb::AlarmResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        match request.action() {
-            AlarmAction::Get => call.require_login().await?,
-            _ => call.require_root().await?,
-        }
-        if request.action() == AlarmAction::Activate {
-            return Err(unimplemented("synod: clients cannot activate alarms"));
-        }
-        let header = Some(header::now(&call)?);
-        Ok(Response::new(pb::AlarmResponse { header, alarms: Vec::new() }))
+        let alarms = alarms::carry_out(&call, request).await?;
+        Ok(Response::new(pb::AlarmResponse { header: Some(header::now(&call)?), alarms }))
     }
 
     /// Frees the space of compacted history on this member.
@@ -66,7 +62,7 @@ impl pb::maintenance_server::Maintenance for Maintenance {
         request: Request<pb::HashRequest>,
     ) -> Result<Response<pb::HashResponse>, Status> {
         let (call, pb::HashRequest {}) = self.0.admit(request)?;
-        let state = hash_at(&call, None).await?;
+        let state = hash_by(&call, |reader| reader.hash(None)).await?;
         let header = Some(header::at(&call, state.revision));
         Ok(Response::new(pb::HashResponse { header, hash: state.hash }))
     }
@@ -77,7 +73,11 @@ impl pb::maintenance_server::Maintenance for Maintenance {
     ) -> Result<Response<pb::HashKvResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
         let asked = (request.revision > 0).then_some(Revision(request.revision));
-        let state = hash_at(&call, asked).await?;
+        let hash = match call.status().cluster_version {
+            ..KEYS_HASH_VERSION => Reader::hash,
+            _ => Reader::hash_keys,
+        };
+        let state = hash_by(&call, move |reader| hash(reader, asked)).await?;
         Ok(Response::new(pb::HashKvResponse {
             header: Some(header::now(&call)?),
             hash: state.hash,
@@ -119,10 +119,12 @@ impl pb::maintenance_server::Maintenance for Maintenance {
 }
 
 /// Hashes the key space. Only members of one Synod cluster have comparable hashes.
-async fn hash_at(call: &Call, revision: Option<Revision>) -> Result<StateHash, Status> {
+async fn hash_by(
+    call: &Call,
+    hash: impl FnOnce(&Reader) -> Result<StateHash, ReadError> + Send + 'static,
+) -> Result<StateHash, Status> {
     call.require_known_root().await?;
-    let hash = call.read(false, move |reader| reader.hash(revision)).await?;
-    hash.map_err(read_error)
+    call.read(false, hash).await?.map_err(|error| call.read_error(error))
 }
 
 fn describe(call: &Call, status: MemberStatus) -> Result<pb::StatusResponse, Status> {
@@ -131,6 +133,7 @@ fn describe(call: &Call, status: MemberStatus) -> Result<pb::StatusResponse, Sta
     if leader.is_none() {
         errors.insert(0, Error::NoLeader.parts().1.to_owned());
     }
+    errors.extend(call.access.known_alarms().into_iter().map(alarms::status_error));
     Ok(pb::StatusResponse {
         header: Some(header::now(call)?),
         version: ETCD_VERSION.to_owned(),

@@ -1,6 +1,6 @@
 //! Serves the etcd API on a socket until it is told to stop.
 
-use crate::audit::AuditLayer;
+use crate::admission::AdmissionLayer;
 use crate::auth::Auth;
 use crate::backup::Backup;
 use crate::broadcasts::Broadcasts;
@@ -144,10 +144,10 @@ fn services_on(
     let metrics = options.metrics.clone();
     let pages = HttpLayer::with_gateway(base.clone(), options);
     let services = CountLayer(metrics.clone()).layer(RewordOversize.layer(routes.prepare()));
-    let services = AuditLayer(base.clone()).layer(services);
+    let services = AdmissionLayer(base.clone()).layer(services);
     let services = pages.layer(services);
     let (closing, message_bytes) = (base.closing.clone(), message_bytes_max(&base.limits));
-    let fast_path = Some(FastPath::new(Kv(base), message_bytes, metrics));
+    let fast_path = Some(FastPath::new(base, message_bytes, metrics));
     Box::pin(socket::serve(port, Handlers { fast_path, services }, closing))
 }
 

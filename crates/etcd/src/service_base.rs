@@ -7,11 +7,10 @@ use crate::socket::Peer;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use synod_backend::{AccessControl, Audit, Context, Credentials};
+use synod_backend::{AccessControl, Audit, Audited, Context, Credentials};
 use tokio::sync::{Semaphore, watch};
-use tonic::codegen::http::{HeaderMap, HeaderValue, Request as HttpRequest};
-use tonic::metadata::MetadataMap;
-use tonic::{Extensions, Request, Status};
+use tonic::codegen::http::{HeaderMap, HeaderValue};
+use tonic::{Request, Status};
 
 /// The shared part of the services. It reaches the cluster only through calls, so none can forget whose
 /// rights count. Clones share everything.
@@ -92,16 +91,6 @@ impl ServiceBase {
         self.access_control.audit()
     }
 
-    /// The name of a request's user, if it is known.
-    pub(crate) fn user_of(
-        &self,
-        token: Option<&HeaderValue>,
-        peer: Option<&Peer>,
-    ) -> Option<String> {
-        let access = self.access_control.admit(self.context.clone(), credentials(token, peer));
-        access.user().map(str::to_owned)
-    }
-
     /// A call of this member itself, for what needs no user.
     pub(crate) fn as_node(&self) -> Call {
         Call::new(self.access_control.as_node(self.context.clone()), Arc::clone(&self.shared))
@@ -110,9 +99,10 @@ impl ServiceBase {
     /// Returns the message of a request that demands no leader, or while one is known, and the call with the
     /// rights of its user.
     pub(crate) fn admit<T>(&self, request: Request<T>) -> Result<(Call, T), Status> {
-        let call = self.call(request.metadata(), request.extensions());
-        call.check_leader(request.metadata())?;
-        Ok((call, request.into_inner()))
+        let (metadata, mut extensions, message) = request.into_parts();
+        let call: Call = extensions.remove().expect("the admission layer has added it");
+        call.check_leader(&metadata)?;
+        Ok((call, message))
     }
 
     /// Like [`ServiceBase::admit`], for a stream. Clients do not open a stream again that ended with
@@ -124,22 +114,17 @@ impl ServiceBase {
         self.admit(request)
     }
 
-    /// The token of a request, where etcd's clients and its gateway put it.
-    pub(crate) fn token_header(headers: &HeaderMap) -> Option<&HeaderValue> {
-        headers.get("token").or_else(|| headers.get("authorization"))
-    }
-
-    /// The call of a request that has not reached its service yet.
-    pub(crate) fn call_of<B>(&self, request: &HttpRequest<B>) -> Call {
-        self.call(&MetadataMap::from_headers(request.headers().clone()), request.extensions())
-    }
-
-    fn call(&self, metadata: &MetadataMap, extensions: &Extensions) -> Call {
-        let credentials = credentials(Self::token_header(metadata.as_ref()), extensions.get());
-        Call::new(
-            self.access_control.admit(self.context.clone(), credentials),
-            Arc::clone(&self.shared),
-        )
+    /// The call of a request that has just arrived.
+    pub(crate) fn call(
+        &self,
+        headers: &HeaderMap,
+        peer: Option<&Peer>,
+        audited: impl Audited,
+    ) -> Call {
+        // Where etcd's clients and its gateway put it.
+        let token = headers.get("token").or_else(|| headers.get("authorization"));
+        let access = self.access_control.admit(self.context.clone(), credentials(token, peer));
+        Call::new(access.for_request(audited), Arc::clone(&self.shared))
     }
 }
 

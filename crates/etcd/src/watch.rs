@@ -4,26 +4,28 @@
 //! A message is made only when there is room to send it. So a slow client costs its cursors and one
 //! response, whatever is written meanwhile. When a client disconnects, its session is dropped.
 
-use crate::audit::{AuditLayer, Sender, resource_of};
+use crate::audit::{GrpcCall, address_of};
 use crate::call::Call;
 use crate::convert;
 use crate::errors::{Error, failure, fatal};
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::service_base::ServiceBase;
+use bytes::Bytes;
 use futures::stream::{BoxStream, unfold};
 use pb::watch_request::RequestUnion;
 use prost::Message;
 use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_auth::Denied;
-use synod_backend::{Failure, Refused};
-use synod_mvcc::{KeySet, Reader, WatchLimits, WatchPoll, WatchStream};
+use synod_mvcc::{CancelReason, KeySet, Reader, WatchLimits, WatchMessage, WatchPoll, WatchStream};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tonic::codegen::http::Uri;
 use tonic::{Request, Response, Status, Streaming};
 
 const PATH: &str = "/etcdserverpb.Watch/Watch";
@@ -40,10 +42,9 @@ impl pb::watch_server::Watch for Watch {
         request: Request<Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let demands_leader = header::demands_leader(request.metadata());
-        let sender = Sender::of(request.metadata().as_ref(), request.extensions());
+        let address = address_of(request.extensions());
         let (call, requests) = self.0.admit_stream(request).await?;
-        let session =
-            Session::new(call, requests, demands_leader, (AuditLayer(self.0.clone()), sender))?;
+        let session = Session::new(call, requests, demands_leader, address)?;
         Ok(Response::new(Box::pin(unfold(Some(session), Session::next))))
     }
 }
@@ -51,7 +52,8 @@ impl pb::watch_server::Watch for Watch {
 /// One stream of one client.
 struct Session {
     base: Call,
-    audit: (AuditLayer, Sender),
+    /// Where the client is.
+    address: Option<IpAddr>,
     requests: Streaming<pb::WatchRequest>,
     stream: WatchStream,
     changed: watch::Receiver<u64>,
@@ -74,10 +76,10 @@ impl Session {
         base: Call,
         requests: Streaming<pb::WatchRequest>,
         demands_leader: bool,
-        audit: (AuditLayer, Sender),
+        address: Option<IpAddr>,
     ) -> Result<Self, Status> {
         Ok(Self {
-            audit,
+            address,
             requests,
             stream: WatchStream::new(WatchLimits::default()),
             changed: base.revision_changed()?,
@@ -141,7 +143,10 @@ impl Session {
         let reader = self.reader().await?;
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => {
-                self.audit_refusal(&request, &reader);
+                let range = convert::watch_request(request.clone()).range;
+                if !reader.shows(&range) {
+                    self.audit_refusal(RequestUnion::CreateRequest(request.clone()));
+                }
                 self.stream.create(convert::watch_request(request), &reader);
             }
             Some(RequestUnion::CancelRequest(request)) => self.stream.cancel(request.watch_id),
@@ -152,16 +157,11 @@ impl Session {
         Ok(())
     }
 
-    /// A watch is refused in the stream, without an error.
-    fn audit_refusal(&self, request: &pb::WatchCreateRequest, reader: &Reader) {
-        let range = convert::key_range(request.key.clone(), request.range_end.clone());
-        if !reader.shows(&range) {
-            let create = RequestUnion::CreateRequest(request.clone());
-            let message = pb::WatchRequest { request_union: Some(create) };
-            let resource = || resource_of(PATH, message.encode_to_vec().into());
-            let (audit, sender) = &self.audit;
-            audit.refused(PATH, sender, resource, &Error::from(self.denied).into());
-        }
+    /// Each watch is a request of its own, which is refused or ended within the stream.
+    fn audit_refusal(&self, watch: RequestUnion) {
+        let message = Bytes::from(pb::WatchRequest { request_union: Some(watch) }.encode_to_vec());
+        let audited = GrpcCall::new(Uri::from_static(PATH), self.address, message);
+        self.base.access.clone().for_request(audited).refuse_with(self.denied);
     }
 
     /// The next message, if there is one.
@@ -169,6 +169,10 @@ impl Session {
         let reader = self.reader().await?;
         match self.stream.poll(&reader).map_err(|reason| fatal(&reason))? {
             WatchPoll::Message(message) => {
+                if let WatchMessage::Canceled { id, reason: CancelReason::NotPermitted } = message {
+                    let cancel = pb::WatchCancelRequest { watch_id: id };
+                    self.audit_refusal(RequestUnion::CancelRequest(cancel));
+                }
                 let header = |revision| header::at(&self.base, revision);
                 return Ok(Some(convert::response(
                     message,
@@ -186,16 +190,9 @@ impl Session {
     /// The local state. A client without any right gets one that shows nothing: it learns from the answer
     /// to each watch what it lacks, and may use the stream once it has it.
     async fn reader(&mut self) -> Result<Reader, Status> {
-        match self.base.access.reader().await {
-            Err(Failure::Refused(Refused::Denied(reason))) => {
-                self.denied = reason;
-                Ok(self.base.as_node().reader().await?.showing(Arc::clone(&self.nothing)))
-            }
-            reader => {
-                self.denied = Denied::NotPermitted;
-                reader.map_err(failure)
-            }
-        }
+        let (reader, denied) = self.base.access.reader_or(&self.nothing).await.map_err(failure)?;
+        self.denied = denied;
+        Ok(reader)
     }
 
     fn tick_progress(&mut self) {

@@ -5,16 +5,15 @@ use crate::durations::histogram;
 use crate::handle::NodeHandle;
 use crate::limits::LOG_QUEUE_BYTES_MAX;
 use crate::members::Roster;
-use crate::quota::adds_data;
 use crate::requests::{Waiter, proposal_result, read_only_result};
 use crate::shared_status::SharedGroup;
 use std::future::Future;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Answer, Backend, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, Identity,
-    InboundStream, KeySpace, KeySpaceChange, Leadership, Member, MemberChange, NodeMetrics,
-    NodeView, Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts, Status,
-    Unknown,
+    AlarmChange, Answer, Backend, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
+    Failure, Identity, InboundStream, KeySpace, KeySpaceChange, Leadership, Member, MemberChange,
+    NodeMetrics, NodeView, Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts,
+    SharedAlarms, Status, Unknown, adds_data,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -245,6 +244,14 @@ impl Backend for NodeHandle {
         self.change_accounts_of(GroupId::META, change, caller)
     }
 
+    fn alarms(&self) -> SharedAlarms {
+        self.shared.realms.cluster().alarms.clone()
+    }
+
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+        self.explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
+    }
+
     fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
         self.list_key_spaces()
     }
@@ -296,6 +303,8 @@ impl Backend for NodeHandle {
         let node = Status {
             database_bytes: bytes,
             database_used_bytes: bytes,
+            is_over_quota: self.is_over_quota(context.group()),
+            cluster_version: self.cluster_version().number(),
             protocol,
             errors: self.stop_reason().map(|reason| reason.to_string()).into_iter().collect(),
             ..Status::default()

@@ -21,6 +21,7 @@
 //! `tests/suite/identity_crash.rs` simulates power loss while the identity is written.
 
 mod accounts;
+mod alarms;
 mod apply;
 mod auto_compaction;
 mod backend;
@@ -36,6 +37,8 @@ mod error;
 mod events;
 mod failure;
 mod flush_thread;
+#[doc(hidden)]
+pub mod fuzzing;
 mod gossip;
 mod groups;
 mod handle;
@@ -54,7 +57,6 @@ mod peer_admission;
 mod peer_sender;
 mod publish;
 mod queue;
-mod quota;
 mod random;
 mod read_key;
 mod recording;

@@ -1,5 +1,6 @@
-//! The first message of a request, and the end of a response.
+//! Keeps the first message of a request.
 
+use super::CallMessage;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body::Frame;
 use std::pin::Pin;
@@ -17,11 +18,11 @@ const PREFIX_BYTES: usize = 5;
 
 /// The beginning of a request's body, once it was received.
 #[derive(Clone, Default)]
-pub(super) struct FirstMessage(Arc<Mutex<BytesMut>>);
+pub(crate) struct FirstMessage(Arc<Mutex<BytesMut>>);
 
 impl FirstMessage {
     /// Keeps the beginning of a body as it passes.
-    pub(super) fn observe(&self, body: Body) -> Body {
+    pub(crate) fn observe(&self, body: Body) -> Body {
         Body::new(ObservedBody { body, first: self.clone() })
     }
 
@@ -30,10 +31,12 @@ impl FirstMessage {
         let room = MESSAGE_BYTES_MAX.saturating_sub(kept.len());
         kept.extend_from_slice(&data[..data.len().min(room)]);
     }
+}
 
-    /// The message; `None` if it is longer than what is kept.
-    pub(super) fn take(&self) -> Option<Bytes> {
-        let mut kept = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+impl CallMessage for FirstMessage {
+    /// `None` if the message is longer than what is kept.
+    fn get(&self) -> Option<Bytes> {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if kept.len() < PREFIX_BYTES {
             return None;
         }
@@ -72,48 +75,6 @@ impl HttpBody for ObservedBody {
     }
 }
 
-/// Called with the status that ends a stream.
-type Ended = Box<dyn FnOnce(&Status) + Send>;
-
-/// The body of a response, which may end with an error.
-pub(super) struct AuditedBody {
-    body: Body,
-    ended: Option<Ended>,
-}
-
-impl AuditedBody {
-    pub(super) fn new(body: Body, ended: Ended) -> Self {
-        Self { body, ended: Some(ended) }
-    }
-}
-
-impl HttpBody for AuditedBody {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        let trailers = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.trailers_ref());
-        if let Some(status) = trailers.and_then(Status::from_header_map)
-            && let Some(ended) = self.ended.take()
-        {
-            ended(&status);
-        }
-        Poll::Ready(frame)
-    }
-
-    fn size_hint(&self) -> http_body::SizeHint {
-        self.body.size_hint()
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -121,14 +82,15 @@ mod tests {
     #[test]
     fn a_message_is_taken_once_it_is_complete() {
         let first = FirstMessage::default();
-        assert_eq!(first.take(), None);
+        assert_eq!(first.get(), None);
         first.add(&[0, 0, 0]);
-        first.add(&[0, 3, b'a', b'b', b'c', 0]);
-        assert_eq!(first.take().as_deref(), Some(&b"abc"[..]));
-        first.add(&[0, 0, 0, 0, 3, b'a']);
-        assert_eq!(first.take(), None);
-        first.add(&[0, 0, 1, 0, 0]);
-        first.add(&vec![b'x'; 1 << 20]);
-        assert_eq!(first.take(), None, "it is too long");
+        first.add(&[0, 3, b'a']);
+        assert_eq!(first.get(), None);
+        first.add(&[b'b', b'c', 0]);
+        assert_eq!(first.get().as_deref(), Some(&b"abc"[..]));
+        let long = FirstMessage::default();
+        long.add(&[0, 0, 1, 0, 0]);
+        long.add(&vec![b'x'; 1 << 20]);
+        assert_eq!(long.get(), None, "it is too long");
     }
 }

@@ -1,12 +1,12 @@
 //! Writes down what a request is about.
 
-use crate::http::pool;
+use crate::http::method_at;
 use bytes::Bytes;
-use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value};
+use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 17] = [
+const NAMES: [&str; 22] = [
     "ID",
     "id",
     "isLearner",
@@ -24,24 +24,22 @@ const NAMES: [&str; 17] = [
     "user",
     "watch_id",
     "action",
+    "alarm",
+    "memberID",
+    "topic",
+    "port",
+    "quota_bytes",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.
 const TEXT_BYTES_MAX: usize = 512;
 
-/// The message of the call at a path.
-pub(super) fn input_of(path: &str) -> Option<MessageDescriptor> {
-    let (service, call) = path.strip_prefix('/')?.split_once('/')?;
-    let service = pool().get_service_by_name(service)?;
-    service.methods().find(|method| method.name() == call).map(|method| method.input())
-}
-
 /// What the call at a path is about, such as `key=config/a`; nothing if that is not known.
 pub(super) fn of_call(path: &str, message: Option<Bytes>) -> String {
     let mut text = String::new();
-    let decoded = input_of(path)
+    let decoded = method_at(path)
         .zip(message)
-        .and_then(|(descriptor, message)| DynamicMessage::decode(descriptor, message).ok());
+        .and_then(|(method, message)| DynamicMessage::decode(method.input(), message).ok());
     if let Some(message) = decoded {
         add_message(&mut text, &message);
     }
@@ -91,6 +89,7 @@ fn add_value(text: &mut String, name: &str, value: &Value) {
                 // Ids of leases.
                 Value::I64(value) => write!(text, "{name}={value:x}"),
                 Value::U32(value) => write!(text, "{name}={value}"),
+                Value::U64(value) if name == "quota_bytes" => write!(text, "{name}={value}"),
                 Value::U64(value) => write!(text, "{name}={value:x}"),
                 _ => Ok(()),
             };
@@ -103,6 +102,7 @@ fn add_value(text: &mut String, name: &str, value: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::pool;
     use crate::proto::authpb::Permission;
     use crate::proto::etcdserverpb as pb;
     use pb::request_op::Request;

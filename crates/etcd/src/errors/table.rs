@@ -33,6 +33,8 @@ pub enum Error {
     FutureRevision,
     /// The disk is full, or the quota is used up.
     NoSpace,
+    /// The alarm CORRUPT is raised.
+    Corrupt,
     /// Too many requests are waiting.
     TooManyRequests,
     /// No such lease.
@@ -127,7 +129,7 @@ pub enum Error {
 
 impl Error {
     /// Every error, for tests.
-    pub const ALL: [Self; 57] = [
+    pub const ALL: [Self; 58] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -140,6 +142,7 @@ impl Error {
         Self::Compacted,
         Self::FutureRevision,
         Self::NoSpace,
+        Self::Corrupt,
         Self::TooManyRequests,
         Self::LeaseNotFound,
         Self::LeaseExists,
@@ -213,6 +216,7 @@ impl Error {
                 (Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision")
             }
             Self::NoSpace => (Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
+            Self::Corrupt => (Code::DataLoss, "etcdserver: corrupt cluster"),
             Self::TooManyRequests => (Code::ResourceExhausted, "etcdserver: too many requests"),
             Self::LeaseNotFound => (Code::NotFound, "etcdserver: requested lease not found"),
             Self::LeaseExists => (Code::FailedPrecondition, "etcdserver: lease already exists"),
@@ -383,6 +387,7 @@ impl From<Refused> for Error {
             Refused::TooLarge => Self::TooLarge,
             Refused::Stopped => Self::Stopped,
             Refused::DiskFull => Self::NoSpace,
+            Refused::Corrupt => Self::Corrupt,
             Refused::Learner => Self::Learner,
             Refused::NotLeader => Self::NotLeader,
             Refused::BadTransferee => Self::BadTransferee,
@@ -393,6 +398,7 @@ impl From<Refused> for Error {
             Refused::OldRights => Self::NoLeader,
             // `failure` has a text for each reason of the former.
             Refused::KeySpaces(_)
+            | Refused::Alarm(_)
             | Refused::Plan(_)
             | Refused::Broadcast(_)
             | Refused::KeySpaceOnly => Self::KeySpaceOnly,

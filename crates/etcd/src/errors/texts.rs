@@ -4,7 +4,7 @@ use super::{Error, status};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
-use synod_backend::{BroadcastRefusal, KeySpaceRefusal, PlanRefusal};
+use synod_backend::{AlarmRefusal, BroadcastRefusal, KeySpaceRefusal, PlanRefusal};
 use synod_mvcc::SequencerError;
 use tonic::{Code, Status};
 
@@ -32,6 +32,19 @@ pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
         | KeySpaceRefusal::OldCluster => Code::FailedPrecondition,
     };
     status(code, &format!("synod: {reason}"), true)
+}
+
+/// The alarm is not raised.
+#[must_use]
+pub fn alarm_refused(reason: AlarmRefusal) -> Status {
+    status(Code::FailedPrecondition, &format!("synod: {reason}"), true)
+}
+
+/// A request names an action or a kind of alarm that the protocol does not define.
+#[must_use]
+pub fn unknown_alarm() -> Status {
+    let text = "synod: the action must be GET, ACTIVATE or DEACTIVATE, and the alarm NONE, NOSPACE or CORRUPT";
+    status(Code::InvalidArgument, text, true)
 }
 
 /// Nothing can be planned.

@@ -6,7 +6,7 @@ use crate::call::Call;
 use crate::errors::{Error, failure};
 use crate::metrics::Metrics;
 use bytes::Bytes;
-use synod_backend::Failure;
+use synod_backend::{AlarmKind, Failure};
 use synod_mvcc::{KeyRange, Range, RangeEnd};
 use tonic::Status;
 use tonic::body::Body;
@@ -29,7 +29,7 @@ impl<'a> Query<'a> {
 /// One of the checks behind `/livez` and `/readyz`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Check {
-    /// Always succeeds: a member that finds damaged data stops.
+    /// Fails while the alarm CORRUPT is raised.
     DataCorruption,
     /// Reads the local state.
     SerializableRead,
@@ -51,6 +51,9 @@ impl Check {
 
     async fn run(self, base: &Call) -> Result<(), Status> {
         match self {
+            Self::DataCorruption if alarms(base).any(|kind| kind == AlarmKind::Corrupt) => {
+                Err(Status::data_loss("alarm activated: CORRUPT"))
+            }
             Self::DataCorruption => Ok(()),
             Self::SerializableRead => read_locally(base).await,
             Self::LinearizableRead => read(base).await,
@@ -107,9 +110,9 @@ pub(super) async fn probe(
 /// Answers `/health`. Returns whether the member is healthy, too.
 pub(super) async fn health(base: &Call, query: Query<'_>) -> (Response<Body>, bool) {
     let serializable = query.has("serializable", "true");
-    let full = over_quota(base) && !query.has("exclude", "NOSPACE");
-    let reason = if full {
-        Some("ALARM NOSPACE".to_owned())
+    let alarm = alarms(base).filter(|kind| !query.has("exclude", kind.name())).max();
+    let reason = if let Some(kind) = alarm {
+        Some(format!("ALARM {}", kind.name()))
     } else if !serializable && base.leadership().leader.is_none() {
         Some("RAFT NO LEADER".to_owned())
     } else {
@@ -129,10 +132,9 @@ pub(super) async fn health(base: &Call, query: Query<'_>) -> (Response<Body>, bo
     }
 }
 
-/// Whether the member has more data than its quota allows. Then it refuses writes that add data.
-fn over_quota(base: &Call) -> bool {
-    let quota_bytes = base.limits.quota_bytes;
-    quota_bytes > 0 && base.status().database_bytes > quota_bytes
+/// The kinds of the alarms that this member knows.
+fn alarms(base: &Call) -> impl Iterator<Item = AlarmKind> + use<> {
+    base.access.known_alarms().into_iter().map(|alarm| alarm.kind)
 }
 
 /// Reads linearizably. Fails if the cluster does not confirm the read.

@@ -13,6 +13,7 @@ pub(crate) fn write(metrics: &Metrics, base: &Call) -> String {
     write_member(&mut text, base);
     write_log(&mut text, base);
     write_size(&mut text, base);
+    write_alarms(&mut text, base);
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
     process::write(&mut text);
@@ -45,6 +46,18 @@ fn write_member(text: &mut Text, base: &Call) {
     text.sample("synod_info", &[("consensus", status.protocol), ("release", release)], 1);
     let help = "The term, in Multi-Paxos the ballot's round, of this member.";
     text.single("synod_term", "gauge", help, leadership.term);
+}
+
+fn write_alarms(text: &mut Text, base: &Call) {
+    let name = "etcd_debugging_server_alarms";
+    let alarms = base.access.known_alarms();
+    if !alarms.is_empty() {
+        text.family(name, "gauge", "The alarms that this member knows. 1 for each.");
+    }
+    for alarm in alarms {
+        let member = format!("{:x}", alarm.member);
+        text.sample(name, &[("alarm_type", alarm.kind.name()), ("server_id", &member)], 1);
+    }
 }
 
 fn write_log(text: &mut Text, base: &Call) {

@@ -35,7 +35,8 @@ impl EventCursor {
         let changed = base.revision_changed()?;
         let mut stream = WatchStream::new(WatchLimits::default());
         let request = WatchRequest { start: Some(from), no_put, ..WatchRequest::new(range) };
-        stream.create(request, &base.access.reader_now().map_err(failure)?);
+        // `next` applies the rights of the user before the first event.
+        stream.create(request, &base.access.as_node().reader_now().map_err(failure)?);
         Ok(Self { base, stream, changed })
     }
 

@@ -4,11 +4,12 @@ use super::cached::QueueCache;
 use super::registry::WaiterRegistry;
 use super::withdraw::{WithdrawGuard, compare_generation};
 use crate::call::Call;
-use crate::errors::{Error, stopped_in_wait};
+use crate::errors::{Error, failure, stopped_in_wait};
 use crate::grant::grant;
 use crate::limits::{CHECK_RETRY_DELAY, CHECK_RETRY_TIMEOUT};
 use crate::service_base::ServiceBase;
 use bytes::Bytes;
+use synod_auth::Need;
 use synod_mvcc::{
     CachedQueue, ClaimQueue, ClaimStatus, Command, KeyRange, KeyValue, LeaseId, LockName, Mode,
     Put, Range, Reader, Reply, Revision, Sequencer, SortBy, Txn, TxnOperation, TxnOperationReply,
@@ -167,7 +168,16 @@ impl LockService {
 
     async fn wait(&self, claimed: PendingClaim) -> Result<Option<Grant>, Status> {
         let mut closing = self.base.closing.clone();
+        let access = &self.base.access;
+        access.depend_on(Need::Read(claimed.lock.range().into()));
+        access.depend_on(Need::Write(KeyRange::single(claimed.key.clone())));
         tokio::select! {
+            biased;
+            refusal = access.withdrawn() => {
+                // Before the response: a client that logs in and asks again must not find this claim.
+                claimed.withdraw().await;
+                Err(failure(refusal))
+            }
             granted = self.wait_registered(&claimed) => {
                 let granted = granted?;
                 claimed.guard.disarm();

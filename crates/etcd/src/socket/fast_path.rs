@@ -8,33 +8,31 @@ use super::deadline::{time_limit, within};
 use super::message::{FRAME_HEADER_BYTES, framed, receive};
 use super::panics::{Panicked, contain};
 use super::peer::Peer;
-use crate::audit::{AuditLayer, Sender, resource_of};
+use crate::audit::GrpcCall;
 use crate::errors::{Error, panicked};
 use crate::http::is_grpc;
-use crate::kv::Kv;
+use crate::kv;
 use crate::limits::BODY_TIMEOUT;
 use crate::metrics::Metrics;
-use crate::proto::etcdserverpb::kv_server::Kv as _;
 use crate::proto::etcdserverpb::request_op::Request as Operation;
 use crate::proto::etcdserverpb::{DeleteRangeRequest, RangeRequest, TxnRequest};
+use crate::service_base::ServiceBase;
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use prost::Message;
 use std::future::Future;
 use std::pin::pin;
-use std::sync::Arc;
 use tokio::task::JoinSet;
+use tonic::codegen::http::Request;
 use tonic::codegen::http::request::Parts;
-use tonic::codegen::http::{Extensions, HeaderMap, Request};
 use tonic::metadata::MetadataMap;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Status};
 
 /// Answers calls on the fast path.
 #[derive(Clone)]
 pub(crate) struct FastPath {
-    kv: Arc<Kv>,
-    audit: AuditLayer,
+    base: ServiceBase,
     message_bytes_max: usize,
     metrics: Metrics,
 }
@@ -62,9 +60,8 @@ impl Call {
 
 impl FastPath {
     /// `message_bytes_max` limits the message of a request.
-    pub(crate) fn new(kv: Kv, message_bytes_max: usize, metrics: Metrics) -> Self {
-        let audit = AuditLayer(kv.0.clone());
-        Self { kv: Arc::new(kv), audit, message_bytes_max, metrics }
+    pub(crate) fn new(base: ServiceBase, message_bytes_max: usize, metrics: Metrics) -> Self {
+        Self { base, message_bytes_max, metrics }
     }
 
     /// The call of a request, if the fast path answers it. Compressed requests use the `tonic`
@@ -84,18 +81,16 @@ impl FastPath {
     ) {
         let mut running = self.metrics.begin(request.uri().path());
         let time_limit = time_limit(request.headers());
-        let (Parts { uri, headers, extensions, .. }, mut body) = request.into_parts();
+        let (Parts { uri, headers, .. }, mut body) = request.into_parts();
         // What awaits it holds a reference: each layer would otherwise store all of it twice, and move it.
         let answer = pin!(async {
             let message = receive(&mut body, self.message_bytes_max);
             let message = within(Some(BODY_TIMEOUT), message).await?;
             self.metrics.count_received(FRAME_HEADER_BYTES + message.len());
-            let (sender, kept) = (Sender::new(&headers, Some(peer)), message.clone());
-            let answer = self.answer(call, (headers, extensions), message).await;
-            answer.inspect_err(|error| {
-                let resource = || resource_of(uri.path(), kept);
-                self.audit.refused(uri.path(), &sender, resource, error);
-            })
+            let audited = GrpcCall::new(uri.clone(), peer.address, message.clone());
+            let admitted = self.base.call(&headers, Some(&peer), audited);
+            admitted.check_leader(&MetadataMap::from_headers(headers))?;
+            answer(call, admitted, message).await
         });
         let answer = contain(uri.path(), within(time_limit, answer));
         let Some(answer) = unless_cancelled(&mut respond, answer).await else { return };
@@ -106,27 +101,26 @@ impl FastPath {
         // An error means that the client is gone.
         let _ = answer::send(&mut respond, answer);
     }
+}
 
-    async fn answer(&self, call: Call, head: Head, message: Bytes) -> Result<Bytes, Status> {
-        let kv = self.kv.clone();
-        match call {
-            Call::Put => encoded(kv.put(decoded(head, message)?).await),
-            Call::Range => {
-                let request: tonic::Request<RangeRequest> = decoded(head, message)?;
-                let is_large = !request.get_ref().range_end.is_empty();
-                spawn_if_large(is_large, async move { encoded(kv.range(request).await) }).await
-            }
-            Call::DeleteRange => {
-                let request: tonic::Request<DeleteRangeRequest> = decoded(head, message)?;
-                let is_large = !request.get_ref().range_end.is_empty();
-                spawn_if_large(is_large, async move { encoded(kv.delete_range(request).await) })
-                    .await
-            }
-            Call::Txn => {
-                let request: tonic::Request<TxnRequest> = decoded(head, message)?;
-                let is_large = names_ranges(request.get_ref());
-                spawn_if_large(is_large, async move { encoded(kv.txn(request).await) }).await
-            }
+async fn answer(call: Call, base: crate::call::Call, message: Bytes) -> Result<Bytes, Status> {
+    match call {
+        Call::Put => framed(&kv::put(&base, decoded(message)?).await?),
+        Call::Range => {
+            let request: RangeRequest = decoded(message)?;
+            let is_large = !request.range_end.is_empty();
+            spawn_if_large(is_large, async move { framed(&kv::range(&base, request).await?) }).await
+        }
+        Call::DeleteRange => {
+            let request: DeleteRangeRequest = decoded(message)?;
+            let is_large = !request.range_end.is_empty();
+            let answer = async move { framed(&kv::delete_range(&base, request).await?) };
+            spawn_if_large(is_large, answer).await
+        }
+        Call::Txn => {
+            let request: TxnRequest = decoded(message)?;
+            let is_large = names_ranges(&request);
+            spawn_if_large(is_large, async move { framed(&kv::txn(&base, request).await?) }).await
         }
     }
 }
@@ -159,17 +153,6 @@ fn names_ranges(request: &TxnRequest) -> bool {
     })
 }
 
-/// The metadata of a request, and what the connection adds.
-type Head = (HeaderMap, Extensions);
-
-fn decoded<T: Message + Default>(
-    (headers, extensions): Head,
-    message: Bytes,
-) -> Result<tonic::Request<T>, Status> {
-    let message = T::decode(message).map_err(|error| Status::internal(error.to_string()))?;
-    Ok(tonic::Request::from_parts(MetadataMap::from_headers(headers), extensions, message))
-}
-
-fn encoded<T: Message>(answer: Result<Response<T>, Status>) -> Result<Bytes, Status> {
-    framed(answer?.get_ref())
+fn decoded<T: Message + Default>(message: Bytes) -> Result<T, Status> {
+    T::decode(message).map_err(|error| Status::internal(error.to_string()))
 }

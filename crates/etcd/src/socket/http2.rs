@@ -43,10 +43,6 @@ pub(super) async fn serve<S: Services>(
             .and_then(|fast_path| Some((fast_path.clone(), fast_path.find(&request)?)))
         {
             Some((fast_path, call)) => {
-                // An extension costs an allocation, and only a certificate needs it.
-                if peer.certified_name.is_some() {
-                    request.extensions_mut().insert(peer.clone());
-                }
                 calls.push(fast_path.handle(call, peer.clone(), request, respond));
             }
             None => {

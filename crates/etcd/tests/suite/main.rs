@@ -5,6 +5,7 @@
 mod common;
 
 mod accounts;
+mod alarms;
 mod as_etcd;
 mod backup;
 mod differential;

@@ -1,5 +1,7 @@
 //! Every route of the client port, and who may use it. A route without an entry fails.
 
+mod streams;
+
 use crate::common::clients::Clients;
 use crate::common::http::{get, request};
 use crate::common::server::Server;
@@ -11,9 +13,10 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::time::Duration;
-use synod_backend::{AuditEvent, AuditResult};
-use synod_etcd::errors::{Error, is_denial};
+use synod_backend::AuditResult;
+use synod_etcd::errors::Error;
 use synod_etcd::proto::authpb::{Permission, permission::Type};
 use synod_etcd::proto::etcdserverpb as pb;
 use synod_etcd::proto::synod::lock::v1::{AcquireRequest, Exclusive, Mode, mode};
@@ -78,7 +81,7 @@ const SEQUENCER: &str = "SEQUENCER";
 /// A call, the fields of a message that needs the right, and what it needs. Dots lead into messages.
 type Route = (&'static str, &'static [(&'static str, &'static str)], Needs);
 
-/// The reader may read `k`, and the writer may write it.
+/// The reader may read what begins with `k` and the topic `news`, and the writer may write them.
 const ROUTES: &[Route] = &[
     ("etcdserverpb.Auth/AuthEnable", &[], Root),
     ("etcdserverpb.Auth/AuthStatus", &[], NoBadToken),
@@ -105,14 +108,23 @@ const ROUTES: &[Route] = &[
     ("etcdserverpb.KV/DeleteRange", &[("key", "k")], Write),
     ("etcdserverpb.KV/Put", &[("key", "k")], Write),
     ("etcdserverpb.KV/Range", &[("key", "k")], Read),
-    ("etcdserverpb.KV/RangeStream", &[("key", "k")], Read),
+    ("etcdserverpb.KV/Range", &[("key", "k"), ("serializable", "true")], Read),
+    ("etcdserverpb.KV/RangeStream", &[("key", "k"), ("range_end", "l")], Read),
     ("etcdserverpb.KV/Txn", &[("success.request_range.key", "k")], Read),
+    (
+        "etcdserverpb.KV/Txn",
+        &[("success.request_range.key", "k"), ("success.request_range.serializable", "true")],
+        Read,
+    ),
+    ("etcdserverpb.KV/Txn", &[("failure.request_txn.success.request_put.key", "k")], Write),
     ("etcdserverpb.Lease/LeaseGrant", &[("TTL", "60")], Login),
     ("etcdserverpb.Lease/LeaseKeepAlive", &[("ID", "7")], Write),
     ("etcdserverpb.Lease/LeaseLeases", &[], Read),
     ("etcdserverpb.Lease/LeaseRevoke", &[("ID", "7")], Write),
     ("etcdserverpb.Lease/LeaseTimeToLive", &[("ID", "7"), ("keys", "true")], Read),
     ("etcdserverpb.Maintenance/Alarm", &[], Login),
+    ("etcdserverpb.Maintenance/Alarm", &[("action", "ACTIVATE")], Root),
+    ("etcdserverpb.Maintenance/Alarm", &[("action", "DEACTIVATE"), ("alarm", "NOSPACE")], Root),
     ("etcdserverpb.Maintenance/Defragment", &[], Root),
     ("etcdserverpb.Maintenance/Downgrade", &[], Root),
     ("etcdserverpb.Maintenance/Hash", &[], RootReads),
@@ -124,8 +136,8 @@ const ROUTES: &[Route] = &[
     ("grpc.health.v1.Health/Check", &[], Nothing),
     ("grpc.health.v1.Health/Watch", &[], Nothing),
     ("synod.backup.v1.Backup/Export", &[], Root),
-    ("synod.broadcast.v1.Broadcasts/Listen", &[], Login),
-    ("synod.broadcast.v1.Broadcasts/Send", &[], Login),
+    ("synod.broadcast.v1.Broadcasts/Listen", &[("topic", "news")], Read),
+    ("synod.broadcast.v1.Broadcasts/Send", &[("topic", "news")], Write),
     ("synod.cluster.v1.Cluster/Apply", &[], Root),
     ("synod.cluster.v1.Cluster/Drain", &[("member", "9")], Root),
     ("synod.cluster.v1.Cluster/Events", &[], Login),
@@ -150,8 +162,10 @@ const ROUTES: &[Route] = &[
     ("v3electionpb.Election/Resign", &[("leader.name", "k"), ("leader.key", "k/7")], Both),
     ("v3lockpb.Lock/Lock", &[("name", "k"), ("lease", "7")], Both),
     ("v3lockpb.Lock/Unlock", &[("key", "k/7")], Write),
-    // A service that another crate adds to the port.
-    ("foreign.Service/Call", &[], RootReads),
+    // Services that another crate adds to the port. Nodes offer `Wake` only to each other.
+    ("synod.compute.v1.Compute/MapReduce", &[], Root),
+    ("synod.compute.v1.Compute/Sql", &[], Root),
+    ("synod.compute.v1.Wake/Wait", &[], Root),
     // The last one, because everybody may do everything afterwards.
     ("etcdserverpb.Auth/AuthDisable", &[], Root),
 ];
@@ -210,11 +224,16 @@ fn set(message: &mut DynamicMessage, json: &mut serde_json::Value, name: &str, t
     let field = message.descriptor().get_field_by_name(name).unwrap();
     let (value, shown) = match field.kind() {
         Kind::Message(descriptor) => {
-            let mut inner = match message.get_field(&field).into_owned() {
+            let first =
+                |value: Value| value.as_list().and_then(<[_]>::first).cloned().unwrap_or(value);
+            let mut inner = match first(message.get_field(&field).into_owned()) {
                 Value::Message(inner) => inner,
                 _ => DynamicMessage::new(descriptor),
             };
-            let mut shown = json.get(name).cloned().unwrap_or_else(|| serde_json::json!({}));
+            let mut shown = json
+                .get(name)
+                .map(|it| it.get(0).unwrap_or(it).clone())
+                .unwrap_or_else(|| serde_json::json!({}));
             set(&mut inner, &mut shown, rest, text);
             (Value::Message(inner), shown)
         }
@@ -231,6 +250,7 @@ fn scalar(kind: &Kind, text: &str) -> (Value, serde_json::Value) {
             return (Value::Bytes(text.to_owned().into()), BASE64.encode(text).into());
         }
         Kind::Bool => return (Value::Bool(text == "true"), (text == "true").into()),
+        Kind::Enum(kind) => Value::EnumNumber(kind.get_value_by_name(text).unwrap().number()),
         Kind::String => Value::String(text.to_owned()),
         Kind::Uint32 => {
             let number: u32 = text.parse().unwrap();
@@ -241,6 +261,49 @@ fn scalar(kind: &Kind, text: &str) -> (Value, serde_json::Value) {
         other => panic!("{other:?}"),
     };
     (value, text.into())
+}
+
+/// The message of a route, for gRPC and for the gateway.
+fn message_of((path, fields, _): &Route, sequencer: &str) -> (Bytes, serde_json::Value) {
+    let mut json = serde_json::json!({});
+    let message = input_of(path).map_or_else(Bytes::new, |descriptor| {
+        let mut message = DynamicMessage::new(descriptor);
+        for (name, text) in *fields {
+            set(&mut message, &mut json, name, if *text == SEQUENCER { sequencer } else { text });
+        }
+        message.encode_to_vec().into()
+    });
+    (message, json)
+}
+
+/// Every method in the `.proto` files of all crates, and whether it returns a stream.
+fn methods_in_proto_files() -> BTreeMap<String, bool> {
+    let crates = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).unwrap();
+    let folders =
+        crates.filter_map(|folder| fs::read_dir(folder.unwrap().path().join("proto")).ok());
+    let mut methods = BTreeMap::new();
+    for file in folders.flatten() {
+        let text = fs::read_to_string(file.unwrap().path()).unwrap();
+        let (mut package, mut service) = ("", "");
+        for line in text.lines() {
+            let mut words = line.split([' ', ';', '(']).filter(|word| !word.is_empty());
+            match (words.next(), words.next()) {
+                (Some("package"), Some(name)) => package = name,
+                (Some("service"), Some(name)) => service = name,
+                (Some("rpc"), Some(name)) => {
+                    let streams = line.contains("returns (stream ");
+                    methods.insert(format!("{package}.{service}/{name}"), streams);
+                }
+                _ => {}
+            }
+        }
+    }
+    methods
+}
+
+/// Whether a text says that a right or a login is missing. Only the text tells: the Lock service changes codes.
+fn is_denial(text: &str) -> bool {
+    DENIALS.iter().any(|error| text.contains(error.parts().1))
 }
 
 /// A server whose users are the callers, and their tokens.
@@ -267,10 +330,12 @@ impl Fixture {
         let mut clients = Clients::connect(&server.endpoint).await;
         for (name, kind) in [("reader", Type::Read), ("writer", Type::Write)] {
             clients.auth.role_add(pb::AuthRoleAddRequest { name: name.into() }).await.unwrap();
-            let (key, range_end) = ("k".into(), "l".into());
-            let perm = Some(Permission { perm_type: kind.into(), key, range_end });
-            let grant = pb::AuthRoleGrantPermissionRequest { name: name.into(), perm };
-            clients.auth.role_grant_permission(grant).await.unwrap();
+            for (key, range_end) in [("k", "l"), ("broadcast:news", "")] {
+                let (key, range_end) = (key.into(), range_end.into());
+                let perm = Some(Permission { perm_type: kind.into(), key, range_end });
+                let grant = pb::AuthRoleGrantPermissionRequest { name: name.into(), perm };
+                clients.auth.role_grant_permission(grant).await.unwrap();
+            }
         }
         for name in ["reader", "writer", "root"] {
             let (name, password) = (name.to_owned(), name.to_owned());
@@ -347,10 +412,10 @@ impl Fixture {
             match first {
                 Ok(Some(response)) if path.ends_with("Watch/Watch") && path.starts_with("etcd") => {
                     let response = pb::WatchResponse::decode(response).unwrap();
-                    DENIALS.iter().any(|it| response.cancel_reason.contains(it.parts().1))
+                    is_denial(&response.cancel_reason)
                 }
                 Ok(_) => false,
-                Err(status) => is_denial(&status),
+                Err(status) => is_denial(status.message()),
             }
         };
         timeout(patience(expected), call).await.unwrap_or(false)
@@ -374,8 +439,7 @@ impl Fixture {
             let mut answer = Vec::new();
             // A stream of watches says what is refused, and stays open.
             while socket.read_buf(&mut answer).await.unwrap() > 0 {
-                let text = String::from_utf8_lossy(&answer);
-                if DENIALS.iter().any(|error| text.contains(error.parts().1)) {
+                if is_denial(&String::from_utf8_lossy(&answer)) {
                     return true;
                 }
             }
@@ -384,23 +448,29 @@ impl Fixture {
         timeout(patience(expected), read).await.unwrap_or(false)
     }
 
-    /// Waits until the audit log has the call.
-    async fn expect_event(&mut self, path: &str, caller: Caller) -> AuditEvent {
-        let user = ["reader", "writer", "root"].into_iter().find(|name| *name == name_of(caller));
-        let logged = async {
-            loop {
-                let event = self.server.events.next().await.unwrap();
-                let is_refused = matches!(event.result, AuditResult::Refused(_));
-                if event.request == path
-                    && event.user.as_deref() == user
-                    && is_refused == (caller != Administrator)
-                {
-                    return event;
-                }
-            }
-        };
-        let waited = timeout(patience(true), logged).await;
-        waited.unwrap_or_else(|_| panic!("the audit log lacks {path} of {caller:?}"))
+    /// The calls and users of the refusals since the last look. A refusal is logged before its response is sent.
+    fn take_refusals(&mut self) -> Vec<(String, Option<String>)> {
+        let events = std::iter::from_fn(|| self.server.events.try_next());
+        let refusals = events.filter(|event| matches!(event.result, AuditResult::Refused(_)));
+        let known = refusals.inspect(|event| assert!(event.address.is_some(), "{event:?}"));
+        known.map(|event| (event.request, event.user)).collect()
+    }
+
+    /// Checks what the audit log has of a call that was just made. Returns whether that is right.
+    async fn is_logged(&mut self, (path, _, needs): &Route, caller: Caller) -> bool {
+        let user = Some(name_of(caller).to_owned()).filter(|_| !matches!(caller, Nobody | Unknown));
+        if !is_allowed(caller, *needs) {
+            return self.take_refusals() == [((*path).to_owned(), user)];
+        }
+        if *needs != Root {
+            return self.take_refusals().is_empty();
+        }
+        let event = timeout(patience(true), self.server.events.next()).await;
+        event.is_ok_and(|event| {
+            let event = event.unwrap();
+            let is_refused = matches!(event.result, AuditResult::Refused(_));
+            event.request == *path && event.user == user && !is_refused
+        })
     }
 }
 
@@ -415,7 +485,12 @@ fn patience(must_come: bool) -> Duration {
 #[test]
 fn every_call_has_an_entry() {
     let known: BTreeSet<String> = ROUTES.iter().map(|route| route.0.to_owned()).collect();
-    assert_eq!(known.len(), ROUTES.len());
+    let defined: BTreeSet<String> = methods_in_proto_files().into_keys().collect();
+    assert_eq!(
+        defined.symmetric_difference(&known).collect::<Vec<_>>(),
+        [""; 0],
+        "say who may use them"
+    );
     let services = pool().services().collect::<Vec<_>>();
     let calls = services.iter().flat_map(|service| {
         service.methods().map(|call| format!("{}/{}", service.full_name(), call.name()))
@@ -425,34 +500,37 @@ fn every_call_has_an_entry() {
     assert_eq!(unknown, Vec::<String>::new(), "say who may use them");
 }
 
-/// Makes each call as each caller, over gRPC and through the gateway.
+/// Makes each call as each caller, over gRPC and through each of its paths in the gateway. The audit log has each refusal
+/// once, and each administrative call.
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_may_use_what_the_table_says_and_nothing_else() {
     let mut fixture = Fixture::start().await;
-    let paths: BTreeMap<_, _> = gateway_paths().map(|(path, call)| (call, path)).collect();
+    fixture.take_refusals();
     let mut wrong = Vec::new();
-    for (path, fields, needs) in ROUTES {
+    for route @ (path, _, needs) in ROUTES {
+        let gateway = gateway_paths().filter(|(_, call)| call[1..] == **path).map(|(path, _)| path);
+        let gateway: Vec<_> = gateway.map(Some).chain([None]).collect();
         for caller in CALLERS {
-            let sequencer = fixture.prepare().await;
-            let mut json = serde_json::json!({});
-            let message = input_of(path).map_or_else(Bytes::new, |descriptor| {
-                let mut message = DynamicMessage::new(descriptor);
-                for (name, text) in *fields {
-                    let text = if *text == SEQUENCER { sequencer.as_str() } else { text };
-                    set(&mut message, &mut json, name, text);
+            // After the first time, nobody is a user any more.
+            let is_last = path.ends_with("AuthDisable") && caller == Administrator;
+            for over in gateway.iter().take(if is_last { 1 } else { usize::MAX }) {
+                let (message, json) = message_of(route, &fixture.prepare().await);
+                let expected = !is_allowed(caller, *needs);
+                // An administrative call must not be cancelled before it has begun.
+                let is_awaited = expected || *needs == Root;
+                let is_denied = match over {
+                    Some(over) => {
+                        fixture
+                            .is_denied_over_http(over, &json.to_string(), caller, is_awaited)
+                            .await
+                    }
+                    None => fixture.is_denied(path, message, caller, is_awaited).await,
+                };
+                if is_denied != expected {
+                    wrong.push(format!("{path} over {over:?} as {caller:?}"));
+                } else if !fixture.is_logged(route, caller).await {
+                    wrong.push(format!("the audit log of {path} over {over:?} as {caller:?}"));
                 }
-                message.encode_to_vec().into()
-            });
-            let expected = !is_allowed(caller, *needs);
-            if fixture.is_denied(path, message, caller, expected).await != expected {
-                wrong.push(format!("{path} as {caller:?}"));
-            } else if expected || *needs == Root && caller == Administrator {
-                fixture.expect_event(path, caller).await;
-            }
-            let Some(gateway) = paths.get(&format!("/{path}")) else { continue };
-            let body = json.to_string();
-            if fixture.is_denied_over_http(gateway, &body, caller, expected).await != expected {
-                wrong.push(format!("{gateway} as {caller:?}"));
             }
         }
     }

@@ -27,7 +27,11 @@ impl NodeHandle {
         self.reach_accounts(&*self.accounts_of(group)?, self.reader(&META)?.revision()).await
     }
 
-    async fn reach_accounts(&self, copy: &AccountsCopy, revision: Revision) -> Result<(), Failure> {
+    pub(crate) async fn reach_accounts(
+        &self,
+        copy: &AccountsCopy,
+        revision: Revision,
+    ) -> Result<(), Failure> {
         let reached = timeout(self.shared.request_timeout, copy.reach(revision));
         reached.await.map_err(|_| Failure::Unknown(Unknown::Timeout))
     }

@@ -1,5 +1,6 @@
-//! Keeps the node's copies of the accounts up to date.
+//! Keeps the node's copies of the accounts, and of the alarms beside them, up to date.
 
+use crate::alarms::read_alarms;
 use crate::failure::StopReason;
 use crate::handle::NodeHandle;
 use crate::start::BOOTSTRAP_GROUPS;
@@ -7,7 +8,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
-use synod_backend::SharedAccounts;
+use synod_backend::{SharedAccounts, SharedAlarms};
 use synod_consensus::GroupId;
 use synod_mvcc::{
     Event, KeyRange, Range, Reader, Revision, WatchLimits, WatchMessage, WatchPoll, WatchRequest,
@@ -27,6 +28,7 @@ pub(crate) struct Realms {
 pub(crate) struct AccountsCopy {
     pub(crate) realm: Realm,
     pub(crate) accounts: SharedAccounts,
+    pub(crate) alarms: SharedAlarms,
     followed: watch::Sender<Revision>,
 }
 
@@ -75,7 +77,7 @@ impl Realms {
 impl AccountsCopy {
     fn load(realm: Realm, meta: &Reader) -> Result<Self, Unreadable> {
         let (accounts, followed) = (SharedAccounts::default(), watch::Sender::default());
-        let copy = Self { realm, accounts, followed };
+        let copy = Self { realm, accounts, alarms: SharedAlarms::default(), followed };
         copy.reload(meta)?;
         Ok(copy)
     }
@@ -92,7 +94,15 @@ impl AccountsCopy {
             accounts.apply(&key, Some(found.value)).map_err(|error| error.to_string())?;
         }
         self.accounts.replace(accounts);
-        self.followed.send_replace(meta.revision());
+        self.complete(meta)
+    }
+
+    /// Adds the alarms to accounts that are as of `meta`.
+    fn complete(&self, meta: &Reader) -> Result<(), Unreadable> {
+        if *self.followed.borrow() != meta.revision() {
+            self.alarms.replace(read_alarms(self.realm, meta).map_err(|error| error.to_string())?);
+            self.followed.send_replace(meta.revision());
+        }
         Ok(())
     }
 
@@ -113,10 +123,7 @@ impl AccountsCopy {
                 }
                 WatchPoll::Message(WatchMessage::Canceled { .. }) => return Ok(false),
                 WatchPoll::Message(_) | WatchPoll::Busy => {}
-                WatchPoll::Idle => {
-                    self.followed.send_replace(meta.revision());
-                    return Ok(true);
-                }
+                WatchPoll::Idle => return self.complete(meta).map(|()| true),
             }
         }
     }

@@ -32,8 +32,8 @@ pub(super) fn open(data_directory: &Path) -> Audit {
 }
 
 fn write_all(mut events: AuditEvents, mut log: AuditFile) {
-    while let Some(event) = events.next_blocking() {
-        let mut lines = line(&event);
+    while let Some((key_space, event)) = events.next_blocking() {
+        let mut lines = line(key_space.as_deref(), &event);
         let lost = events.take_lost();
         if lost > 0 {
             lines += &json!({ "time": now(), "refusals_not_logged": lost }).to_string();
@@ -45,7 +45,8 @@ fn write_all(mut events: AuditEvents, mut log: AuditFile) {
     }
 }
 
-fn line(AuditEvent { user, address, request, resource, result }: &AuditEvent) -> String {
+fn line(key_space: Option<&str>, event: &AuditEvent) -> String {
+    let AuditEvent { user, address, request, resource, result } = event;
     let (result, reason) = match result {
         AuditResult::Done => ("done", None),
         AuditResult::Refused(reason) => ("refused", Some(reason)),
@@ -62,6 +63,9 @@ fn line(AuditEvent { user, address, request, resource, result }: &AuditEvent) ->
     });
     if let Some(reason) = reason {
         object["reason"] = json!(reason);
+    }
+    if let Some(key_space) = key_space {
+        object["key_space"] = json!(key_space);
     }
     object.to_string() + "\n"
 }
@@ -112,7 +116,7 @@ mod tests {
         let path = directory.path().join(FILE);
         let (audit, events) = Audit::channel();
         for number in 0..10 {
-            audit.refusal(AuditEvent {
+            audit.of_key_space("team").refusal(AuditEvent {
                 user: Some("a\"b\n".to_owned()),
                 address: Some([127, 0, 0, 1].into()),
                 request: "Put".to_owned(),
@@ -121,7 +125,7 @@ mod tests {
             });
         }
         drop(audit);
-        let log = AuditFile { path: path.clone(), file: None, bytes_max: 1000 };
+        let log = AuditFile { path: path.clone(), file: None, bytes_max: 1200 };
         write_all(events, log);
         let read = |path: &Path| {
             let text = std::fs::read_to_string(path).unwrap();
@@ -130,6 +134,7 @@ mod tests {
         let (old, new) = (read(&path.with_extension("log.1")), read(&path));
         assert_eq!(old.len() + new.len(), 10);
         assert_eq!(old[0]["user"], "a\"b\n");
+        assert_eq!(old[0]["key_space"], "team");
         let last = new.last().unwrap();
         assert_eq!((&last["resource"], &last["reason"]), (&json!("key=9"), &json!("no")));
         assert!(last["time"].as_str().unwrap().ends_with('Z'));

@@ -1,12 +1,49 @@
 //! A server of the etcd API on loopback, over a key space in memory.
 
+use bytes::Bytes;
+use futures::{StreamExt, future, stream};
+use http_body::Frame;
+use http_body_util::StreamBody;
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use synod_auth::HashCost;
 use synod_backend::{AccessControl, Audit, AuditEvents, LoginOptions, MemoryBackend};
-use synod_etcd::{Limits, serve};
+use synod_etcd::{HttpOptions, Limits, serve_with};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
+use tonic::server::NamedService;
+use tonic::service::Routes;
+
+/// Stands for the service that `synod-compute` adds to the port. A job sends one empty message, and never ends.
+#[derive(Clone)]
+struct Jobs;
+
+impl NamedService for Jobs {
+    const NAME: &'static str = "synod.compute.v1.Compute";
+}
+
+impl tower::Service<Request<Body>> for Jobs {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = future::Ready<Result<Response<Body>, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Request<Body>) -> Self::Future {
+        let message = Ok::<_, Status>(Frame::data(Bytes::from_static(&[0; 5])));
+        let body = Body::new(StreamBody::new(stream::iter([message]).chain(stream::pending())));
+        future::ok(
+            Response::builder().header("content-type", "application/grpc").body(body).unwrap(),
+        )
+    }
+}
 
 pub struct Server {
     pub backend: MemoryBackend,
@@ -39,7 +76,15 @@ impl Server {
         };
         let (audit, events) = Audit::channel();
         let access_control = AccessControl::new(Arc::new(backend.clone()), logins, audit);
-        let serving = tokio::spawn(serve(listener, access_control, limits, shutdown));
+        let add_jobs = |routes: Routes| routes.add_service(Jobs);
+        let serving = tokio::spawn(serve_with(
+            listener,
+            access_control,
+            limits,
+            HttpOptions::default(),
+            add_jobs,
+            shutdown,
+        ));
         Self { backend, endpoint, events, stop, serving }
     }
 
