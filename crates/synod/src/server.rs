@@ -19,6 +19,8 @@ mod open_files;
 mod plan;
 mod port_tls;
 mod retention;
+pub(crate) mod root_password;
+pub(crate) mod root_reset;
 mod serve;
 mod signals;
 mod timing;

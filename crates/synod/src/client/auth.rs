@@ -1,5 +1,7 @@
 //! `synod auth`.
 
+mod reset;
+
 use super::connection::Cluster;
 use super::output::Report;
 use super::problem::Problem;
@@ -29,6 +31,9 @@ pub(crate) enum Auth {
     Disable,
     /// Show whether requests need a user; exit code 1 if not
     Status,
+    /// Set a new password for `root` without the old one, through the data directory of a running node
+    #[command(after_help = reset::HELP)]
+    ResetRootPassword(reset::ResetRootPassword),
 }
 
 impl Auth {
@@ -48,6 +53,7 @@ impl Auth {
                 cluster.call(Kind::Once, disable).await?;
                 Ok(Report::default())
             }
+            Self::ResetRootPassword(command) => command.run().await,
             Self::Status => {
                 let status = |channel| async move {
                     AuthClient::new(channel).auth_status(pb::AuthStatusRequest {}).await

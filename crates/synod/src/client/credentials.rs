@@ -46,8 +46,7 @@ impl UserFlags {
 /// Reads a password from a file, without the end of its line.
 pub(crate) fn read_password(file: &Path) -> Result<String, String> {
     let failed = |error| format!("cannot read the password from {}: {error}", file.display());
-    let read = std::fs::read_to_string(file).map_err(failed)?;
-    Ok(read.strip_suffix('\n').unwrap_or(&read).trim_end_matches('\r').to_owned())
+    synod_text::read_secret(file).map_err(failed)
 }
 
 /// Asks for a new password, twice.
@@ -96,6 +95,10 @@ mod tests {
         {
             std::fs::write(&file, content).unwrap();
             assert_eq!(read_password(&file), Ok(password.to_owned()));
+        }
+        for content in synod_text::saved_forms("a b\n") {
+            std::fs::write(&file, content).unwrap();
+            assert_eq!(read_password(&file), Ok("a b".to_owned()));
         }
         let missing = read_password(&directory.path().join("missing"));
         assert!(missing.is_err());

@@ -1,25 +1,20 @@
-//! How a node treats logins, and the first administrator.
+//! How a node treats logins.
 
-use super::serve::Failed;
 use super::tokens::{TTL_DEFAULT, parse_tokens};
-use crate::client::credentials::read_password;
-use crate::exit::Exit;
 use clap::Args;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
-use synod_auth::{Caller, Change, ChangeRefusal, HashCost, PASSWORD_BYTES_MAX, Password};
-use synod_backend::{Backend, Context, Failure, LoginOptions, Refused, TokenKind, draw};
-use synod_consensus::GroupId;
-use synod_mvcc::Revision;
+use synod_auth::HashCost;
+use synod_backend::{Backend, LoginOptions, TokenKind};
 use synod_node::NodeHandle;
-use tokio::time::sleep;
-use tracing::{debug, info};
+use tracing::info;
 
 /// Flags on users and their logins.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoginFlags {
     /// Create the user `root` with the password in this file together with a new cluster, and let only
-    /// users with the right to it do something. All nodes of the new cluster need the same file
+    /// users with the right to it do something. All nodes of the new cluster need the same file. It changes no
+    /// existing user, and the node refuses to start in a cluster that was always open
     #[arg(long, value_name = "FILE")]
     pub(crate) root_password_file: Option<PathBuf>,
 
@@ -52,68 +47,6 @@ impl LoginFlags {
         let hash_cost = HashCost { bcrypt: self.bcrypt_cost };
         (LoginOptions { tokens, hash_cost }, objection)
     }
-}
-
-/// The pause between two attempts to create the administrator, while there is no leader.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// Reads the password of the first administrator.
-pub(super) fn read_root_password(file: &Path) -> Result<String, Failed> {
-    let failed = |text: String| Failed { exit: Exit::CannotStart, text };
-    let password = read_password(file).map_err(failed)?;
-    match password.len() {
-        1..=PASSWORD_BYTES_MAX => Ok(password),
-        _ => Err(failed(format!(
-            "--root-password-file: {} needs 1 to {PASSWORD_BYTES_MAX} bytes",
-            file.display()
-        ))),
-    }
-}
-
-/// Creates the administrator of a new cluster, unless another node did. Clients must wait for it.
-pub(super) async fn create_root(
-    node: &NodeHandle,
-    password: Result<String, Failed>,
-) -> Result<(), Failed> {
-    if !node.accounts().read().is_new() {
-        // The flag may stay, and the others need not run.
-        return Ok(());
-    }
-    let failed = |text: String| Failed { exit: Exit::CannotStart, text };
-    let password = password?;
-    let salts = [draw(), draw()].map(|salt| salt.map_err(|failure| failed(failure.to_string())));
-    let [first, second] = salts;
-    let salts = [first?, second?];
-    let password = Password::hash(&password, HashCost::default(), salts);
-    let password = password.expect("its length was checked");
-    loop {
-        match create_once(node, password.clone()).await {
-            Ok(()) => return Ok(()),
-            Err(Failure::Refused(Refused::Accounts(ChangeRefusal::UserExists))) => return Ok(()),
-            Err(Failure::Refused(Refused::Accounts(_))) => {
-                return Err(failed(
-                    "--root-password-file: the cluster has data already, and no users: start without this \
-                     flag, and run `synod user add root`, `synod user grant-role root root` and `synod auth \
-                     enable`"
-                        .to_owned(),
-                ));
-            }
-            Err(Failure::Fatal(text)) => return Err(failed(text)),
-            Err(failure) => debug!("cannot create the administrator yet: {failure}"),
-        }
-        sleep(RETRY_DELAY).await;
-    }
-}
-
-async fn create_once(node: &NodeHandle, password: Password) -> Result<(), Failure> {
-    let keys = Context::new(GroupId::DEFAULT);
-    node.confirm_accounts().await?;
-    let has_users = node.accounts().read().users().next().is_some();
-    node.linearize(&keys).await?;
-    if !has_users && node.reader(&keys)?.revision() > Revision::FIRST {
-        return Err(Failure::Refused(Refused::Accounts(ChangeRefusal::Invalid)));
-    }
-    node.change_accounts(Change::Found { password }, Caller::Node).await
 }
 
 /// Says in the log whether requests need a user.

@@ -3,11 +3,13 @@
 use super::audit;
 use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use super::listen::listen;
-use super::logins::{create_root, log_state, read_root_password};
+use super::logins::log_state;
 use super::notify::notify_ready;
 use super::open_files::OpenFiles;
 use super::plan::Plan;
 use super::port_tls::PortTls;
+use super::root_password::{self, RootPassword};
+use super::root_reset::serve_resets;
 use super::signals::StopRequests;
 use super::url::{HostPort, Scheme};
 use crate::compute::{ComputeEngine, ComputeServices};
@@ -44,10 +46,10 @@ pub(super) struct Failed {
 pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
     let mut requests = StopRequests::listen(plan.exit_with_stdin)
         .map_err(|error| Failed { exit: Exit::Other, text: format!("signals: {error}") })?;
-    let root_password = match plan.root_password_file.as_deref().map(read_root_password) {
+    let root_password = match plan.root_password_file.as_deref().map(root_password::read) {
         // Once the node has data, it may not need the file any more.
-        Some(Err(failed)) if !plan.data_directory.join(IDENTITY_FILE).exists() => {
-            return Err(failed);
+        Some(Err(text)) if !plan.data_directory.join(IDENTITY_FILE).exists() => {
+            return Err(Failed { exit: Exit::CannotStart, text });
         }
         password => password,
     };
@@ -82,25 +84,12 @@ pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
         zookeeper: zookeeper.listeners,
         tls: &tls,
         descriptors: files.of_clients(),
+        root_password,
     };
-    if let Some(password) = root_password {
-        let handle = node.handle();
-        tokio::select! {
-            created = create_root(&handle, password) => created?,
-            // Serving ends at once, for the same reason.
-            _ = handle.stopped() => {}
-            () = requests.next() => {
-                compute.stop().await;
-                node.stop().await;
-                return Ok(());
-            }
-        }
-    }
-    log_state(&node.handle());
-    let reason = serve_clients(&plan, &node, ports, &peer.urls, &client.urls, &mut requests).await;
+    let ended = serve_clients(&plan, &node, ports, &peer.urls, &client.urls, &mut requests).await;
     compute.stop().await;
     node.stop().await;
-    match reason {
+    match ended? {
         StopReason::Requested => {
             info!("stopped");
             Ok(())
@@ -181,7 +170,7 @@ fn node_config(plan: &Plan, client: &[String], peer: &[String]) -> Result<NodeCo
 /// Reads the join token. A node that is a member does not need it any more, so it may be gone.
 fn join_target(plan: &Plan) -> Result<Option<JoinTarget>, Failed> {
     let Some(address) = &plan.join else { return Ok(None) };
-    let read = |file: &PathBuf| match std::fs::read_to_string(file) {
+    let read = |file: &PathBuf| match synod_text::read_secret(file) {
         Ok(text) => Ok(Some(text.trim().to_owned())),
         Err(_) if plan.data_directory.join(IDENTITY_FILE).exists() => Ok(None),
         Err(error) => Err(Failed {
@@ -220,9 +209,11 @@ struct ClientPorts<'a> {
     metrics: Vec<(TcpListener, Scheme)>,
     zookeeper: Vec<(TcpListener, Scheme)>,
     descriptors: DescriptorLimit,
+    /// If it is set, the cluster's own clients wait until it has an administrator.
+    root_password: Option<RootPassword>,
 }
 
-/// Serves clients until the node fails or is asked to stop.
+/// Serves clients until the node fails or is asked to stop. An error means that it refuses to serve.
 async fn serve_clients(
     plan: &Plan,
     node: &Node,
@@ -230,12 +221,13 @@ async fn serve_clients(
     peer_urls: &[String],
     client_urls: &[String],
     requests: &mut StopRequests,
-) -> StopReason {
+) -> Result<StopReason, Failed> {
     let (closer, closing) = watch::channel(false);
     let mut servers = JoinSet::new();
-    let mut file_watchers = JoinSet::new();
+    // They end with this function.
+    let mut tasks = JoinSet::new();
     if let Some(tls) = ports.tls.client.clone() {
-        file_watchers.spawn(tls.watch_files("clients"));
+        tasks.spawn(tls.watch_files("clients"));
     }
     let audit = audit::open(&plan.data_directory);
     let key_spaces = KeySpaceOptions {
@@ -248,6 +240,7 @@ async fn serve_clients(
         descriptors: ports.descriptors,
     };
     servers.spawn(serve_key_spaces(node.handle(), key_spaces, closing.clone()));
+    tasks.spawn(serve_resets(node.handle(), plan.data_directory.clone(), audit.clone()));
     let access_control = AccessControl::new(Arc::new(node.handle()), plan.logins.clone(), audit);
     let limits = plan.limits.clone();
     let http = HttpOptions { origins: Origins::of(&plan.cors), ..HttpOptions::default() };
@@ -257,39 +250,53 @@ async fn serve_clients(
         closing: closing.clone(),
         descriptors: ports.descriptors,
     };
-    for (listener, scheme) in ports.listeners {
-        let tls = ports.tls.of_clients(scheme);
-        let compute = ports.compute.services();
-        servers.spawn(serve_api((listener, tls), access_control.clone(), options(), compute));
-    }
     for (listener, scheme) in ports.metrics {
         let tls = ports.tls.of_clients(scheme);
         servers.spawn(serve_pages((listener, tls), access_control.clone(), options()));
     }
-    for (listener, scheme) in ports.zookeeper {
-        let tls = ports.tls.of_clients(scheme);
-        let descriptors = ports.descriptors;
-        let listener = match to_tokio(listener) {
-            Ok(listener) => listener,
-            Err(error) => return StopReason::State(error),
-        };
-        let port = ZookeeperPort {
-            listener,
-            tls,
-            options: plan.zookeeper.clone(),
-            admits: Box::new(move |socket| descriptors.allows(socket)),
-        };
-        servers.spawn(serve_zookeeper(port, access_control.clone(), closing.clone()));
-    }
-    let ready = announce_ready(node.handle(), client_urls.to_vec(), peer_urls.to_vec());
-    let ready = tokio::spawn(ready);
     let handle = node.handle();
-    let reason = tokio::select! {
-        reason = handle.stopped() => reason,
-        () = requests.next() => StopReason::Requested,
-        Some(ended) = servers.join_next() => server_ended(ended),
+    let secured = async {
+        let Some(password) = ports.root_password else { return Ok(()) };
+        let (cost, audit) = (plan.logins.hash_cost, access_control.audit());
+        root_password::secure(&handle, &password, cost, audit).await?;
+        tasks.spawn(root_password::warn_if_unused(node.handle(), password));
+        Ok(())
     };
-    ready.abort();
+    let early_end = tokio::select! {
+        biased;
+        reason = next_stop(&handle, requests, &mut servers) => Some(reason),
+        secured = secured => secured.map(|()| None)?,
+    };
+    let reason = match early_end {
+        Some(reason) => reason,
+        None => {
+            log_state(&handle);
+            for (listener, scheme) in ports.listeners {
+                let (tls, compute) = (ports.tls.of_clients(scheme), ports.compute.services());
+                servers.spawn(serve_api(
+                    (listener, tls),
+                    access_control.clone(),
+                    options(),
+                    compute,
+                ));
+            }
+            for (listener, scheme) in ports.zookeeper {
+                let descriptors = ports.descriptors;
+                let listener =
+                    to_tokio(listener).map_err(|text| Failed { exit: Exit::CannotStart, text })?;
+                let port = ZookeeperPort {
+                    listener,
+                    tls: ports.tls.of_clients(scheme),
+                    options: plan.zookeeper.clone(),
+                    admits: Box::new(move |socket| descriptors.allows(socket)),
+                };
+                servers.spawn(serve_zookeeper(port, access_control.clone(), closing.clone()));
+            }
+            tasks.spawn(announce_ready(node.handle(), client_urls.to_vec(), peer_urls.to_vec()));
+            next_stop(&handle, requests, &mut servers).await
+        }
+    };
+    drop(tasks);
     if reason == StopReason::Requested {
         info!("stopping: closing client connections");
     }
@@ -298,7 +305,20 @@ async fn serve_clients(
         () = drain(&mut servers) => {}
         () = requests.next_signal() => warn!("second signal: not waiting for clients any longer"),
     }
-    reason
+    Ok(reason)
+}
+
+/// Waits until the node fails, is asked to stop, or loses a listener.
+async fn next_stop(
+    node: &NodeHandle,
+    requests: &mut StopRequests,
+    servers: &mut JoinSet<Result<(), String>>,
+) -> StopReason {
+    tokio::select! {
+        reason = node.stopped() => reason,
+        () = requests.next() => StopReason::Requested,
+        Some(ended) = servers.join_next() => server_ended(ended),
+    }
 }
 
 /// Settings that all client listeners share.

@@ -2,14 +2,18 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
+mod alarms;
+mod clients;
+mod root_password;
+
 use crate::common::cluster::{Cluster, Node, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
 use crate::common::oracle::{Oracle, installed};
-use crate::common::{POLL_INTERVAL, within_timeout};
+use crate::common::{POLL_INTERVAL, TIMEOUT, within_timeout};
 use serde_json::Value;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{Shutdown, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use synod_etcd::proto::authpb::permission::Type;
@@ -21,6 +25,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 const ROOT: &str = "root:of all";
+const ROOT_PASSWORD: &str = "of all";
 
 /// The exit code of a refusal.
 const REFUSED: i32 = 5;
@@ -34,16 +39,45 @@ fn as_root(cluster: &Cluster, arguments: &[&str]) {
     assert_eq!(exit_code(cluster, ROOT, arguments), 0, "{arguments:?}");
 }
 
+/// Writes a password to a file, and returns its path.
+fn password_file(cluster: &Cluster, password: &str) -> String {
+    let file = cluster.directory.path().join(format!("password {password}"));
+    fs::write(&file, password).unwrap();
+    file.to_str().unwrap().to_owned()
+}
+
+/// Starts a node with `--root-password-file`, without waiting for anything.
+fn launch_with_root(cluster: &mut Cluster, number: usize, password: &str, more: &[String]) {
+    let flag = format!("--root-password-file={}", password_file(cluster, password));
+    cluster.launch_with(number, &[&cluster.arguments(number), &[flag][..], more].concat());
+}
+
 /// Starts the nodes of a cluster whose first administrator has a password.
 fn start_with_root(cluster: &mut Cluster) {
-    let file = cluster.directory.path().join("password");
-    fs::write(&file, ROOT.split_once(':').unwrap().1).unwrap();
+    // One file for all: no node reads it while it is written.
+    let flag = format!("--root-password-file={}", password_file(cluster, ROOT_PASSWORD));
     for number in 0..cluster.nodes.len() {
-        let mut arguments = cluster.arguments(number);
-        arguments.push(format!("--root-password-file={}", file.display()));
-        cluster.launch_with(number, &arguments);
+        cluster.launch_with(number, &[cluster.arguments(number), vec![flag.clone()]].concat());
     }
     cluster.nodes.iter_mut().for_each(|node| drop(node.process().wait_for("ready ")));
+}
+
+/// Creates the key space `team`, and returns its endpoint at the first node.
+fn create_team(cluster: &Cluster) -> [String; 1] {
+    let mut address = cluster.nodes[0].client;
+    address.set_port(TcpListener::bind((address.ip(), 0)).unwrap().local_addr().unwrap().port());
+    as_root(cluster, &["keyspace", "create", "team", "--port", &address.port().to_string()]);
+    [format!("http://{address}")]
+}
+
+/// The status and body of an HTTP request.
+fn http(endpoint: &str, method: &str, path: &str, body: &str) -> String {
+    let mut socket = TcpStream::connect(endpoint.trim_start_matches("http://")).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let length = body.len();
+    let head = format!("Host: n\r\nConnection: close\r\nContent-Length: {length}");
+    write!(socket, "{method} {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
+    std::io::read_to_string(socket).unwrap()
 }
 
 /// Adds the user `ann`, who may read what begins with `config/`.
