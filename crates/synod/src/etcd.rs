@@ -116,8 +116,12 @@ fn read_file(path: &str, others: &[Setting]) -> Result<Translated, String> {
     let failed = |error: String| format!("--config-file: {path}: {error}");
     let text = synod_text::read_lossy(path).map_err(|error| failed(error.to_string()))?;
     let mut settings = settings::of_file(config_file::read(&text).map_err(failed)?);
+    let is_empty = settings.is_empty();
     settings.extend(others.iter().filter(|setting| setting.is_of_synod()).cloned());
     let mut file = settings::translate(&settings)?;
+    if is_empty {
+        file.warnings.push(format!("--config-file {path} sets nothing: the node uses defaults"));
+    }
     if others.iter().any(|setting| !setting.is_of_synod()) {
         file.warnings.push(format!(
             "--config-file {path} replaces all other flags of etcd and their environment variables"
@@ -223,6 +227,9 @@ mod tests {
         let own = [format!("--config-file={path}"), "--root-password-file=p".to_owned()];
         let translated = translate(own.into(), std::iter::empty()).unwrap();
         assert_eq!(translated.arguments[2..], ["--root-password-file=p"]);
+        std::fs::write(&path, "").unwrap();
+        let empty = translate(vec![format!("--config-file={path}")], std::iter::empty()).unwrap();
+        assert!(empty.warnings[0].contains("sets nothing"));
         let missing = ["--config-file=/nowhere/etcd.yml".to_owned()];
         assert!(translate(missing.into(), std::iter::empty()).unwrap_err().contains("/nowhere"));
     }

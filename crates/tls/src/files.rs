@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The keys with which `ring` can sign.
-const SUPPORTED_KEYS: &str = "supported keys are RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, \
-                              and Ed25519: create another key and certificate";
+const SUPPORTED_KEYS: &str = "supported keys are RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384 \
+                              with its public part, and Ed25519: create another key and certificate";
 
 /// The files of one side's certificate and private key.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -15,6 +15,9 @@ const VERSION_1: &str = "UnsupportedCertVersion";
 /// The same for a certificate with `CA:TRUE`.
 const AUTHORITY: &str = "CaUsedAsEndEntity";
 
+/// The same for a critical extension that it does not know.
+const CRITICAL: &str = "UnsupportedCriticalExtension";
+
 pub(crate) const VERSION_1_TEXT: &str = "its certificate is X.509 version 1, which has no \
     extensions: create it again with a subjectAltName or extendedKeyUsage (openssl x509 -extfile)";
 
@@ -148,6 +151,11 @@ fn certificate_text(error: &CertificateError) -> String {
              add the issuer there, or create the certificate again with basicConstraints=CA:FALSE"
                 .to_owned()
         }
+        CertificateError::Other(why) if why.to_string() == CRITICAL => {
+            "its certificate has an unsupported critical extension, such as certificatePolicies: \
+             create it again without `critical` there"
+                .to_owned()
+        }
         CertificateError::BadSignature => {
             "its certificate's signature is not that of the trusted authority of this name: was the \
              authority created anew?"
@@ -155,8 +163,8 @@ fn certificate_text(error: &CertificateError) -> String {
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-            "its certificate is signed with an unsupported algorithm, such as SHA-1 or P-521: sign \
-             it with SHA-256, by an authority with RSA, P-256, P-384 or Ed25519"
+            "its certificate is signed with an unsupported algorithm, such as SHA-1 or ECDSA with \
+             SHA-512: sign it with SHA-256, by an authority with RSA, P-256, P-384 or Ed25519"
                 .to_owned()
         }
         other => format!("its certificate is invalid: {other}"),

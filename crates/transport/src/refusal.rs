@@ -199,8 +199,8 @@ impl Refusal {
     /// The peer `name` was not found at its new peer URLs, for the reasons `why`.
     pub(crate) fn address_not_confirmed(name: &str, why: &str) -> Self {
         Self::encryption(&format!(
-            "node {} announces a new peer URL, but is not found there ({}): check its \
-             --initial-advertise-peer-urls, and that its --peer-cert-file is for that host",
+            "node {} announces a new peer URL, but is not found there ({}). If this goes on, check \
+             its --initial-advertise-peer-urls, and that its --peer-cert-file is for that host",
             quoted(name),
             quoted(why)
         ))
