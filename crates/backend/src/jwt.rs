@@ -41,6 +41,13 @@ impl JwtKey {
         Some(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
+    /// Returns whether the token is valid at `now`, in seconds since 1970. For fuzz targets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepts(&self, token: &str, now: u64) -> bool {
+        self.read(token, now).is_some()
+    }
+
     /// Reads a token. `None` if it has another method or signature, or lacks a claim that etcd requires. `now` is
     /// in seconds since 1970.
     pub(crate) fn read(&self, token: &str, now: u64) -> Option<Claims> {

@@ -64,7 +64,7 @@ fn encode(events: &[ClusterEvent]) -> Bytes {
     out.into_bytes()
 }
 
-fn decode(bytes: Bytes) -> Result<Vec<ClusterEvent>, DecodeError> {
+pub(crate) fn decode(bytes: Bytes) -> Result<Vec<ClusterEvent>, DecodeError> {
     let mut fields = Reader::new(bytes);
     let count = fields.count_up_to("events", EVENTS_MAX)?;
     let mut events = Vec::new();

@@ -1,2 +1,29 @@
 //! Lets fuzz targets reach this crate's private decoders. Each function returns whether one of its
 //! decoders accepted the input.
+
+use crate::cluster_version::Support;
+use crate::gossip::NodeFacts;
+use crate::members::{MemberRecord, NodeRecord};
+use bytes::Bytes;
+
+/// Decodes the request of a node that wants to join, and the answer.
+#[must_use]
+pub fn decodes_joining(input: &[u8]) -> bool {
+    crate::join::decodes(&Bytes::copy_from_slice(input))
+}
+
+/// Decodes what a member says of itself, by gossip and in group 0.
+#[must_use]
+pub fn decodes_member(input: &[u8]) -> bool {
+    let bytes = || Bytes::copy_from_slice(input);
+    NodeFacts::decode(bytes()).is_ok()
+        | NodeRecord::decode(bytes()).is_ok()
+        | MemberRecord::decode(bytes()).is_ok()
+        | Support::decode(bytes()).is_ok()
+}
+
+/// Decodes the events of another node.
+#[must_use]
+pub fn decodes_events(input: &[u8]) -> bool {
+    crate::events::decode(Bytes::copy_from_slice(input)).is_ok()
+}

@@ -15,3 +15,9 @@ mod token;
 pub(crate) use answer::answer_joining_nodes;
 pub(crate) use ask::{is_newcomer, join};
 pub use token::create_join_token;
+
+/// Returns whether `message` is a request or an answer. For [`crate::fuzzing`].
+pub(crate) fn decodes(message: &bytes::Bytes) -> bool {
+    message::JoinRequest::decode(message.clone()).is_ok()
+        | message::JoinAnswer::decode(message.clone()).is_ok()
+}

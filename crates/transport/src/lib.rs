@@ -45,7 +45,7 @@ mod stream;
 mod transport;
 
 pub use frame::{FRAME_HEADER_BYTES, FRAME_MAGIC, Frame, FrameError, FrameKind, FrameReader};
-pub use hello::{ClusterId, Hello, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, token_hash};
+pub use hello::{ClusterId, Hello, HelloRead, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, token_hash};
 pub use inbound::InboundStream;
 pub use local::{LocalPeer, TakeStream};
 pub use refusal::{Refusal, RefusalCode};
