@@ -56,7 +56,6 @@ async fn assert_alarms_work(endpoint: &str) {
         let status = clients.maintenance.clone().status(pb::StatusRequest {}).await;
         status.unwrap().into_inner().errors
     };
-    assert_eq!(alarm(&clients, Activate, (1, Any)).await, []);
     for _ in 0..2 {
         assert_eq!(alarm(&clients, Activate, (1, Nospace)).await, [(1, Nospace)]);
     }
@@ -127,9 +126,11 @@ async fn health_checks_and_metrics_show_alarms_but_a_member_stays_live() {
 }
 
 #[tokio::test]
-async fn an_unknown_kind_or_action_is_refused() {
+async fn an_unknown_kind_or_action_raises_nothing() {
     let server = Server::start().await;
     let mut clients = Clients::connect(&server.endpoint).await;
+    // As in etcd since 3.5.
+    assert_eq!(alarm(&clients, Activate, (1, Any)).await, []);
     for (action, alarm) in [(Activate.into(), 9), (9, Nospace.into())] {
         let request = pb::AlarmRequest { action, member_id: 1, alarm };
         let refusal = clients.maintenance.alarm(request).await.unwrap_err();

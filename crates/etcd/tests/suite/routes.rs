@@ -117,6 +117,11 @@ const ROUTES: &[Route] = &[
         Read,
     ),
     ("etcdserverpb.KV/Txn", &[("failure.request_txn.success.request_put.key", "k")], Write),
+    (
+        "etcdserverpb.KV/Txn",
+        &[("success.request_put.key", "k"), ("success.request_put.prev_kv", "true")],
+        Both,
+    ),
     ("etcdserverpb.Lease/LeaseGrant", &[("TTL", "60")], Login),
     ("etcdserverpb.Lease/LeaseKeepAlive", &[("ID", "7")], Write),
     ("etcdserverpb.Lease/LeaseLeases", &[], Read),

@@ -5,10 +5,13 @@
 use crate::common::{GROUP, TestEnv, put, until_done};
 use bytes::Bytes;
 use synod_auth::{Caller, Change, Denied, HashCost, Password};
-use synod_backend::{AccessControl, Backend, Context, Credentials, Failure, Refused};
+use synod_backend::{
+    ALARMS_MAX, AccessControl, Alarm, AlarmChange, AlarmKind, AlarmRefusal, Backend, Context,
+    Credentials, Failure, Refused,
+};
 use synod_consensus::Protocol;
 use synod_mvcc::{Command, Put};
-use synod_node::{Node, NodeConfig};
+use synod_node::{ClusterVersion, Node, NodeConfig};
 
 const CONTEXT: Context = Context::new(GROUP);
 
@@ -68,4 +71,28 @@ async fn a_group_that_requires_lost_rights_serves_again() {
     let command = Command::Put(Put { key: Bytes::from_static(b"key"), ..Put::default() });
     access.propose(&command).await.unwrap().result.unwrap();
     node.stop().await;
+}
+
+/// Members of an older release would accept writes in spite of it.
+#[tokio::test(flavor = "multi_thread")]
+async fn alarms_need_version_3_and_are_limited() {
+    let alarm = |member: usize| Alarm { member: member as u64, kind: AlarmKind::NoSpace };
+    for (founding_version, accepted, refusal) in [
+        (ClusterVersion::V2, 0, AlarmRefusal::OldCluster),
+        (ClusterVersion::V3, ALARMS_MAX, AlarmRefusal::TooMany),
+    ] {
+        let env = TestEnv::new(&["n1"], Protocol::Raft);
+        let node =
+            env.start_with(NodeConfig { founding_version, ..env.config("n1") }).await.unwrap();
+        let handle = node.handle();
+        let change = |change| handle.change_alarm(&CONTEXT, change);
+        assert!(!until_done(|| change(AlarmChange::Disarm(alarm(0)))).await);
+        for member in 0..accepted {
+            until_done(|| change(AlarmChange::Raise(alarm(member)))).await;
+        }
+        let refused = change(AlarmChange::Raise(alarm(accepted))).await;
+        assert_eq!(refused, Err(Failure::Refused(Refused::Alarm(refusal))));
+        assert_eq!(handle.alarms().raised().len(), accepted);
+        node.stop().await;
+    }
 }
