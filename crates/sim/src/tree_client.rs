@@ -4,10 +4,11 @@
 //! - Its requests take effect in their order, each once: nobody else writes its counter.
 //! - What it is shown never gets older, also on another store.
 //! - It gets the event of a change before any answer that shows the change.
-//! - Its session lives while it hears from its store.
+//! - Its session lives while it hears from its store, and for its whole timeout after each request that got a response.
 
 use crate::network::StoreIndex;
 use crate::random::Random;
+use crate::time::{MILLISECOND, Micros};
 use bytes::Bytes;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -93,7 +94,16 @@ pub(crate) struct TreeClient {
     session: Option<(i64, Bytes)>,
     last_xid: i32,
     last_zxid: i64,
-    waiting: VecDeque<(i32, Asked)>,
+    /// When it sent its last frames.
+    now: Micros,
+    /// Requests without a response, and when they were sent.
+    waiting: VecDeque<(i32, Asked, Micros)>,
+    /// What it may rely on, for its last session.
+    pub(crate) promise: Option<Promise>,
+    /// When its last session expired, if it has.
+    pub(crate) expired: Option<Micros>,
+    /// Whether its last pause was a long one.
+    pub(crate) was_silent: bool,
     /// The last number that was written to the counter with an answer, and the last one that was sent.
     counter: (i64, i64),
     /// Whether both are the same again after a lost connection.
@@ -104,6 +114,16 @@ pub(crate) struct TreeClient {
     watched: Option<i64>,
     /// Sequential znodes that it created, to delete them again.
     numbered: Vec<String>,
+}
+
+/// For how long a session must live.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Promise {
+    pub(crate) session: i64,
+    /// When the last request that got a response was sent.
+    pub(crate) asked: Micros,
+    /// In microseconds.
+    pub(crate) timeout: u64,
 }
 
 /// What a request should do.
@@ -148,7 +168,11 @@ impl TreeClient {
             session: None,
             last_xid: 0,
             last_zxid: 0,
+            now: Micros(0),
             waiting: VecDeque::new(),
+            promise: None,
+            expired: None,
+            was_silent: false,
             counter: (0, 0),
             is_certain: false,
             has_ephemeral: false,
@@ -166,7 +190,8 @@ impl TreeClient {
     }
 
     /// The first frame of a connection.
-    pub(crate) fn hello(&mut self) -> Bytes {
+    pub(crate) fn hello(&mut self, now: Micros) -> Bytes {
+        self.now = now;
         let (session, password) = match &self.session {
             Some((session, password)) => (*session, password.clone()),
             None => (0, Bytes::from_static(&[0; 16])),
@@ -189,10 +214,11 @@ impl TreeClient {
     }
 
     /// The next requests.
-    pub(crate) fn requests(&mut self) -> Vec<Bytes> {
+    pub(crate) fn requests(&mut self, now: Micros) -> Vec<Bytes> {
         if !self.connection.as_ref().is_some_and(|it| it.is_open) {
             return Vec::new();
         }
+        self.now = now;
         if !self.is_certain {
             // Once, until it is answered.
             if self.waiting.is_empty() {
@@ -270,7 +296,7 @@ impl TreeClient {
     fn ask(&mut self, asked: Asked, request: &Request) -> Bytes {
         self.last_xid += 1;
         let xid = if asked == Asked::WatchAgain { -8 } else { self.last_xid };
-        self.waiting.push_back((xid, asked));
+        self.waiting.push_back((xid, asked, self.now));
         let mut out = bytes::BytesMut::new();
         RequestHead { xid, operation: request.operation().number() }.write(&mut out);
         request.write(&mut out);
@@ -301,11 +327,14 @@ impl TreeClient {
                 self.told(&fields)?;
                 continue;
             }
-            let Some((xid, asked)) = self.waiting.pop_front() else {
+            let Some((xid, asked, sent)) = self.waiting.pop_front() else {
                 return Err(format!("{head:?} answers nothing"));
             };
             if xid != head.xid {
                 return Err(format!("{head:?} answers request {xid}"));
+            }
+            if let Some(promise) = &mut self.promise {
+                promise.asked = sent;
             }
             self.answered(asked, &head, &fields, names)?;
         }
@@ -320,6 +349,11 @@ impl TreeClient {
             self.watched = None;
             return Ok(());
         }
+        if self.promise.is_none_or(|promise| promise.session != greeting.session) {
+            self.expired = None;
+        }
+        let timeout = u64::from(greeting.timeout_ms.unsigned_abs()) * MILLISECOND;
+        self.promise = Some(Promise { session: greeting.session, asked: self.now, timeout });
         let password = greeting.password.unwrap_or_default();
         self.session = Some((greeting.session, password));
         if let Some(connection) = &mut self.connection {

@@ -76,6 +76,8 @@ pub enum Property {
     /// The requests of a client of the tree take effect in order, each once. It is shown no older state than before,
     /// and gets the events of a change before any answer that shows the change.
     Tree,
+    /// The session of a client of the tree lives for its whole timeout after each request that got a response.
+    SessionTimeout,
     /// No planned move takes a copy of a group from it before another store has one.
     Copies,
     /// Clients are sent only to stores that have the data of the group.

@@ -19,6 +19,9 @@ pub struct AclEntry {
 const WORLD: &str = "world";
 const ANYONE: &str = "anyone";
 
+/// The schemes of the entries that a client can match.
+pub const SCHEMES: [&str; 4] = [WORLD, "digest", "ip", "x509"];
+
 /// What a client wants to do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(i32)]

@@ -1,71 +1,87 @@
 //! One connection: does what its conversation asks for.
 
+use crate::history::ADVICE;
 use crate::line::Line;
 use crate::node::{Node, go_on_after, pause_after, unix_ms, unreadable};
-use crate::{admin, words};
+use crate::server::{FIRST_FRAME_TIMEOUT, Shared};
+use crate::user::Login;
 use bytes::{Bytes, BytesMut};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_auth::Denied;
 use synod_backend::{Credentials, Failure, Refused, draw};
-use synod_tls::{ReadHalf, Stream};
+use synod_tls::ReadHalf;
 use synod_tree::Identity;
-use synod_zookeeper::wire::{ErrorCode, FRAME_BYTES_MAX};
+use synod_zookeeper::wire::{ErrorCode, Operation};
 use synod_zookeeper::{Answer, By, ConnectionId, Conversation, Outlet, Step};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, BufReader};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-/// A client that sends nothing at first is none.
-const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest frame that opens a session. It has 45 bytes; some clients send longer passwords.
+const FIRST_FRAME_BYTES_MAX: usize = 4 << 10;
+/// How long a new client waits for its node to serve. Some clients connect again without a pause.
+const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// How much is read from a connection while its earlier requests wait: more than clients send without an answer. The rest
 /// waits in the socket.
 const READ_AHEAD_BYTES: u32 = 2 << 20;
-const _: () = assert!(READ_AHEAD_BYTES as usize > FRAME_BYTES_MAX, "every frame fits");
 /// How much is read from a socket at a time.
 const READ_BYTES: usize = 16 << 10;
 
 /// A frame, and its part of [`READ_AHEAD_BYTES`].
 type Frame = (Bytes, OwnedSemaphorePermit);
 
-/// Serves a connection until its end.
-pub(crate) async fn serve(node: Arc<Node>, stream: Stream) -> io::Result<()> {
-    let peer = stream.socket().peer_addr()?;
-    let certificate = stream.certified_name().map(Arc::<str>::from);
-    let subject = stream.certified_subject();
-    let (mut input, mut output) = stream.into_split();
-    let mut head = [0; 4];
-    timeout(FIRST_FRAME_TIMEOUT, input.read_exact(&mut head)).await??;
-    if head == admin::BEGINNING {
-        let input = io::Cursor::new(head).chain(input);
-        return admin::serve(node, tokio::io::join(input, output)).await;
-    }
-    if head.iter().all(u8::is_ascii_alphabetic) {
-        let answer = words::answer(&node, head).await.map_err(io::Error::other)?;
-        output.write_all(answer.as_bytes()).await?;
-        return output.shutdown().await;
-    }
-    let first = timeout(FIRST_FRAME_TIMEOUT, read_frame(&mut input, head)).await??;
-    found_tree(&node).await.map_err(io::Error::other)?;
+/// The other end of a connection.
+#[derive(Debug)]
+pub(crate) struct Peer {
+    pub(crate) address: SocketAddr,
+    pub(crate) is_encrypted: bool,
+    pub(crate) certified_name: Option<Arc<str>>,
+    pub(crate) certified_subject: Option<String>,
+}
 
-    let credentials = Credentials { token: None, certificate: certificate.as_ref() };
-    let access = node.access_control.admit(node.context.clone(), credentials);
-    let (line, outgoing) = Line::new(access);
-    let id = node.hub().connect(line.clone(), peer);
-    let mut identities = vec![Identity::Address(peer.ip().to_canonical())];
-    identities.extend(subject.map(Identity::Certificate));
+/// Serves a client until the end of its connection. `head` is the length of its first frame.
+pub(crate) async fn serve(
+    shared: &Shared,
+    peer: Peer,
+    head: [u8; 4],
+    (mut input, output): (ReadHalf, impl AsyncWrite + Send + Unpin + 'static),
+) -> io::Result<()> {
+    let first = read_frame(&mut input, head, FIRST_FRAME_BYTES_MAX);
+    let first = timeout(FIRST_FRAME_TIMEOUT, first).await??;
+    if shared.serving().is_none() {
+        sleep(REFUSAL_DELAY).await;
+    }
+    // The client tries the next node.
+    let Some(node) = shared.serving() else { return Ok(()) };
+    let mut identities = vec![Identity::Address(peer.address.ip())];
+    identities.extend(peer.certified_subject.clone().map(Identity::Certificate));
     let drawn = (draw().map_err(io::Error::other)?, draw().map_err(io::Error::other)?);
     let drawn = ((i64::from_be_bytes(drawn.0) & i64::MAX).max(1), drawn.1);
+    let credentials = Credentials { token: None, certificate: peer.certified_name.as_ref() };
+    let access = node.access_control.admit(node.context.clone(), credentials);
+    let bytes_max = node.options.request_bytes_max;
+    let (line, outgoing) = Line::new(access, &peer, bytes_max);
+    let peer = peer.address;
+    let id = node.hub().connect(line.clone(), peer);
     let conversation = Conversation::new(id, Arc::clone(&node.options), identities, drawn);
 
     let (sender, frames) = mpsc::unbounded_channel();
-    let reading = tokio::spawn(read_frames(input, first, sender));
+    let reading = tokio::spawn(read_frames(input, first, sender, (peer, bytes_max)));
     let writing = line.clone();
     let mut writing = tokio::spawn(async move { writing.write_all(outgoing, output).await });
-    let connection =
-        Connection { node: Arc::clone(&node), id, line: line.clone(), peer, conversation, frames };
+    let connection = Connection {
+        node: Arc::clone(node),
+        id,
+        line: line.clone(),
+        peer,
+        conversation,
+        frames,
+        has_warned: false,
+    };
     tokio::select! {
         ended = connection.run() => {
             if let Err(failure) = ended {
@@ -101,10 +117,15 @@ async fn found_tree(node: &Node) -> Result<(), Failure> {
 }
 
 /// Reads a frame whose length was read.
-async fn read_frame(input: &mut (impl AsyncRead + Unpin), head: [u8; 4]) -> io::Result<Bytes> {
+async fn read_frame(
+    input: &mut (impl AsyncRead + Unpin),
+    head: [u8; 4],
+    bytes_max: usize,
+) -> io::Result<Bytes> {
     let length = u32::from_be_bytes(head) as usize;
-    if length > FRAME_BYTES_MAX {
-        return Err(io::Error::other(format!("a frame of {length} bytes is too long")));
+    if length > bytes_max {
+        let text = format!("a request of {length} bytes is longer than the limit of {bytes_max}");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
     }
     let mut frame = BytesMut::zeroed(length);
     input.read_exact(&mut frame).await?;
@@ -112,13 +133,18 @@ async fn read_frame(input: &mut (impl AsyncRead + Unpin), head: [u8; 4]) -> io::
 }
 
 /// Reads frames until the connection ends.
-async fn read_frames(input: ReadHalf, first: Bytes, frames: mpsc::UnboundedSender<Frame>) {
+async fn read_frames(
+    input: ReadHalf,
+    first: Bytes,
+    frames: mpsc::UnboundedSender<Frame>,
+    (peer, bytes_max): (SocketAddr, usize),
+) {
     let mut input = BufReader::with_capacity(READ_BYTES, input);
     let room = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
     let mut frame = first;
     loop {
         // An empty frame takes room, too.
-        let bytes = u32::try_from(frame.len()).unwrap_or(READ_AHEAD_BYTES).max(1);
+        let bytes = u32::try_from(frame.len()).unwrap_or(u32::MAX).clamp(1, READ_AHEAD_BYTES);
         let Ok(permit) = Arc::clone(&room).acquire_many_owned(bytes).await else { return };
         if frames.send((frame, permit)).is_err() {
             return;
@@ -127,8 +153,12 @@ async fn read_frames(input: ReadHalf, first: Bytes, frames: mpsc::UnboundedSende
         if input.read_exact(&mut head).await.is_err() {
             return;
         }
-        frame = match read_frame(&mut input, head).await {
+        frame = match read_frame(&mut input, head, bytes_max).await {
             Ok(frame) => frame,
+            // The client only notices that it has lost its connection.
+            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+                return warn!(%peer, "a client of ZooKeeper is disconnected: {error}; raise --zookeeper-max-request-bytes");
+            }
             Err(error) => return debug!("a client loses its connection: {error}"),
         };
     }
@@ -141,10 +171,13 @@ struct Connection {
     peer: SocketAddr,
     conversation: Conversation,
     frames: mpsc::UnboundedReceiver<Frame>,
+    /// Whether the log says that there is no space for the client's writes.
+    has_warned: bool,
 }
 
 impl Connection {
     async fn run(mut self) -> Result<(), Failure> {
+        found_tree(&self.node).await?;
         // Whether a copy of the command may take effect, or has.
         let mut may_be_applied = false;
         loop {
@@ -170,8 +203,9 @@ impl Connection {
                 }
                 Step::Propose(by) => self.propose(by).await,
                 Step::Confirm => self.node.access.linearize().await.map(|()| Answer::Confirmed),
-                Step::Wait => {
-                    self.node.pings.notify_one();
+                Step::Wait | Step::Renew => {
+                    let Node { waiting_pings, waiting_requests, .. } = &*self.node;
+                    if step == Step::Renew { waiting_requests } else { waiting_pings }.notify_one();
                     self.line.woken().await;
                     continue;
                 }
@@ -216,7 +250,7 @@ impl Connection {
         }
     }
 
-    async fn propose(&self, by: By) -> Result<Answer, Failure> {
+    async fn propose(&mut self, by: By) -> Result<Answer, Failure> {
         let Some(command) = self.conversation.command() else {
             return Err(Failure::Fatal("a conversation proposes nothing".into()));
         };
@@ -227,7 +261,14 @@ impl Connection {
         match proposed {
             Ok(applied) => Ok(Answer::Applied(applied)),
             Err(Failure::Refused(Refused::Denied(_))) => Ok(Answer::Refused(ErrorCode::NoAuth)),
-            Err(Failure::Refused(Refused::DiskFull | Refused::TooLarge)) => {
+            Err(Failure::Refused(Refused::DiskFull)) => {
+                // ZooKeeper has no error that says so.
+                if !std::mem::replace(&mut self.has_warned, true) {
+                    warn!(peer = %self.peer, "a write is refused for lack of space, which history may take. {ADVICE}");
+                }
+                Ok(Answer::Refused(ErrorCode::SystemError))
+            }
+            Err(Failure::Refused(Refused::TooLarge | Refused::Corrupt)) => {
                 Ok(Answer::Refused(ErrorCode::SystemError))
             }
             Err(failure) => Err(failure),
@@ -238,14 +279,18 @@ impl Connection {
     async fn log_in(&self) -> Result<Answer, Failure> {
         let Some((name, password)) = self.conversation.login() else { return Ok(Answer::LoggedIn) };
         let Node { access_control, context, .. } = &*self.node;
-        let from = Some(self.peer.ip());
-        match access_control.log_in_as(context.clone(), name, password, from).await {
-            Ok(access) => self.line.set_access(access),
+        let (from, version) = (Some(self.peer.ip()), self.node.access.accounts_version());
+        let login = match access_control.log_in_as(context.clone(), name, password, from).await {
+            Ok(access) => Login::Accepted(access),
+            Err(Failure::Refused(Refused::Denied(Denied::NotEnabled))) => Login::Unverified,
             Err(Failure::Refused(Refused::Denied(reason))) => {
-                debug!("a client is no user: {reason:?}");
+                self.line.audited(Operation::Auth, &format!("name={name}")).refuse_with(reason);
+                self.node.hub().count_failed_login();
+                Login::Refused(version)
             }
             Err(failure) => return Err(failure),
-        }
+        };
+        self.line.note(login);
         Ok(Answer::LoggedIn)
     }
 }

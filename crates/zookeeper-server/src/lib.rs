@@ -1,6 +1,6 @@
 //! Puts ZooKeeper's protocol on sockets.
 //!
-//! [`serve`] accepts clients. Each connection has a task that carries out what its [`Conversation`] asks for, and one
+//! [`ZookeeperPorts`] accept clients and monitors. Each connection has a task that carries out what its [`Conversation`] asks for, and one
 //! that writes its [`Line`]. All connections of a node share one [`Hub`] (`node.rs`), whose sessions are renewed
 //! together (`renewals.rs`). What clients rely on is decided in `synod-zookeeper`.
 //!
@@ -10,11 +10,14 @@
 
 mod admin;
 mod connection;
+mod history;
+mod host;
 mod line;
 mod node;
 mod renewals;
 mod server;
 mod sweep;
+mod user;
 mod words;
 
-pub use server::{ZookeeperPort, serve};
+pub use server::{Admits, OpenPorts, ZookeeperPorts};

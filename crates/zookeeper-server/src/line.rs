@@ -1,11 +1,15 @@
 //! The way to one client.
 
+use crate::connection::Peer;
+use crate::user::{Login, User};
 use bytes::{Bytes, BytesMut};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use synod_backend::Access;
+use synod_backend::{Access, AuditedRequest};
 use synod_zookeeper::Outlet;
+use synod_zookeeper::wire::Operation;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
@@ -18,6 +22,9 @@ const ANSWERS_BYTES_MAX: usize = 1 << 20;
 const WAITING_BYTES_MAX: usize = 32 << 20;
 /// How long a client may take to read what waits for it once its connection ends.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// So much of a request's paths is in the audit log. A client that is refused could fill it with megabytes.
+const AUDITED_CHARACTERS_MAX: usize = 512;
 
 /// The frames for one client, in their order, and who the client is. Clones share it.
 #[derive(Clone, Debug)]
@@ -32,14 +39,18 @@ struct Shared {
     stuck: Notify,
     closing: Notify,
     woken: Notify,
-    access: Mutex<Access>,
+    user: Mutex<User>,
+    address: IpAddr,
+    is_encrypted: bool,
+    /// The longest response that the client is expected to accept.
+    response_bytes_max: usize,
 }
 
 /// What a [`Line`] has to send.
 pub(crate) type Outgoing = mpsc::UnboundedReceiver<Option<Bytes>>;
 
 impl Line {
-    pub(crate) fn new(access: Access) -> (Self, Outgoing) {
+    pub(crate) fn new(access: Access, peer: &Peer, request_bytes_max: usize) -> (Self, Outgoing) {
         let (frames, outgoing) = mpsc::unbounded_channel();
         let shared = Shared {
             frames,
@@ -47,19 +58,41 @@ impl Line {
             stuck: Notify::new(),
             closing: Notify::new(),
             woken: Notify::new(),
-            access: Mutex::new(access),
+            user: Mutex::new(User::new(access)),
+            address: peer.address.ip(),
+            is_encrypted: peer.is_encrypted,
+            // Servers and clients usually have the same `jute.maxbuffer`.
+            response_bytes_max: request_bytes_max.max(ANSWER_BYTES_ACCEPTED),
         };
         (Self(Arc::new(shared)), outgoing)
     }
 
     /// The cluster as the client may use it.
     pub(crate) fn access(&self) -> Access {
-        self.0.access.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.user().access.clone()
     }
 
-    /// The client has logged in.
-    pub(crate) fn set_access(&self, access: Access) {
-        *self.0.access.lock().unwrap_or_else(PoisonError::into_inner) = access;
+    fn user(&self) -> MutexGuard<'_, User> {
+        self.0.user.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The client has tried to log in.
+    pub(crate) fn note(&self, login: Login) {
+        self.user().note(login);
+    }
+
+    /// Closes the connection if its client should log in again.
+    pub(crate) fn close_if_outdated(&self) {
+        if self.user().is_outdated() {
+            self.close();
+        }
+    }
+
+    /// The client's access, for a request whose refusal is logged.
+    pub(crate) fn audited(&self, operation: Operation, resource: &str) -> Access {
+        let name = format!("zookeeper/{operation:?}");
+        let resource = resource.chars().take(AUDITED_CHARACTERS_MAX).collect();
+        self.access().for_request(AuditedRequest::new(Some(self.0.address), name, resource))
     }
 
     /// Completes once the conversation was woken since the last call.
@@ -114,7 +147,7 @@ const ANSWER_BYTES_ACCEPTED: usize = 1 << 20;
 
 impl Outlet for Line {
     fn send(&self, frame: Bytes) {
-        if frame.len() > ANSWER_BYTES_ACCEPTED {
+        if frame.len() > self.0.response_bytes_max {
             warn!(
                 bytes = frame.len(),
                 "an answer is longer than ZooKeeper's clients accept by default: keep fewer children below one znode, \
@@ -143,7 +176,20 @@ impl Outlet for Line {
     }
 
     fn may_read(&self, path: &str) -> bool {
-        let access = self.0.access.lock().unwrap_or_else(PoisonError::into_inner);
-        access.may_read(&[synod_mvcc::TREE_PREFIX, path.as_bytes()])
+        let may_read = self.user().access.may_read(&[synod_mvcc::TREE_PREFIX, path.as_bytes()]);
+        if !may_read {
+            // Otherwise the client would miss an event without knowing.
+            self.close_if_outdated();
+        }
+        may_read
+    }
+
+    fn refused(&self, operation: Operation, resource: &str) {
+        self.audited(operation, resource).refuse();
+        self.close_if_outdated();
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.0.is_encrypted
     }
 }

@@ -1,8 +1,7 @@
 //! What all connections of a node share.
 
 use crate::line::Line;
-use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_backend::{Access, AccessControl, Context, Failure, Refused, Unknown};
 use synod_consensus::Instant;
@@ -22,27 +21,26 @@ pub(crate) struct Node {
     /// The cluster as this node itself may use it.
     pub(crate) access: Access,
     pub(crate) options: std::sync::Arc<Options>,
-    pub(crate) address: SocketAddr,
     /// Tells that a session should be renewed soon.
-    pub(crate) pings: Notify,
+    pub(crate) waiting_pings: Notify,
+    /// Tells that a session should be renewed at once.
+    pub(crate) waiting_requests: Notify,
     pub(crate) hub: Mutex<Hub<Line>>,
     started: tokio::time::Instant,
+    /// The newest term, and when this node saw it first.
+    term: Mutex<(u64, Instant)>,
 }
 
 impl Node {
-    pub(crate) fn new(
-        access_control: AccessControl,
-        context: Context,
-        options: Options,
-        address: SocketAddr,
-    ) -> Self {
+    pub(crate) fn new(access_control: AccessControl, context: Context, options: Options) -> Self {
         Self {
             access: access_control.as_node(context.clone()),
             access_control,
             context,
             options: options.into(),
-            address,
-            pings: Notify::new(),
+            waiting_pings: Notify::new(),
+            waiting_requests: Notify::new(),
+            term: Mutex::default(),
             hub: Mutex::default(),
             started: tokio::time::Instant::now(),
         }
@@ -55,6 +53,21 @@ impl Node {
     pub(crate) fn now(&self) -> Instant {
         // The start is in the past, so that no instant is 0.
         Instant(1).after(self.uptime())
+    }
+
+    /// Looks whether there is a leader, and returns whether clients are served.
+    pub(crate) fn is_serving(&self) -> bool {
+        let (leadership, now) = (self.access.leadership(), self.now());
+        let mut term = self.term.lock().unwrap_or_else(PoisonError::into_inner);
+        if term.0 < leadership.term {
+            *term = (leadership.term, now);
+        }
+        drop(term);
+        self.hub().observe_leader(leadership.leader.is_some(), now, &self.options)
+    }
+
+    pub(crate) fn term_uptime(&self) -> Duration {
+        self.now().since(self.term.lock().unwrap_or_else(PoisonError::into_inner).1)
     }
 
     pub(crate) fn hub(&self) -> MutexGuard<'_, Hub<Line>> {

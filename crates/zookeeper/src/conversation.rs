@@ -9,16 +9,18 @@
 
 mod batch;
 mod reading;
+mod refusal;
 mod session;
 mod watching;
 
 use crate::hub::SharedHub;
+use crate::traffic::Exchange;
 use crate::watches::ConnectionId;
 use crate::wire::{
     Auth, Buffer, ErrorCode, FRAME_BYTES_MAX, Field, Operation, Request, RequestHead, ResponseHead,
     Text, response,
 };
-use crate::{Options, answer};
+use crate::{Options, SessionFault, answer};
 use batch::Batch;
 use bytes::{Bytes, BytesMut};
 use session::{Attaching, Session};
@@ -37,8 +39,10 @@ pub enum Step {
     Propose(By),
     /// Find out whether the state is up to date.
     Confirm,
-    /// Wait until [`Outlet::wake`] is called.
+    /// Wait until [`Outlet::wake`](crate::Outlet::wake) is called. Sessions may be due for a renewal, which is not urgent.
     Wait,
+    /// Renew the sessions that are due without delay, and wait as for [`Step::Wait`].
+    Renew,
     /// Find out whether the client is a user of the cluster: [`Conversation::login`].
     LogIn,
     /// Close the connection once everything is sent.
@@ -104,8 +108,6 @@ enum State {
     Writing(Box<Batch>),
     /// A state that is up to date, for a request that needs it.
     Confirming(Asked, Request),
-    /// A renewal of the session, for a ping.
-    Pinging(Asked),
     /// Whether the client is a user.
     LoggingIn(Asked, Auth),
     /// The end of the session.
@@ -114,10 +116,11 @@ enum State {
     Ended,
 }
 
-/// A request: its number, and when it arrived.
+/// A request: its number, its operation, and when it arrived.
 #[derive(Clone, Copy, Debug)]
 struct Asked {
     xid: i32,
+    operation: Option<Operation>,
     at: Instant,
 }
 
@@ -219,21 +222,21 @@ impl Conversation {
         loop {
             match &mut self.state {
                 State::Ready if node.hub.lock().is_full(self.connection) => return Ok(Step::Wait),
-                State::Ready => match self.take_frame() {
-                    Some((at, frame)) => self.handle(node, at, frame)?,
+                State::Ready => match self.frames.front() {
                     None => return Ok(Step::Listen),
+                    Some((at, frame)) if !self.is_covered(node, *at) => {
+                        let is_ping =
+                            matches!(decode(frame, *at).1, Decoded::Request(Request::Ping));
+                        return Ok(if is_ping { Step::Wait } else { Step::Renew });
+                    }
+                    Some(_) => {
+                        let (at, frame) = self.take_frame().expect("there is one");
+                        self.handle(node, at, frame)?;
+                    }
                 },
                 State::Attaching(attaching) => return Ok(attaching.step(node.moment.now)),
                 State::Writing(_) => return Ok(Step::Propose(By::Client)),
                 State::Confirming(..) => return Ok(Step::Confirm),
-                State::Pinging(asked) => {
-                    let asked = *asked;
-                    if !node.hub.lock().is_renewed_since(self.connection, asked.at) {
-                        return Ok(Step::Wait);
-                    }
-                    self.acknowledge(node, asked);
-                    self.state = State::Ready;
-                }
                 State::LoggingIn(..) => return Ok(Step::LogIn),
                 State::Closing(..) => return Ok(Step::Propose(By::Node)),
                 State::Ended => {
@@ -242,6 +245,12 @@ impl Conversation {
                 }
             }
         }
+    }
+
+    /// Whether the session lasts for its whole timeout after a request that arrived at this time.
+    fn is_covered<S: SharedHub>(&self, node: &Node<'_, S>, arrived: Instant) -> bool {
+        node.hub.lock().covers(self.connection, arrived)
+            || self.options.injected_fault == Some(SessionFault::RespondBeforeRenewal)
     }
 
     /// The command to propose.
@@ -310,11 +319,10 @@ impl Conversation {
         frame: Bytes,
     ) -> Result<(), synod_mvcc::ReadError> {
         let Some(session) = &self.session else {
-            self.connect(node, &frame)?;
+            self.connect(node, at, &frame)?;
             return Ok(());
         };
-        let (xid, decoded) = decode(&frame);
-        let asked = Asked { xid, at };
+        let (asked, decoded) = decode(&frame, at);
         let request = match decoded {
             Decoded::Request(request) => request,
             Decoded::Malformed => {
@@ -328,7 +336,7 @@ impl Conversation {
             }
         };
         match request {
-            Request::Ping => self.state = State::Pinging(asked),
+            Request::Ping => self.acknowledge(node, asked),
             Request::Close => {
                 // The connection waits for its answer, and does not lose what it gives up.
                 node.reader.tree_clients().disconnect(session.id, session.attachment);
@@ -336,11 +344,11 @@ impl Conversation {
             }
             Request::Auth(auth) => self.authenticate(node, asked, auth),
             Request::Sasl(_) => {
+                self.fail_login(node, &request);
+                // The only error that has a body.
                 let error = ErrorCode::AuthFailed.number();
-                let head = ResponseHead { xid, zxid: node.reader.revision().0, error };
-                let frame = response(&head, |out| Buffer::None.write(out));
-                node.hub.lock().answer(self.connection, frame, (at, node.moment.now));
-                self.state = State::Ended;
+                let head = ResponseHead { xid: asked.xid, zxid: node.reader.revision().0, error };
+                self.send(node, asked, head.zxid, response(&head, |out| Buffer::None.write(out)));
             }
             Request::Sync(_) => self.state = State::Confirming(asked, request),
             request => match batch::asked(&request) {
@@ -362,10 +370,17 @@ impl Conversation {
             // The address is known already.
             b"ip" => self.respond(node, asked, 0, Ok(BytesMut::new())),
             _ => {
+                self.fail_login(node, &Request::Auth(auth));
                 self.respond(node, asked, 0, Err(ErrorCode::AuthFailed));
-                self.state = State::Ended;
             }
         }
+    }
+
+    /// Ends the connection of a client whose way to log in is not supported.
+    fn fail_login<S: SharedHub>(&mut self, node: &Node<'_, S>, request: &Request) {
+        self.report_refusal(node, request, request);
+        node.hub.lock().count_failed_login();
+        self.state = State::Ended;
     }
 
     fn identify<S: SharedHub>(&mut self, node: &mut Node<'_, S>, auth: &Auth) {
@@ -388,6 +403,20 @@ impl Conversation {
         self.respond(node, asked, node.reader.revision().0, Err(error));
     }
 
+    /// Responds to a request about znodes. Every refusal for lack of a right passes here, except those within a multi.
+    fn conclude<S: SharedHub>(
+        &self,
+        node: &mut Node<'_, S>,
+        (asked, request): (Asked, &Request),
+        zxid: i64,
+        body: Result<BytesMut, ErrorCode>,
+    ) {
+        if body == Err(ErrorCode::NoAuth) {
+            self.report_refusal(node, request, request);
+        }
+        self.respond(node, asked, zxid, body);
+    }
+
     fn respond<S: SharedHub>(
         &self,
         node: &mut Node<'_, S>,
@@ -398,14 +427,23 @@ impl Conversation {
         let error = body.as_ref().err().map_or(0, |error| error.number());
         let head = ResponseHead { xid: asked.xid, zxid, error };
         let frame = response(&head, |out| out.extend_from_slice(&body.unwrap_or_default()));
-        node.hub.lock().answer(self.connection, frame, (asked.at, node.moment.now));
+        self.send(node, asked, zxid, frame);
+    }
+
+    fn send<S: SharedHub>(&self, node: &Node<'_, S>, asked: Asked, zxid: i64, frame: Bytes) {
+        let Asked { xid, operation, at: arrived } = asked;
+        let exchange = Exchange { operation, xid, zxid, arrived, answered: node.moment.now };
+        node.hub.lock().answer(self.connection, frame, exchange);
     }
 }
 
-fn decode(frame: &Bytes) -> (i32, Decoded) {
+fn decode(frame: &Bytes, at: Instant) -> (Asked, Decoded) {
     let mut fields = frame.clone();
-    let Ok(head) = RequestHead::read(&mut fields) else { return (0, Decoded::Unknown) };
-    let decoded = match Operation::of(head.operation) {
+    let Ok(head) = RequestHead::read(&mut fields) else {
+        return (Asked { xid: 0, operation: None, at }, Decoded::Unknown);
+    };
+    let operation = Operation::of(head.operation);
+    let decoded = match operation {
         // A check is part of a multi.
         None | Some(Operation::Check) => Decoded::Unknown,
         Some(operation) => match Request::read(operation, &mut fields) {
@@ -413,7 +451,7 @@ fn decode(frame: &Bytes) -> (i32, Decoded) {
             Err(_) => Decoded::Malformed,
         },
     };
-    (head.xid, decoded)
+    (Asked { xid: head.xid, operation, at }, decoded)
 }
 
 /// The fields of an answer.

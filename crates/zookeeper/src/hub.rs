@@ -6,16 +6,18 @@
 //!   that began it. If a batch is on its way, events come between its answers, where they belong.
 //! - Nobody reads the engine while the hub is locked.
 
+use crate::Options;
+use crate::leader::Leader;
 use crate::pulse::Pulse;
+use crate::traffic::{Exchange, Traffic};
 use crate::watches::{ConnectionId, Watch, WatchTable};
-use crate::wire::{Event, EventKind, Field, Text, response};
+use crate::wire::{Event, EventKind, Field, Operation, Text, response};
 use bytes::Bytes;
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::ops::DerefMut;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use synod_consensus::Instant;
 use synod_mvcc::{LeaseId, Reader, Renewals, Revision, TreeChange};
 use synod_tree::Identity;
@@ -36,6 +38,14 @@ pub trait Outlet {
 
     /// Whether the user of the connection may read a znode. The znode's own access list decides, too.
     fn may_read(&self, path: &str) -> bool;
+
+    /// Reports a request that was refused for lack of a right or of a login, once, before its response is sent.
+    fn refused(&self, _operation: Operation, _resource: &str) {}
+
+    /// Whether the connection uses TLS.
+    fn is_encrypted(&self) -> bool {
+        false
+    }
 }
 
 /// A hub that all connections of a node share. It is locked only for moments.
@@ -83,6 +93,7 @@ pub struct Hub<O> {
     position: Revision,
     last_id: u64,
     traffic: Traffic,
+    leader: Leader,
 }
 
 #[derive(Debug)]
@@ -94,53 +105,28 @@ struct Connection<O> {
     /// Events that wait for answers.
     held: Option<VecDeque<(Revision, Bytes)>>,
     peer: SocketAddr,
-    received: u64,
-    sent: u64,
+    traffic: Traffic,
+    /// Requests without a response.
+    outstanding: u64,
 }
 
-/// A connection, for the operator.
+/// A connection, for monitors.
 #[derive(Clone, Copy, Debug)]
-pub struct Client {
-    /// Its address.
-    pub peer: SocketAddr,
-    /// Its session, once it has one.
-    pub session: Option<LeaseId>,
-    /// Frames that it sent.
-    pub received: u64,
-    /// Frames that it got.
-    pub sent: u64,
+pub(crate) struct Client {
+    pub(crate) peer: SocketAddr,
+    pub(crate) is_encrypted: bool,
+    pub(crate) session: Option<SessionOfConnection>,
+    pub(crate) traffic: Traffic,
+    pub(crate) outstanding: u64,
 }
 
-#[derive(Debug)]
-struct SessionOfConnection {
-    id: LeaseId,
-    attachment: u64,
-    pulse: Pulse,
-}
-
-/// What clients and the node have sent each other since the node started.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Traffic {
-    /// Frames of clients.
-    pub received: u64,
-    /// Frames for clients.
-    pub sent: u64,
-    /// Requests that were answered.
-    pub answered: u64,
-    /// The time that all these took together.
-    pub total: Duration,
-    /// The shortest time that a request took.
-    pub shortest: Option<Duration>,
-    /// The longest time that a request took.
-    pub longest: Duration,
-}
-
-impl Traffic {
-    /// How many requests have no answer yet. Events count as answers that nobody asked for.
-    #[must_use]
-    pub fn outstanding(&self) -> u64 {
-        self.received.saturating_sub(self.answered)
-    }
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SessionOfConnection {
+    pub(crate) id: LeaseId,
+    pub(crate) attachment: u64,
+    pub(crate) pulse: Pulse,
+    /// When the connection got it, in milliseconds since 1970.
+    pub(crate) established_ms: i64,
 }
 
 impl<O> Default for Hub<O> {
@@ -151,6 +137,7 @@ impl<O> Default for Hub<O> {
             position: Revision(0),
             last_id: 0,
             traffic: Traffic::default(),
+            leader: Leader::default(),
         }
     }
 }
@@ -161,8 +148,15 @@ impl<O: Outlet> Hub<O> {
         self.last_id += 1;
         let id = ConnectionId(self.last_id);
         let (identities, session, held) = (Vec::new(), None, None);
-        let connection =
-            Connection { outlet, identities, session, held, peer, received: 0, sent: 0 };
+        let connection = Connection {
+            outlet,
+            identities,
+            session,
+            held,
+            peer,
+            traffic: Traffic::default(),
+            outstanding: 0,
+        };
         self.connections.insert(id, connection);
         id
     }
@@ -176,17 +170,10 @@ impl<O: Outlet> Hub<O> {
         }
     }
 
-    /// Gives a connection its session, whose lease has its full time from `now` on.
-    pub(crate) fn begin_session(
-        &mut self,
-        connection: ConnectionId,
-        (id, attachment): (LeaseId, u64),
-        timeout: Duration,
-        now: Instant,
-    ) {
+    /// Gives a connection its session.
+    pub(crate) fn begin_session(&mut self, connection: ConnectionId, session: SessionOfConnection) {
         if let Some(it) = self.connections.get_mut(&connection) {
-            let pulse = Pulse::new(timeout, now);
-            it.session = Some(SessionOfConnection { id, attachment, pulse });
+            it.session = Some(session);
         }
     }
 
@@ -201,7 +188,8 @@ impl<O: Outlet> Hub<O> {
     pub fn heard(&mut self, connection: ConnectionId, frames: u64, now: Instant) {
         self.traffic.received += frames;
         let Some(connection) = self.connections.get_mut(&connection) else { return };
-        connection.received += frames;
+        connection.traffic.received += frames;
+        connection.outstanding += frames;
         if let Some(session) = &mut connection.session {
             session.pulse.heard(now);
         }
@@ -211,16 +199,20 @@ impl<O: Outlet> Hub<O> {
         Some(&mut self.connections.get_mut(&connection)?.session.as_mut()?.pulse)
     }
 
-    /// Whether the session was renewed after a ping arrived. If not, it will be.
-    pub(crate) fn is_renewed_since(&mut self, connection: ConnectionId, ping: Instant) -> bool {
-        self.pulse(connection).is_some_and(|pulse| pulse.is_renewed_since(ping))
+    /// Whether a request that arrived at this time may get its response. If not, the session is due for a renewal.
+    pub(crate) fn covers(&mut self, connection: ConnectionId, arrived: Instant) -> bool {
+        self.pulse(connection).is_none_or(|pulse| {
+            // It may have arrived before the connection had its session.
+            pulse.heard(arrived);
+            pulse.covers(arrived)
+        })
     }
 
     /// The sessions to renew now.
     #[must_use]
-    pub fn sessions_to_renew(&self, now: Instant) -> Vec<LeaseId> {
+    pub fn sessions_to_renew(&self) -> Vec<LeaseId> {
         let sessions = self.connections.values().filter_map(|it| it.session.as_ref());
-        sessions.filter(|session| session.pulse.is_due(now)).map(|session| session.id).collect()
+        sessions.filter(|session| session.pulse.is_due()).map(|session| session.id).collect()
     }
 
     /// Closes connections whose clients or sessions may have gone.
@@ -228,6 +220,24 @@ impl<O: Outlet> Hub<O> {
         let is_over =
             |it: &&Connection<O>| it.session.as_ref().is_some_and(|it| it.pulse.is_over(now));
         self.connections.values().filter(is_over).for_each(|it| it.outlet.close());
+    }
+
+    /// Notes whether the node knows a leader, and returns whether it serves clients.
+    pub fn observe_leader(&mut self, is_known: bool, now: Instant, options: &Options) -> bool {
+        self.leader.observe(is_known, now);
+        !self.leader.is_missing(now, options.leaderless_max)
+    }
+
+    /// Closes the connections of a node without a leader, while their clients have time to take their sessions to another
+    /// node: after a third of the session timeout at the latest.
+    pub fn close_leaderless(&self, now: Instant, options: &Options) {
+        for it in self.connections.values() {
+            let third = it.session.map(|session| session.pulse.timeout() / 3);
+            let patience = options.leaderless_max.min(third.unwrap_or(options.leaderless_max));
+            if self.leader.is_missing(now, patience) {
+                it.outlet.close();
+            }
+        }
     }
 
     /// Whether the session of a connection may have ended.
@@ -255,14 +265,17 @@ impl<O: Outlet> Hub<O> {
     }
 
     /// What clients and the node have sent each other.
-    #[must_use]
-    pub fn traffic(&self) -> Traffic {
-        self.traffic
+    pub(crate) fn traffic(&mut self) -> &mut Traffic {
+        &mut self.traffic
+    }
+
+    /// Counts a login that was refused.
+    pub fn count_failed_login(&mut self) {
+        self.traffic.failed_logins += 1;
     }
 
     /// Who watches what.
-    #[must_use]
-    pub fn watches(&self) -> &WatchTable {
+    pub(crate) fn watches(&self) -> &WatchTable {
         &self.watches
     }
 
@@ -305,32 +318,31 @@ impl<O: Outlet> Hub<O> {
         }
     }
 
-    /// Forgets what was counted.
-    pub fn reset_traffic(&mut self) {
-        self.traffic = Traffic::default();
-        for connection in self.connections.values_mut() {
-            (connection.received, connection.sent) = (0, 0);
-        }
+    /// Forgets what was counted for each connection.
+    pub(crate) fn reset_traffic_of_clients(&mut self) {
+        self.connections.values_mut().for_each(|it| it.traffic = Traffic::default());
     }
 
     /// All connections.
-    pub fn clients(&self) -> impl Iterator<Item = Client> {
-        self.connections.values().map(|it| {
-            let session = it.session.as_ref().map(|session| session.id);
-            Client { peer: it.peer, session, received: it.received, sent: it.sent }
-        })
+    pub(crate) fn clients(&self) -> Vec<Client> {
+        let client = |it: &Connection<O>| Client {
+            peer: it.peer,
+            is_encrypted: it.outlet.is_encrypted(),
+            session: it.session,
+            traffic: it.traffic,
+            outstanding: it.outstanding,
+        };
+        self.connections.values().map(client).collect()
+    }
+
+    /// The ways to all clients.
+    pub fn outlets(&self) -> impl Iterator<Item = &O> {
+        self.connections.values().map(|it| &it.outlet)
     }
 
     /// The session of a connection.
-    #[must_use]
-    pub fn session(&self, connection: ConnectionId) -> Option<LeaseId> {
+    pub(crate) fn session(&self, connection: ConnectionId) -> Option<LeaseId> {
         Some(self.connections.get(&connection)?.session.as_ref()?.id)
-    }
-
-    /// How many connections there are.
-    #[must_use]
-    pub fn connections(&self) -> usize {
-        self.connections.len()
     }
 
     /// Shows a connection the state of a reader: sends all events up to it, and keeps later ones. The host has locked the
@@ -390,7 +402,7 @@ impl<O: Outlet> Hub<O> {
             };
             if readers.include(&connection.identities) && connection.outlet.may_read(path) {
                 traffic.sent += 1;
-                connection.sent += 1;
+                connection.traffic.sent += 1;
                 send(connection, change.revision, event(change.revision, kind, path.into()));
             }
         });
@@ -404,15 +416,17 @@ impl<O: Outlet> Hub<O> {
         path: Text,
         at: Revision,
     ) {
-        self.send(connection, event(at, kind, path));
-    }
-
-    /// Sends a frame that answers no request.
-    pub(crate) fn send(&mut self, connection: ConnectionId, frame: Bytes) {
         self.traffic.sent += 1;
         if let Some(connection) = self.connections.get_mut(&connection) {
-            connection.sent += 1;
-            connection.outlet.send(frame);
+            connection.traffic.sent += 1;
+            connection.outlet.send(event(at, kind, path));
+        }
+    }
+
+    /// See [`Outlet::refused`].
+    pub(crate) fn refused(&self, connection: ConnectionId, operation: Operation, resource: &str) {
+        if let Some(connection) = self.connections.get(&connection) {
+            connection.outlet.refused(operation, resource);
         }
     }
 
@@ -421,20 +435,13 @@ impl<O: Outlet> Hub<O> {
         self.connections.get(&connection).is_some_and(|it| it.outlet.may_read(path))
     }
 
-    /// Sends an answer. `since` is when the request arrived.
-    pub(crate) fn answer(
-        &mut self,
-        connection: ConnectionId,
-        frame: Bytes,
-        (since, now): (Instant, Instant),
-    ) {
-        let took = now.since(since);
-        let Traffic { sent, answered, total, shortest, longest, .. } = &mut self.traffic;
-        (*sent, *answered, *total) = (*sent + 1, *answered + 1, *total + took);
-        *shortest = Some(shortest.map_or(took, |shortest| shortest.min(took)));
-        *longest = took.max(*longest);
+    /// Sends a response.
+    pub(crate) fn answer(&mut self, connection: ConnectionId, frame: Bytes, exchange: Exchange) {
+        let bytes = frame.len() - size_of::<u32>();
+        self.traffic.add(exchange, bytes);
         if let Some(connection) = self.connections.get_mut(&connection) {
-            connection.sent += 1;
+            connection.traffic.add(exchange, bytes);
+            connection.outstanding = connection.outstanding.saturating_sub(1);
             connection.outlet.send(frame);
         }
     }

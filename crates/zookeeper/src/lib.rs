@@ -9,7 +9,7 @@
 //! - Requests of a session take effect in their order, each once, whatever happens to leaders meanwhile.
 //! - A client gets the events of a change before any answer that shows the change. The transaction numbers of what it
 //!   gets never decrease.
-//! - While a client hears from its node, its session lives.
+//! - A session lives for its whole timeout after each request that got a response.
 //!
 //! # Tests
 //! Unit tests are beside each module.
@@ -18,18 +18,20 @@ pub mod admin;
 mod answer;
 mod conversation;
 mod hub;
+mod leader;
+pub mod monitor;
 mod options;
 mod pulse;
 mod sweeper;
+mod traffic;
 mod watches;
 pub mod wire;
 pub mod words;
 
 pub use conversation::{Answer, By, Conversation, Moment, Step};
 pub use hub::{Hub, Outlet, SharedHub};
-pub use options::Options;
+pub use options::{Options, REQUEST_BYTES_ALLOWED_MAX, SessionFault};
 pub use sweeper::Sweeper;
+/// The rules of znodes.
+pub use synod_tree as tree;
 pub use watches::{ConnectionId, Watch, WatchTable};
-
-/// The release whose behaviour this is.
-pub const ZOOKEEPER_VERSION: &str = "3.9.6";

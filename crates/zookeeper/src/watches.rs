@@ -121,22 +121,22 @@ impl WatchTable {
         }
     }
 
-    /// How many connections watch anything.
-    #[must_use]
-    pub fn connections(&self) -> usize {
-        self.by_connection.len()
+    /// The watches on data, by path. ZooKeeper's commands list only these, and persistent watches among them.
+    pub(crate) fn on_data(&self) -> impl Iterator<Item = (&str, ConnectionId)> {
+        self.of_kinds(&[Watch::Data, Watch::Persistent, Watch::Recursive])
     }
 
-    /// The paths that are watched, and by whom.
-    pub fn paths(&self) -> impl Iterator<Item = (&str, impl Iterator<Item = ConnectionId>)> {
-        self.by_path.iter().map(|(path, sets)| (&**path, sets.keys().copied()))
+    fn of_kinds(&self, kinds: &'static [Watch]) -> impl Iterator<Item = (&str, ConnectionId)> {
+        self.by_path.iter().flat_map(move |(path, sets)| {
+            let sets = sets.iter().filter(move |(_, set)| kinds.iter().any(|kind| set.has(*kind)));
+            sets.map(move |(connection, _)| (&**path, *connection))
+        })
     }
 
-    /// How many watches there are.
+    /// How many watches there are, as ZooKeeper counts: a persistent watch is one on data and one on children.
     #[must_use]
     pub fn len(&self) -> usize {
-        let sets = self.by_path.values().flat_map(BTreeMap::values);
-        sets.map(|set| set.0.count_ones() as usize).sum()
+        self.on_data().count() + self.of_kinds(&[Watch::Children, Watch::Persistent]).count()
     }
 
     /// Whether there are none.
@@ -254,7 +254,7 @@ mod tests {
             assert_eq!(report(&mut table, "/a/b", Happened::Created), created);
         }
         assert_eq!(report(&mut table, "/a", Happened::Deleted), ["1 Deleted /a", "2 Deleted /a"]);
-        assert_eq!(table.len(), 2);
+        assert_eq!((table.len(), table.on_data().count()), (3, 2));
         assert!(
             table.remove(BOB, "/", Watch::Recursive) && !table.remove(BOB, "/", Watch::Recursive)
         );

@@ -28,7 +28,7 @@ pub use response::{
     AclAndStat, ChildrenAndStat, ClientName, DataAndStat, PathAndStat, ResponseHead, Stat,
 };
 
-/// The longest frame that a server accepts from a client: ZooKeeper's default for `jute.maxbuffer`.
+/// The longest frame that a server accepts from a client by default, as with ZooKeeper's `jute.maxbuffer`.
 pub const FRAME_BYTES_MAX: usize = 0xf_ffff;
 
 #[cfg(test)]

@@ -1,306 +1,271 @@
-//! The four letters with which monitors ask, and the texts that they expect. The admin server tells the same.
+//! The four-letter words with which monitors ask, and the texts that they expect.
 
-use crate::hub::{SharedHub, Traffic};
-use crate::{Options, ZOOKEEPER_VERSION};
+use crate::hub::{Client, SharedHub};
+use crate::monitor::{
+    Counters, Mode, NEEDS_LOGIN, NOT_SERVING, Process, Reply, Server, VERSION, grouped,
+    last_operation, next_tick, text_of, whole_ms,
+};
+use crate::traffic::{Traffic, milliseconds};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
-use synod_mvcc::{ReadError, Reader};
+use std::time::Duration;
+use synod_consensus::Instant;
+use synod_mvcc::ReadError;
 
-/// Four letters.
-pub type Word = [u8; 4];
+/// ZooKeeper's usual `initLimit` and `syncLimit`. Monitors expect the lines; they mean nothing here.
+const LIMITS_OF_ENSEMBLE: &str = "initLimit=10\nsyncLimit=5\nelectionAlg=3\n";
 
-/// What only the host knows.
-#[derive(Clone, Debug)]
-pub struct Host {
-    /// Whether this node leads the others, follows, or is alone.
-    pub mode: Mode,
-    /// How many members are connected to this one, if it leads.
-    pub learners: usize,
-    /// Whether everybody may know the paths of znodes.
-    pub shows_paths: bool,
-    /// The port for clients.
-    pub address: SocketAddr,
-    /// The directory of the data.
-    pub data: String,
-    /// For how long the node has been running, in milliseconds.
-    pub uptime_ms: u128,
-}
-
-/// What a node is among the others.
+/// A four-letter word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mode {
-    /// It has no others.
-    Standalone,
-    /// It leads.
-    Leader,
-    /// It follows.
-    Follower,
-    /// It has no vote.
-    Observer,
+#[allow(missing_docs, reason = "ZooKeeper's administrator's guide describes them")]
+pub enum Word {
+    Conf,
+    Cons,
+    Crst,
+    Dirs,
+    Dump,
+    Envi,
+    Gtmk,
+    Hash,
+    Isro,
+    Mntr,
+    Ruok,
+    Srst,
+    Srvr,
+    Stat,
+    /// With the mask, which follows the letters in eight bytes.
+    Stmk(i64),
+    Wchc,
+    Wchp,
+    Wchs,
 }
 
-impl Mode {
-    /// The name that monitors know.
+impl Word {
+    /// The word that these letters spell, if any.
     #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Standalone => "standalone",
-            Self::Leader => "leader",
-            Self::Follower => "follower",
-            Self::Observer => "observer",
-        }
+    pub fn of(letters: [u8; 4]) -> Option<Self> {
+        Some(match &letters {
+            b"conf" => Self::Conf,
+            b"cons" => Self::Cons,
+            b"crst" => Self::Crst,
+            b"dirs" => Self::Dirs,
+            b"dump" => Self::Dump,
+            b"envi" => Self::Envi,
+            b"gtmk" => Self::Gtmk,
+            b"hash" => Self::Hash,
+            b"isro" => Self::Isro,
+            b"mntr" => Self::Mntr,
+            b"ruok" => Self::Ruok,
+            b"srst" => Self::Srst,
+            b"srvr" => Self::Srvr,
+            b"stat" => Self::Stat,
+            b"stmk" => Self::Stmk(0),
+            b"wchc" => Self::Wchc,
+            b"wchp" => Self::Wchp,
+            b"wchs" => Self::Wchs,
+            _ => return None,
+        })
     }
 }
 
-/// The answer to questions for the paths of znodes, from somebody who may not read them.
-pub(crate) const PATHS_ARE_HIDDEN: &str =
-    "the paths of znodes are not shown here while authentication is on";
-
-/// A node that is asked.
-#[derive(Debug)]
-pub struct Server<'a, S> {
-    /// Its connections.
-    pub hub: &'a S,
-    /// Its state.
-    pub reader: &'a Reader,
-    /// What the operator decided.
-    pub options: &'a Options,
-    /// What only the host knows.
-    pub host: &'a Host,
+impl Process {
+    /// The response of a node that does not serve: it is starting, or has no leader.
+    #[must_use]
+    pub fn answer(&self, word: Word) -> String {
+        match word {
+            Word::Ruok => "imok".into(),
+            Word::Isro => "null".into(),
+            Word::Envi => format!("Environment:\n{}", text_of(&self.environment(), "", '=')),
+            Word::Gtmk => self.trace_mask.get().to_string(),
+            Word::Stmk(mask) => self.trace_mask.set(mask).to_string(),
+            Word::Hash => NOT_SERVING.into(),
+            _ => format!("{NOT_SERVING}\n"),
+        }
+    }
 }
 
 impl<S: SharedHub> Server<'_, S> {
-    /// The answer to a word; `None` if it is none.
+    /// The response to a word. `asker` is the monitor, whose connection is listed and counted like a client's.
     ///
     /// # Errors
     /// The state cannot be read.
-    pub fn answer(&self, word: Word) -> Result<Option<String>, ReadError> {
-        Ok(Some(match &word {
-            b"dump" | b"wchc" | b"wchp" if !self.host.shows_paths => {
-                format!("{PATHS_ARE_HIDDEN}\n")
+    pub fn answer(&self, word: Word, asker: SocketAddr) -> Result<Reply<String>, ReadError> {
+        self.hub.lock().traffic().received += 1;
+        let needs_login =
+            matches!(word, Word::Dump | Word::Wchc | Word::Wchp | Word::Crst | Word::Srst);
+        let reply = if needs_login && !self.host.is_open {
+            Reply::Refused(format!("{NEEDS_LOGIN}\n"))
+        } else {
+            Reply::Done(self.text(word, asker)?)
+        };
+        self.hub.lock().traffic().sent += 1;
+        Ok(reply)
+    }
+
+    fn text(&self, word: Word, asker: SocketAddr) -> Result<String, ReadError> {
+        Ok(match word {
+            Word::Ruok | Word::Envi | Word::Gtmk | Word::Stmk(_) => self.process.answer(word),
+            Word::Isro => "rw".into(),
+            Word::Srvr => format!("Zookeeper version: {VERSION}\n{}", self.summary()?),
+            Word::Stat => {
+                let (clients, summary) = (self.clients(asker, |_| String::new()), self.summary()?);
+                format!("Zookeeper version: {VERSION}\nClients:\n{clients}{summary}")
             }
-            b"ruok" => "imok".into(),
-            b"isro" => "rw".into(),
-            b"srvr" => self.summary()?,
-            b"stat" => self.summary_with_clients()?,
-            b"mntr" => {
-                let lines = self.monitored()?;
-                lines.iter().map(|(name, value)| format!("zk_{name}\t{value}\n")).collect()
-            }
-            b"conf" => self
-                .configuration()
-                .iter()
-                .map(|(name, value)| format!("{name}={value}\n"))
-                .collect(),
-            b"envi" => {
-                let lines = self.environment();
-                let lines = lines.iter().map(|(name, value)| format!("{name}={value}\n"));
-                format!("Environment:\n{}", lines.collect::<String>())
-            }
-            b"cons" => self.clients() + "\n",
-            b"dump" => self.dump()?,
-            b"wchs" => {
-                let hub = self.hub.lock();
-                let watches = hub.watches();
-                let (connections, paths) = (watches.connections(), watches.paths().count());
+            Word::Mntr => text_of(&self.monitored(1)?, "zk_", '\t'),
+            Word::Conf => text_of(&self.configuration(), "", '=') + &self.ensemble(),
+            Word::Cons => self.clients(asker, details),
+            Word::Dump => self.dump(asker)?,
+            Word::Wchs => {
+                let [connections, paths, watches] = self.watch_summary();
                 format!(
-                    "{connections} connections watching {paths} paths\nTotal watches:{}\n",
-                    watches.len()
+                    "{connections} connections watching {paths} paths\nTotal watches:{watches}\n"
                 )
             }
-            b"wchc" => grouped(self.watches_by_session()),
-            b"wchp" => grouped(self.watches_by_path()),
-            b"dirs" => "datadir_size: 0\nlogdir_size: 0\n".into(),
-            b"crst" => {
-                self.hub.lock().reset_traffic();
+            Word::Wchc => listed(self.watches().into_iter().map(|(path, id)| (hex(id), path))),
+            Word::Wchp => listed(self.watches().into_iter().map(|(path, id)| (path, hex(id)))),
+            Word::Dirs => format!("datadir_size: {0}\nlogdir_size: {0}\n", self.host.data_bytes),
+            // The digests of the last transactions, of which there are none.
+            Word::Hash => String::new(),
+            Word::Crst => {
+                self.hub.lock().reset_traffic_of_clients();
                 "Connection stats reset.\n".into()
             }
-            b"srst" => {
-                self.hub.lock().reset_traffic();
+            Word::Srst => {
+                *self.hub.lock().traffic() = Traffic::default();
                 "Server stats reset.\n".into()
             }
-            _ => return Ok(None),
-        }))
+        })
     }
 
     fn summary(&self) -> Result<String, ReadError> {
-        Ok(format!("Zookeeper version: {ZOOKEEPER_VERSION}\n{}", self.counters()?))
-    }
-
-    fn summary_with_clients(&self) -> Result<String, ReadError> {
-        let clients = self.clients();
+        let Counters { traffic, clients, outstanding, totals } = self.counters()?;
+        let (latency, mode) = (traffic.latency_ms, self.host.mode());
+        let proposals =
+            if mode == Mode::Leader { "Proposal sizes last/min/max: -1/-1/-1\n" } else { "" };
         Ok(format!(
-            "Zookeeper version: {ZOOKEEPER_VERSION}\nClients:\n{clients}\n{}",
-            self.counters()?
-        ))
-    }
-
-    fn counters(&self) -> Result<String, ReadError> {
-        let traffic = self.hub.lock().traffic();
-        let connections = self.hub.lock().connections();
-        let (shortest, average, longest) = latencies(&traffic);
-        Ok(format!(
-            "Latency min/avg/max: {shortest}/{average}/{longest}\nReceived: {}\nSent: {}\nConnections: {}\n\
-             Outstanding: {}\nZxid: {:#x}\nMode: {}\nNode count: {}\n",
+            "Latency min/avg/max: {}/{:?}/{}\nReceived: {}\nSent: {}\nConnections: {}\n\
+             Outstanding: {outstanding}\nZxid: {:#x}\nMode: {}\nNode count: {}\n{proposals}",
+            latency.min.unwrap_or(0),
+            latency.average(),
+            latency.max.unwrap_or(0),
             traffic.received,
             traffic.sent,
-            connections,
-            traffic.outstanding(),
+            clients.len() + 1,
             self.reader.revision().0,
-            self.host.mode.name(),
-            self.reader.tree_totals()?.znodes,
+            mode.name(),
+            totals.znodes,
         ))
     }
 
-    /// Names and values that monitors read.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn monitored(&self) -> Result<Vec<(&'static str, String)>, ReadError> {
-        let (traffic, connections, watches) = {
-            let hub = self.hub.lock();
-            (hub.traffic(), hub.connections(), hub.watches().len())
-        };
-        let (shortest, average, longest) = latencies(&traffic);
-        let totals = self.reader.tree_totals()?;
-        let Host { mode, learners, uptime_ms, .. } = self.host;
-        let mut lines = vec![
-            ("version", ZOOKEEPER_VERSION.to_owned()),
-            ("server_state", mode.name().to_owned()),
-            ("avg_latency", average),
-            ("max_latency", longest.to_string()),
-            ("min_latency", shortest.to_string()),
-            ("packets_received", traffic.received.to_string()),
-            ("packets_sent", traffic.sent.to_string()),
-            ("num_alive_connections", connections.to_string()),
-            ("outstanding_requests", traffic.outstanding().to_string()),
-            ("znode_count", totals.znodes.to_string()),
-            ("watch_count", watches.to_string()),
-            ("ephemerals_count", totals.ephemerals.to_string()),
-            ("approximate_data_size", totals.data_bytes.to_string()),
-            ("global_sessions", self.reader.sessions().len().to_string()),
-            ("uptime", uptime_ms.to_string()),
-        ];
-        if *mode == Mode::Leader {
-            lines.extend([
-                ("learners", learners.to_string()),
-                ("synced_followers", learners.to_string()),
-                ("pending_syncs", "0".to_owned()),
-            ]);
+    /// What `conf` adds for a member of an ensemble. One port serves for replication and for elections.
+    fn ensemble(&self) -> String {
+        if self.host.mode() == Mode::Standalone {
+            return String::new();
         }
-        Ok(lines)
-    }
-
-    /// What the operator decided, with the names of ZooKeeper's configuration.
-    #[must_use]
-    pub fn configuration(&self) -> Vec<(&'static str, String)> {
-        let Options { timeout_min, timeout_max, .. } = self.options;
-        vec![
-            ("clientPort", self.host.address.port().to_string()),
-            ("dataDir", self.host.data.clone()),
-            ("minSessionTimeout", timeout_min.as_millis().to_string()),
-            ("maxSessionTimeout", timeout_max.as_millis().to_string()),
-        ]
-    }
-
-    /// What some clients read to find out the version.
-    #[must_use]
-    pub fn environment(&self) -> Vec<(&'static str, String)> {
-        vec![
-            ("zookeeper.version", format!("{ZOOKEEPER_VERSION}, by Synod")),
-            ("os.name", std::env::consts::OS.to_owned()),
-            ("os.arch", std::env::consts::ARCH.to_owned()),
-        ]
-    }
-
-    fn clients(&self) -> String {
-        let mut text = String::new();
-        let hub = self.hub.lock();
-        for client in hub.clients() {
-            let session = client.session.map_or(0, |session| session.0);
-            let (peer, sent, received) = (client.peer, client.sent, client.received);
+        let own = &self.host.members[self.host.own];
+        let mut text = format!(
+            "{LIMITS_OF_ENSEMBLE}electionPort={0}\nquorumPort={0}\npeerType={1}\nmembership: \n",
+            own.port,
+            u8::from(!own.votes)
+        );
+        for (member, id) in self.host.members.iter().zip(1..) {
             let _ = writeln!(
                 text,
-                " /{peer}[1](queued=0,recved={received},sent={sent},sid={session:#x})"
+                "server.{id}={}:{}:{}",
+                member.address(),
+                member.port,
+                member.role()
             );
+        }
+        text + "version=0"
+    }
+
+    fn clients(&self, asker: SocketAddr, details: fn(&Client) -> String) -> String {
+        let mut text = String::new();
+        let clients = self.hub.lock().clients();
+        for client in &clients {
+            let Client { peer, outstanding, traffic: Traffic { received, sent, .. }, .. } = client;
+            let details = details(client);
+            let _ = writeln!(
+                text,
+                " /{peer}[1](queued={outstanding},recved={received},sent={sent}{details})"
+            );
+        }
+        format!("{text} /{asker}[0](queued=0,recved=1,sent=0)\n\n")
+    }
+
+    fn dump(&self, asker: SocketAddr) -> Result<String, ReadError> {
+        let mut sessions = BTreeMap::new();
+        for (tick, ids) in self.expiries()? {
+            sessions.insert(tick, ids.into_iter().map(hex).collect());
+        }
+        let mut text = format!("SessionTracker dump:\nSession {}", self.expiry_sets(&sessions));
+        let ephemerals = self.ephemerals()?;
+        let count = ephemerals.len();
+        let _ = writeln!(text, "ephemeral nodes dump:\nSessions with Ephemerals ({count}):");
+        for (session, paths) in ephemerals {
+            let _ = writeln!(text, "{session:#x}:");
+            text.extend(paths.iter().map(|path| format!("\t{path}\n")));
+        }
+        let clients = self.hub.lock().clients();
+        let peers = clients.iter().map(|client| (client.peer, client.session));
+        let connections = grouped(peers.chain([(asker, None)]).map(|(peer, session)| {
+            let (id, deadline) =
+                session.map_or((0, self.host.moment.now), |it| (it.id.0, it.pulse.deadline()));
+            (next_tick(deadline), format!("ip: /{peer} sessionId: {id:#x}"))
+        }));
+        Ok(format!("{text}Connections dump:\nConnections {}", self.expiry_sets(&connections)))
+    }
+
+    fn expiry_sets(&self, sets: &BTreeMap<Instant, Vec<String>>) -> String {
+        let count: usize = sets.values().map(Vec::len).sum();
+        let mut text = format!("Sets ({})/({count}):\n", sets.len());
+        for (tick, lines) in sets {
+            let date = date(self.host.moment.unix_ms, tick.since(self.host.moment.now));
+            let _ = writeln!(text, "{} expire at {date}:", lines.len());
+            text.extend(lines.iter().map(|line| format!("\t{line}\n")));
         }
         text
     }
-
-    /// The ephemeral znodes of each session.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn ephemerals(&self) -> Result<BTreeMap<String, Vec<String>>, ReadError> {
-        let mut all = BTreeMap::new();
-        for session in self.reader.sessions() {
-            let keys = self.reader.lease_keys(session)?;
-            let paths = keys.iter().filter_map(|key| key.strip_prefix(synod_mvcc::TREE_PREFIX));
-            let paths: Vec<String> =
-                paths.map(|path| String::from_utf8_lossy(path).into_owned()).collect();
-            if !paths.is_empty() {
-                all.insert(format!("{:#x}", session.0), paths);
-            }
-        }
-        Ok(all)
-    }
-
-    fn dump(&self) -> Result<String, ReadError> {
-        let sessions = self.reader.sessions();
-        let listed = sessions.iter().map(|session| format!("\t{:#x}\n", session.0));
-        let ephemerals = self.ephemerals()?;
-        let mut text = format!("SessionTracker dump:\nSessions ({}):\n", sessions.len());
-        text.extend(listed);
-        let _ = writeln!(
-            text,
-            "ephemeral nodes dump:\nSessions with Ephemerals ({}):",
-            ephemerals.len()
-        );
-        for (session, paths) in ephemerals {
-            let _ = writeln!(text, "{session}:");
-            text.extend(paths.iter().map(|path| format!("\t{path}\n")));
-        }
-        Ok(text)
-    }
-
-    /// The watched paths of each session.
-    #[must_use]
-    pub fn watches_by_session(&self) -> BTreeMap<String, Vec<String>> {
-        let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (path, sessions) in self.watches_by_path() {
-            for session in sessions {
-                all.entry(session).or_default().push(path.clone());
-            }
-        }
-        all
-    }
-
-    /// The sessions that watch each path.
-    #[must_use]
-    pub fn watches_by_path(&self) -> BTreeMap<String, Vec<String>> {
-        let hub = self.hub.lock();
-        let session = |id| hub.session(id).map(|session| format!("{:#x}", session.0));
-        let paths = hub.watches().paths();
-        paths.map(|(path, ids)| (path.to_owned(), ids.filter_map(session).collect())).collect()
-    }
 }
 
-/// The shortest, the average and the longest time of a request, in milliseconds.
-fn latencies(traffic: &Traffic) -> (u128, String, u128) {
-    let average = match traffic.answered {
-        0 => 0.0,
-        answered => traffic.total.as_secs_f64() * 1000.0 / answered as f64,
-    };
-    let shortest = traffic.shortest.unwrap_or_default().as_millis();
-    (shortest, format!("{average:.4}"), traffic.longest.as_millis())
+/// What `cons` adds for a connection with a session.
+fn details(client: &Client) -> String {
+    let Some(session) = client.session else { return String::new() };
+    let Traffic { last, last_xid, latency_ms, .. } = client.traffic;
+    format!(
+        ",sid={:#x},lop={},est={},to={}{},lzxid={:#x},lresp={},llat={},minlat={},avglat={},maxlat={}",
+        session.id.0,
+        last_operation(&client.traffic),
+        session.established_ms,
+        whole_ms(session.pulse.timeout()),
+        last_xid.map(|xid| format!(",lcxid={xid:#x}")).unwrap_or_default(),
+        last.map_or(-1, |last| last.zxid),
+        last.map_or(0, |last| milliseconds(last.answered)),
+        latency_ms.last.unwrap_or(0),
+        latency_ms.min.unwrap_or(0),
+        latency_ms.whole_average(),
+        latency_ms.max.unwrap_or(0),
+    )
 }
 
-fn grouped(groups: BTreeMap<String, Vec<String>>) -> String {
+/// A time after another one, as Java prints dates.
+fn date(unix_ms: i64, later: Duration) -> String {
+    let time = jiff::Timestamp::from_millisecond(unix_ms).and_then(|now| now.checked_add(later));
+    time.unwrap_or_default().strftime("%a %b %d %H:%M:%S UTC %Y").to_string()
+}
+
+fn hex(session: i64) -> String {
+    format!("{session:#x}")
+}
+
+/// Each key in a line, and its values indented below it.
+fn listed(pairs: impl Iterator<Item = (String, String)>) -> String {
     let mut text = String::new();
-    for (first, rest) in groups {
-        let _ = writeln!(text, "{first}");
-        text.extend(rest.iter().map(|one| format!("\t{one}\n")));
+    for (key, values) in grouped(pairs) {
+        let _ = writeln!(text, "{key}");
+        text.extend(values.iter().map(|value| format!("\t{value}\n")));
     }
     text + "\n"
 }

@@ -6,6 +6,7 @@ use synod_mvcc::KeySpaceFault;
 use synod_mvcc::QueueFault;
 use synod_storage::LogFault;
 use synod_transaction::TransactionFault;
+use synod_zookeeper::SessionFault;
 
 /// A fault in the code under test, to show that the checks detect it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,6 +25,8 @@ pub enum InjectedFault {
     Transaction(TransactionFault),
     /// In the queue of a lock.
     Queue(QueueFault),
+    /// In the sessions of ZooKeeper's clients.
+    Session(SessionFault),
 }
 
 impl InjectedFault {
@@ -55,6 +58,12 @@ impl InjectedFault {
     #[must_use]
     pub fn queue(self) -> Option<QueueFault> {
         if let Self::Queue(fault) = self { Some(fault) } else { None }
+    }
+
+    /// Returns the fault if it is in the sessions of ZooKeeper's clients.
+    #[must_use]
+    pub fn session(self) -> Option<SessionFault> {
+        if let Self::Session(fault) = self { Some(fault) } else { None }
     }
 
     /// Returns the fault if it is in the key space.

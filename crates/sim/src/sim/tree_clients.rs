@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_consensus::{Entry, GroupId, Instant};
 use synod_group::{Input, Outcome, Proposal};
-use synod_mvcc::{Applied, Command, RenewAll, Renewals};
+use synod_mvcc::{Applied, Command, LeaseId, RenewAll, Renewals, Reply};
 use synod_zookeeper::{Answer, By, Conversation, Moment, Options, Step};
 
 /// The tree is in the default group.
@@ -34,16 +34,25 @@ impl Sim {
         let it = &mut self.tree_clients[client];
         // Now and then a client is silent for longer than its session lasts.
         let is_silent = self.faults_active && it.random.one_in(60);
+        // Its store has not renewed its session for long when it sends again. Sometimes that is the last thing it does.
+        let dies = std::mem::replace(&mut it.was_silent, is_silent) && it.random.one_in(3);
         let pause = if is_silent { 5 * SECOND } else { it.random.between(500, 60_000) };
-        self.schedule.add(self.now.plus(pause), Event::TreeClient(client));
+        if !dies {
+            self.schedule.add(self.now.plus(pause), Event::TreeClient(client));
+        }
         let moves = it.random.one_in(12);
         let is_connected = it.connection.as_ref().is_some_and(|it| !it.is_closed());
-        if !is_connected || moves {
+        if !dies && (!is_connected || moves) {
             self.tree_client_leaves(client)?;
             return self.tree_client_connects(client);
         }
-        let frames = self.tree_clients[client].requests();
-        self.tree_client_sends(client, frames)
+        let frames = self.tree_clients[client].requests(self.now);
+        self.tree_client_sends(client, frames)?;
+        if dies {
+            self.tree_client_listens(client)?;
+            self.tree_client_leaves(client)?;
+        }
+        Ok(())
     }
 
     fn tree_client_listens(&mut self, client: usize) -> Checked {
@@ -52,7 +61,38 @@ impl Sim {
         let heard = self.tree_clients[client].listen(&mut is_new);
         let heard =
             heard.map_err(|detail| Violation { property: Property::Tree, at: self.now, detail });
-        self.unless_muted(heard)
+        self.unless_muted(heard)?;
+        self.check_session_timeout(client)
+    }
+
+    /// Checks that the last session of a client has not expired before its time. Allows for twice the drift, as the check
+    /// of other leases does.
+    fn check_session_timeout(&mut self, client: usize) -> Checked {
+        let it = &self.tree_clients[client];
+        let (Some(promise), Some(expired)) = (it.promise, it.expired) else { return Ok(()) };
+        let drift = 2 * self.scenario.drift_assumed_per_million.unsigned_abs();
+        if expired >= promise.asked.plus(promise.timeout - promise.timeout * drift / 1_000_000) {
+            return Ok(());
+        }
+        let detail =
+            format!("the session of client {client} expired at {expired:?}, despite {promise:?}");
+        self.unless_muted(Err(Violation {
+            property: Property::SessionTimeout,
+            at: self.now,
+            detail,
+        }))
+    }
+
+    /// Notes the end of sessions. These clients never close theirs.
+    fn sessions_expired(&mut self, leases: &[LeaseId]) -> Checked {
+        for client in 0..self.tree_clients.len() {
+            let it = &mut self.tree_clients[client];
+            if it.promise.is_some_and(|promise| leases.contains(&LeaseId(promise.session))) {
+                it.expired = Some(self.now);
+                self.check_session_timeout(client)?;
+            }
+        }
+        Ok(())
     }
 
     fn tree_client_leaves(&mut self, client: usize) -> Checked {
@@ -80,13 +120,14 @@ impl Sim {
         let line = Line::default();
         let peer = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
         let id = process.hub.borrow_mut().connect(line.clone(), peer);
-        let options = Options { timeout_min: TIMEOUT_MIN, ..Options::default() };
+        let injected_fault = self.scenario.injected_fault.session();
+        let options = Options { timeout_min: TIMEOUT_MIN, injected_fault, ..Options::default() };
         let conversation = Conversation::new(id, Arc::new(options), Vec::new(), drawn);
         let connection = Connection::new((place, incarnation), id, conversation, line);
         let it = &mut self.tree_clients[client];
         it.connections += 1;
         it.connection = Some(connection);
-        let hello = it.hello();
+        let hello = it.hello(self.now);
         self.tree_client_sends(client, vec![hello])
     }
 
@@ -137,7 +178,7 @@ impl Sim {
             let waiting = Waiting::TreeClient { client, number };
             match step {
                 Step::Listen | Step::End => return Ok(()),
-                Step::Wait => return self.converse_later(client),
+                Step::Wait | Step::Renew => return self.converse_later(client),
                 Step::LogIn => self.tell_conversation(client, Answer::LoggedIn)?,
                 Step::Confirm => {
                     self.tree_clients[client].connection.as_mut().expect("it was there").is_busy =
@@ -221,7 +262,7 @@ impl Sim {
         let now = self.stores[place].now(self.now);
         let Some(process) = &mut self.stores[place].process else { return Ok(()) };
         process.hub.borrow_mut().close_overdue(now);
-        let sessions = process.hub.borrow_mut().sessions_to_renew(now);
+        let sessions = process.hub.borrow_mut().sessions_to_renew();
         if sessions.is_empty() {
             return Ok(());
         }
@@ -263,6 +304,9 @@ impl Sim {
             return Ok(());
         }
         self.tree_modelled = entry.index;
+        if let Ok(Reply::LeaseEnd(end)) = &applied.result {
+            self.sessions_expired(&end.ended)?;
+        }
         let Ok(command) = Command::decode(entry.payload.clone()) else { return Ok(()) };
         let expected = self.tree_model.apply(&command);
         if expected == *applied {

@@ -1,11 +1,13 @@
 //! Property: requests of ZooKeeper's clients take effect in order, each once, and events come before the answers that
-//! show their changes, whatever happens to stores and leaders. More runs: `synod sim --zookeeper`.
+//! show their changes, and sessions live for their whole timeout, whatever happens to stores and leaders.
+//! More runs: `synod sim --zookeeper`.
 #![allow(clippy::disallowed_macros, reason = "the seed that caught a bug is worth reading")]
 
 use crate::budget;
 use synod_consensus::Protocol;
 use synod_mvcc::KeySpaceFault;
 use synod_sim::{InjectedFault, Property, Scenario, run};
+use synod_zookeeper::SessionFault;
 
 /// A run with fewer batches says little.
 const MIN: u64 = 20;
@@ -36,19 +38,23 @@ fn paxos() {
 }
 
 fn is_caught(fault: KeySpaceFault) {
-    is_caught_in(0, fault, |seed, protocol| Scenario::with_tree(seed, protocol, 3));
+    let expected = (InjectedFault::KeySpace(fault), Property::Tree);
+    is_caught_in(0, expected, |seed, protocol| Scenario::with_tree(seed, protocol, 3));
 }
 
 /// `first` is a seed shortly before one that is known to catch it.
-fn is_caught_in(first: u64, fault: KeySpaceFault, scenario: fn(u64, Protocol) -> Scenario) {
+fn is_caught_in(
+    first: u64,
+    (fault, property): (InjectedFault, Property),
+    scenario: fn(u64, Protocol) -> Scenario,
+) {
     let mut snapshots = 0;
     for seed in first..first + 200 {
         let protocol = if seed % 2 == 0 { Protocol::Raft } else { Protocol::Paxos };
-        let injected_fault = InjectedFault::KeySpace(fault);
-        let report = run(Scenario { injected_fault, ..scenario(seed, protocol) });
+        let report = run(Scenario { injected_fault: fault, ..scenario(seed, protocol) });
         snapshots += report.counters.snapshots;
         if let Some(violation) = report.violation
-            && violation.property == Property::Tree
+            && violation.property == property
         {
             println!("{fault:?} on {protocol} is caught by seed {seed}: {violation}");
             return;
@@ -85,10 +91,26 @@ fn a_watch_that_misses_a_change_is_caught() {
 #[test]
 fn a_gap_in_the_changes_is_caught() {
     // Stores that were cut off for a moment get snapshots, which have no events.
-    is_caught_in(80, KeySpaceFault::HideLostChanges, |seed, protocol| Scenario {
+    let expected = (InjectedFault::KeySpace(KeySpaceFault::HideLostChanges), Property::Tree);
+    is_caught_in(80, expected, |seed, protocol| Scenario {
         tree_clients: 6,
         clients: 0,
         watchers: 0,
         ..Scenario::eventful(seed, protocol)
     });
+}
+
+fn ends_sessions_early(first: u64, fault: SessionFault) {
+    let expected = (InjectedFault::Session(fault), Property::SessionTimeout);
+    is_caught_in(first, expected, |seed, protocol| Scenario::with_tree(seed, protocol, 3));
+}
+
+#[test]
+fn a_lease_without_a_margin_is_caught() {
+    ends_sessions_early(0, SessionFault::NoMargin);
+}
+
+#[test]
+fn a_response_before_the_renewal_is_caught() {
+    ends_sessions_early(80, SessionFault::RespondBeforeRenewal);
 }

@@ -12,6 +12,7 @@ use super::root_password::{self, RootPassword};
 use super::root_reset::serve_resets;
 use super::signals::StopRequests;
 use super::url::{HostPort, Scheme};
+use super::zookeeper::ZookeeperPorts;
 use crate::compute::{ComputeEngine, ComputeServices};
 use crate::exit::Exit;
 use std::io::{self, Write};
@@ -26,7 +27,6 @@ use synod_node::identity::{IDENTITY_FILE, IdentityFile};
 use synod_node::{JoinTarget, Node, NodeConfig, NodeHandle, StopReason};
 use synod_storage::RealDisk;
 use synod_tls::ServerTls;
-use synod_zookeeper_server::ZookeeperPort;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
@@ -62,6 +62,8 @@ pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
     let zookeeper = Bound::bind_all("listen-zookeeper-urls", &plan.listen_zookeeper)?;
     print_state("listening", &client.urls, &peer.urls);
     let tls = PortTls::load(&plan)?;
+    let zookeeper = ZookeeperPorts::open(zookeeper.listeners, &plan, &tls, files.of_clients())
+        .map_err(|text| Failed { exit: Exit::CannotStart, text })?;
     let mut config = node_config(&plan, &client.urls, &peer.urls)?;
     config.peer_tls = tls.peer.clone();
     config.engine_open_files = files.of_engine();
@@ -81,7 +83,7 @@ pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
         compute: &compute,
         listeners: client.listeners.into_iter().chain(http.listeners).collect(),
         metrics: metrics.listeners,
-        zookeeper: zookeeper.listeners,
+        zookeeper,
         tls: &tls,
         descriptors: files.of_clients(),
         root_password,
@@ -207,7 +209,7 @@ struct ClientPorts<'a> {
     listeners: Vec<(TcpListener, Scheme)>,
     tls: &'a PortTls,
     metrics: Vec<(TcpListener, Scheme)>,
-    zookeeper: Vec<(TcpListener, Scheme)>,
+    zookeeper: Option<ZookeeperPorts>,
     descriptors: DescriptorLimit,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     root_password: Option<RootPassword>,
@@ -280,17 +282,8 @@ async fn serve_clients(
                     compute,
                 ));
             }
-            for (listener, scheme) in ports.zookeeper {
-                let descriptors = ports.descriptors;
-                let listener =
-                    to_tokio(listener).map_err(|text| Failed { exit: Exit::CannotStart, text })?;
-                let port = ZookeeperPort {
-                    listener,
-                    tls: ports.tls.of_clients(scheme),
-                    options: plan.zookeeper.clone(),
-                    admits: Box::new(move |socket| descriptors.allows(socket)),
-                };
-                servers.spawn(serve_zookeeper(port, access_control.clone(), closing.clone()));
+            if let Some(zookeeper) = ports.zookeeper {
+                servers.spawn(zookeeper.serve(access_control.clone(), closing.clone()));
             }
             tasks.spawn(announce_ready(node.handle(), client_urls.to_vec(), peer_urls.to_vec()));
             next_stop(&handle, requests, &mut servers).await
@@ -355,17 +348,6 @@ async fn serve_pages(
     let port = port.with_descriptors(options.descriptors.for_monitoring());
     synod_etcd::serve_pages(port, access_control, options.limits, options.http, shutdown).await;
     Ok(())
-}
-
-async fn serve_zookeeper(
-    port: ZookeeperPort,
-    access_control: AccessControl,
-    closing: watch::Receiver<bool>,
-) -> Result<(), String> {
-    let context = Context::new(GroupId::DEFAULT);
-    let shutdown = wait_until_closing(closing);
-    let served = synod_zookeeper_server::serve(port, access_control, context, shutdown);
-    served.await.map_err(|failure| failure.to_string())
 }
 
 pub(super) fn to_tokio(listener: TcpListener) -> Result<tokio::net::TcpListener, String> {

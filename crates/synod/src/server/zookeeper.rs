@@ -1,8 +1,18 @@
 //! The flags of the port for ZooKeeper's clients.
 
+mod ports;
+
+pub(super) use ports::ZookeeperPorts;
+
 use clap::Args;
 use std::time::Duration;
-use synod_zookeeper::Options;
+use synod_zookeeper::wire::FRAME_BYTES_MAX;
+use synod_zookeeper::{Options, REQUEST_BYTES_ALLOWED_MAX};
+
+const _: () = assert!(REQUEST_BYTES_ALLOWED_MAX < synod_group::limits::PAYLOAD_BYTES_MAX);
+
+/// The lowest limit for requests. Clients restore their watches with requests of 128 KiB and a little more.
+const REQUEST_BYTES_ALLOWED_MIN: usize = 256 << 10;
 
 /// The flags of the port for ZooKeeper's clients. They have no effect without `--listen-zookeeper-urls`.
 #[derive(Args, Clone, Debug)]
@@ -14,6 +24,10 @@ pub(crate) struct ZookeeperFlags {
     /// Longest session timeout of ZooKeeper's clients, in milliseconds
     #[arg(long, default_value_t = 40_000, value_name = "MILLISECONDS", value_parser = clap::value_parser!(u32).range(1000..))]
     zookeeper_max_session_timeout: u32,
+
+    /// Maximum size of a request of ZooKeeper's clients, in bytes, as ZooKeeper's jute.maxbuffer; up to 2031616
+    #[arg(long, default_value_t = FRAME_BYTES_MAX, value_name = "BYTES", value_parser = request_bytes)]
+    zookeeper_max_request_bytes: usize,
 
     /// Confirm every read of ZooKeeper's clients by a quorum, and not only those after a sync
     #[arg(long)]
@@ -42,8 +56,22 @@ impl ZookeeperFlags {
             timeout_max: Duration::from_millis(max.into()),
             reads_are_linearizable: self.zookeeper_linearizable_reads,
             super_digest: self.zookeeper_super_digest.clone(),
+            request_bytes_max: self.zookeeper_max_request_bytes,
             ..Options::default()
         })
+    }
+}
+
+fn request_bytes(text: &str) -> Result<usize, String> {
+    let (min, max) = (REQUEST_BYTES_ALLOWED_MIN, REQUEST_BYTES_ALLOWED_MAX);
+    // `jute.maxbuffer` is often written in hexadecimal.
+    let bytes = text.strip_prefix("0x").map_or(text.parse(), |hex| usize::from_str_radix(hex, 16));
+    match bytes {
+        Ok(bytes) if bytes > max => {
+            Err(format!("a request must fit into one entry of the log: set at most {max}"))
+        }
+        Ok(bytes) if bytes >= min => Ok(bytes),
+        _ => Err(format!("write a number of bytes from {min} to {max}")),
     }
 }
 
@@ -53,6 +81,44 @@ fn digest(text: &str) -> Result<String, String> {
         _ => {
             Err("it is not `user:base64(sha1(user:password))`; never give the password itself"
                 .into())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::server::flags::StartFlags;
+    use crate::server::plan::Plan;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Start {
+        #[command(flatten)]
+        flags: StartFlags,
+    }
+
+    fn plan(line: &str) -> Result<Plan, String> {
+        let start = Start::try_parse_from(line.split_whitespace());
+        Plan::of_flags(start.map_err(|error| error.to_string())?.flags)
+    }
+
+    #[test]
+    fn the_start_lines_of_the_docs_are_accepted_as_written() {
+        let docs = include_str!("../../../../docs/zookeeper.md").replace("\\\n", " ");
+        let lines: Vec<_> = docs.lines().filter(|it| it.starts_with("    synod start ")).collect();
+        assert!(!lines.is_empty());
+        for line in lines {
+            let plan = plan(line.trim_start_matches("    synod ")).unwrap();
+            assert!(plan.objections.is_empty() && plan.auto_compaction.is_some(), "{line}");
+        }
+    }
+
+    #[test]
+    fn the_limit_for_requests_is_one_that_the_log_can_keep() {
+        let limit = |text| plan(&format!("start --zookeeper-max-request-bytes={text}"));
+        assert_eq!(limit("0x180000").unwrap().zookeeper.request_bytes_max, 3 << 19);
+        for text in ["2031617", "0", "4M"] {
+            assert!(limit(text).unwrap_err().contains("2031616"), "{text}");
         }
     }
 }

@@ -6,6 +6,8 @@
 #[path = "../../../zookeeper-server/tests/suite/client.rs"]
 mod client;
 
+mod operation;
+
 use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore, synod};

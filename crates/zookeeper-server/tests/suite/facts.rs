@@ -5,7 +5,6 @@ use crate::client::{
 };
 use crate::servers;
 use bytes::{BufMut, Bytes};
-use std::io::{Read, Write};
 use std::sync::atomic::{AtomicU32, Ordering};
 use synod_zookeeper::wire::{
     Acl, AclAndStat, AddWatch, Auth, ClientName, ConnectRequest, Create, CreateTtl, DataAndStat,
@@ -404,42 +403,4 @@ fn a_closed_session_takes_its_znodes_along() {
     let stat = other.stat(&root);
     assert_eq!((stat.children, stat.children_version), (0, 4));
     assert_eq!(stat.children_zxid, answer.head.zxid);
-}
-
-#[test]
-fn monitors_may_ask_by_http() {
-    // ZooKeeper has a port of its own for this.
-    let ask = |path: &str| {
-        let mut client = Client::open(servers::start());
-        write!(client.socket, "GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").unwrap();
-        let mut answer = String::new();
-        client.socket.read_to_string(&mut answer).unwrap();
-        answer
-    };
-    let answer = ask("/commands/monitor");
-    assert!(
-        answer.starts_with("HTTP/1.1 200 OK")
-            && answer.contains("\"server_state\": \"standalone\"")
-    );
-    assert!(ask("/commands/ruok").contains("\"error\": null"));
-    assert!(ask("/commands").contains("/commands/watches_by_path\n"));
-    assert!(ask("/").starts_with("HTTP/1.1 404"));
-}
-
-#[test]
-fn four_letters_are_a_question_of_a_monitor() {
-    let address = servers::any();
-    let ask = |word: &[u8]| {
-        let mut client = Client::open(address);
-        client.socket.write_all(word).unwrap();
-        let mut answer = String::new();
-        client.socket.read_to_string(&mut answer).unwrap();
-        answer
-    };
-    assert_eq!(ask(b"ruok"), "imok");
-    assert_eq!(ask(b"isro"), "rw");
-    assert!(ask(b"srvr").starts_with("Zookeeper version: 3.9.6"));
-    assert!(ask(b"srvr").contains("\nMode: standalone\nNode count: "));
-    assert!(ask(b"mntr").contains("\nzk_server_state\tstandalone\n"));
-    assert!(ask(b"envi").starts_with("Environment:\nzookeeper.version=3.9.6"));
 }

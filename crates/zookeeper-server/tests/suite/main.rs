@@ -5,4 +5,6 @@
 mod client;
 mod differential;
 mod facts;
+mod monitors;
+mod rights;
 mod servers;

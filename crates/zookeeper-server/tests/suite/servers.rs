@@ -1,11 +1,15 @@
 //! The servers that tests ask.
 
 use std::net::SocketAddr;
-use std::sync::mpsc;
-use synod_backend::{AccessControl, Backend, MemoryBackend};
+use std::sync::{Arc, LazyLock};
+use synod_backend::{AccessControl, Audit, AuditEvents, Backend, LoginOptions, MemoryBackend};
 use synod_zookeeper::Options;
-use synod_zookeeper_server::{ZookeeperPort, serve};
+use synod_zookeeper_server::{OpenPorts, ZookeeperPorts};
 use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+
+/// Runs all servers, until the end of the test program.
+pub(crate) static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
 /// A ZooKeeper that somebody has started for these tests, if there is one.
 pub(crate) fn real() -> Option<SocketAddr> {
@@ -13,27 +17,52 @@ pub(crate) fn real() -> Option<SocketAddr> {
     Some(address.parse().expect("SYNOD_ZOOKEEPER is an address with a port"))
 }
 
-/// Starts a server with a tree in memory, which ends with the test program.
-pub(crate) fn start() -> SocketAddr {
-    start_with(Options::default())
+/// A server with a tree in memory, and two ports.
+pub(crate) struct Server {
+    pub(crate) address: SocketAddr,
+    pub(crate) second_address: SocketAddr,
+    pub(crate) backend: MemoryBackend,
+    pub(crate) access_control: AccessControl,
+    pub(crate) audit: AuditEvents,
+    /// Until it serves.
+    ports: Option<OpenPorts>,
 }
 
-pub(crate) fn start_with(options: Options) -> SocketAddr {
-    let (sender, receiver) = mpsc::channel();
-    std::thread::spawn(move || {
-        let runtime = tokio::runtime::Runtime::new().unwrap();
-        runtime.block_on(async {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            sender.send(listener.local_addr().unwrap()).unwrap();
+impl Server {
+    /// A server whose node is still starting.
+    pub(crate) fn open(options: Options) -> Self {
+        RUNTIME.block_on(async {
+            let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let second = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let [address, second_address] = [&first, &second].map(|it| it.local_addr().unwrap());
+            let mut ports = ZookeeperPorts { options, ..first.into() };
+            ports.listeners.push((second, None));
             let backend = MemoryBackend::start();
             backend.upgrade_cluster(&MemoryBackend::CONTEXT).await.unwrap();
-            let port = ZookeeperPort { options, ..ZookeeperPort::from(listener) };
-            let access_control = AccessControl::from(backend);
-            let context = MemoryBackend::CONTEXT;
-            serve(port, access_control, context, std::future::pending()).await.unwrap();
-        });
-    });
-    receiver.recv().unwrap()
+            let (log, audit) = Audit::channel();
+            let access_control =
+                AccessControl::new(Arc::new(backend.clone()), LoginOptions::default(), log);
+            let ports = Some(ports.open());
+            Self { address, second_address, backend, access_control, audit, ports }
+        })
+    }
+
+    pub(crate) fn serve(&mut self) {
+        let _entered = RUNTIME.enter();
+        let (ports, access_control) = (self.ports.take().unwrap(), self.access_control.clone());
+        RUNTIME.spawn(ports.serve(access_control, MemoryBackend::CONTEXT, std::future::pending()));
+    }
+
+    pub(crate) fn start(options: Options) -> Self {
+        let mut server = Self::open(options);
+        server.serve();
+        server
+    }
+}
+
+/// Starts a server with ZooKeeper's options.
+pub(crate) fn start() -> SocketAddr {
+    Server::start(Options::default()).address
 }
 
 /// The real server if there is one, and ours otherwise.

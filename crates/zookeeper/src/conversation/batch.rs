@@ -68,10 +68,14 @@ impl Conversation {
             Ok(first) => first,
             Err(error) => return self.refuse(node, asked, error),
         };
+        let mut bytes = frame.len();
         let mut waiting = vec![Waiting { asked, request, place: Place::Write, frame }];
-        let (mut requests, mut marks, mut bytes) = (vec![first], Vec::new(), 0);
+        let (mut requests, mut marks) = (vec![first], Vec::new());
         while let Some((at, frame)) = self.frames.front().filter(|_| self.alone == 0) {
-            let (xid, Decoded::Request(request)) = decode(frame) else { break };
+            let (asked, Decoded::Request(request)) = decode(frame, *at) else { break };
+            if !self.is_covered(node, *at) {
+                break;
+            }
             let place = match self::asked(&request) {
                 Some(Ok(write)) => {
                     bytes += frame.len();
@@ -90,8 +94,7 @@ impl Conversation {
                     Place::Read
                 }
             };
-            let (asked, frame) = (Asked { xid, at: *at }, frame.clone());
-            waiting.push(Waiting { asked, request, place, frame });
+            waiting.push(Waiting { asked, request, place, frame: frame.clone() });
             self.take_frame();
         }
         let session = self.session.as_mut().expect("requests come after the session");
@@ -138,7 +141,10 @@ impl Conversation {
             Err(error) => {
                 node.hub.lock().release(self.connection, None);
                 match &batch.waiting[..] {
-                    [only] => self.refuse(node, only.asked, error),
+                    [only] => {
+                        let zxid = node.reader.revision().0;
+                        self.conclude(node, (only.asked, &only.request), zxid, Err(error));
+                    }
                     // Whoever decided saw them as one.
                     _ => self.repeat_alone(batch.waiting),
                 }
@@ -177,6 +183,11 @@ impl Conversation {
                 Place::Write => {
                     let answer = answers.next().expect("each write has an answer");
                     at = at.max(answer.revision);
+                    if let (Request::Multi(parts), Err(refusal)) = (&request, &answer.result)
+                        && refusal.reason == synod_tree::Refusal::NoAuth
+                    {
+                        self.report_refusal(node, &request, &parts.0[refusal.at]);
+                    }
                     fields(&request, answer.result)
                 }
                 Place::Read => {
@@ -188,7 +199,7 @@ impl Conversation {
                 }
             };
             node.hub.lock().release(self.connection, Some(at));
-            self.respond(node, asked, at.0, body);
+            self.conclude(node, (asked, &request), at.0, body);
         }
         node.hub.lock().release(self.connection, None);
     }

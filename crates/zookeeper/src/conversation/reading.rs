@@ -44,7 +44,7 @@ impl Conversation {
         request: &Request,
     ) -> Result<(), ReadError> {
         let body = self.read_body(node, request)?;
-        self.respond(node, asked, node.reader.revision().0, body);
+        self.conclude(node, (asked, request), node.reader.revision().0, body);
         Ok(())
     }
 
@@ -95,6 +95,10 @@ impl Conversation {
                     }
                     results.push(result);
                 }
+                let refused = MultiResult::Failed(ErrorCode::NoAuth.number());
+                if let Some(at) = results.iter().position(|result| *result == refused) {
+                    self.report_refusal(node, request, &parts.0[at]);
+                }
                 Ok(Ok(written(&MultiResponse(results))))
             }
             Request::Sync(path) => Ok(Ok(written(path))),
@@ -105,6 +109,8 @@ impl Conversation {
                 // As Java trims text: whatever is not above a space.
                 let is_root = asked.path.0.iter().all(|byte| *byte <= b' ' || *byte == b'/');
                 let paths = paths.filter(|path| is_root || path.starts_with(&asked.path.0));
+                let may_read = |path: &str| node.hub.lock().may_read(self.connection, path);
+                let paths = paths.filter(|path| std::str::from_utf8(path).is_ok_and(may_read));
                 let paths = paths.map(|path| Text(Bytes::copy_from_slice(path)));
                 Ok(Ok(written(&paths.collect::<Vec<_>>())))
             }

@@ -2,8 +2,9 @@
 //!
 //! Once the command is applied, this node has everything that the client saw elsewhere.
 
-use super::{Answer, By, Conversation, Node, State, Step};
-use crate::hub::SharedHub;
+use super::{Answer, Asked, By, Conversation, Node, State, Step};
+use crate::hub::{SessionOfConnection, SharedHub};
+use crate::pulse::{Lifetime, Pulse};
 use crate::wire::{ConnectRequest, ConnectResponse, Field, frame, read_all};
 use bytes::Bytes;
 use std::time::Duration;
@@ -32,6 +33,7 @@ impl Session {
 #[derive(Debug)]
 pub(super) struct Attaching {
     request: ConnectRequest,
+    asked: Asked,
     /// `None` while the node may lag behind the one where the session began.
     command: Option<Command>,
     /// When the command was proposed, the last time.
@@ -65,6 +67,7 @@ impl Conversation {
     pub(super) fn connect<S: SharedHub>(
         &mut self,
         node: &mut Node<'_, S>,
+        at: Instant,
         frame: &Bytes,
     ) -> Result<(), ReadError> {
         let Ok(request) = read_all::<ConnectRequest>(frame) else {
@@ -72,14 +75,16 @@ impl Conversation {
             return Ok(());
         };
         node.hub.lock().identify(self.connection, &self.identities);
-        let mut attaching = Attaching { request, command: None, proposed: node.moment.now };
+        let asked = Asked { xid: 0, operation: None, at };
+        let mut attaching = Attaching { request, asked, command: None, proposed: node.moment.now };
         if attaching.request.session == 0 {
             let asked = u64::try_from(attaching.request.timeout_ms).unwrap_or(0);
             let (min, max) = (self.options.timeout_min, self.options.timeout_max);
             let timeout = Duration::from_millis(asked).min(max).max(min);
-            let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
+            let lease = Lifetime::of_timeout(timeout, self.options.injected_fault).lease;
+            let lease_ms = u32::try_from(lease.as_millis()).unwrap_or(u32::MAX);
             let (id, password) = self.drawn;
-            attaching.attach(LeaseId(id), password, AttachKind::Begin(timeout_ms));
+            attaching.attach(LeaseId(id), password, AttachKind::Begin(lease_ms));
         } else {
             find(node, &mut attaching)?;
         }
@@ -136,7 +141,7 @@ impl Conversation {
         node: &mut Node<'_, S>,
         attaching: &Attaching,
         session: Session,
-        timeout_ms: u32,
+        lease_ms: u32,
     ) {
         let is_there = node.reader.tree_clients().connect(session.id, session.attachment);
         // A cluster that lost what the client saw cannot go on with its session.
@@ -147,17 +152,23 @@ impl Conversation {
             Some((_, password)) if attaching.request.session != 0 => password,
             _ => self.drawn.1,
         };
+        let lease = Duration::from_millis(lease_ms.into());
+        let lifetime = Lifetime::of_lease(lease, self.options.injected_fault);
         let response = ConnectResponse {
             protocol: 0,
-            timeout_ms: i32::try_from(timeout_ms).unwrap_or(i32::MAX),
+            timeout_ms: i32::try_from(lifetime.timeout.as_millis()).unwrap_or(i32::MAX),
             session: session.id.0,
             password: Some(Bytes::copy_from_slice(&password)),
             read_only: attaching.request.read_only.map(|_| false),
         };
-        let timeout = Duration::from_millis(timeout_ms.into());
-        let own = (session.id, session.attachment);
-        node.hub.lock().begin_session(self.connection, own, timeout, attaching.proposed);
-        node.hub.lock().send(self.connection, frame(|out| response.write(out)));
+        let begun = SessionOfConnection {
+            id: session.id,
+            attachment: session.attachment,
+            pulse: Pulse::new(lifetime, attaching.proposed),
+            established_ms: node.moment.unix_ms,
+        };
+        node.hub.lock().begin_session(self.connection, begun);
+        self.greet(node, attaching, &response);
         self.session = Some(session);
         self.state = State::Ready;
     }
@@ -169,8 +180,18 @@ impl Conversation {
             read_only: attaching.request.read_only.map(|_| false),
             ..ConnectResponse::default()
         };
-        node.hub.lock().send(self.connection, frame(|out| response.write(out)));
+        self.greet(node, attaching, &response);
         self.state = State::Ended;
+    }
+
+    fn greet<S: SharedHub>(
+        &self,
+        node: &Node<'_, S>,
+        attaching: &Attaching,
+        response: &ConnectResponse,
+    ) {
+        let zxid = node.reader.revision().0;
+        self.send(node, attaching.asked, zxid, frame(|out| response.write(out)));
     }
 }
 

@@ -1,9 +1,8 @@
 //! Answers and events come in the order of what they show.
 
-use crate::rig::{Node, TIMEOUT, create, get, set};
+use crate::rig::{Node, create, get, set};
 use synod_mvcc::{Command, LeaseId};
 use synod_zookeeper::Step;
-use synod_zookeeper::wire::Request;
 
 #[test]
 fn an_event_comes_between_the_answers_where_it_belongs() {
@@ -75,29 +74,6 @@ fn a_batch_that_is_proposed_again_has_the_same_answers() {
     assert!(matches!(ann.advance(&mut node), Step::Propose(_)));
     assert_eq!(ann.apply(&mut node), Step::Listen);
     assert_eq!(ann.heard(), ["answer 1"]);
-}
-
-#[test]
-fn a_ping_is_answered_after_a_renewal_that_began_later() {
-    let mut node = Node::new();
-    let mut ann = node.client(1);
-    node.seconds += 3;
-    ann.send(&mut node, &Request::Ping);
-    assert_eq!(ann.advance(&mut node), Step::Wait);
-    assert!(ann.heard().is_empty());
-    node.renew();
-    assert_eq!(ann.advance(&mut node), Step::Listen);
-    assert_eq!(ann.heard(), ["answer 1"]);
-    // A node without a leader gives up before its client could be wrong.
-    node.seconds += TIMEOUT.as_secs() * 9 / 10;
-    node.close_overdue();
-    assert!(!ann.is_closed());
-    assert_eq!(ann.advance(&mut node), Step::Listen);
-    node.seconds += 1;
-    // Nor does it answer if it notices that late.
-    ann.send(&mut node, &get("/", false));
-    assert_eq!(ann.advance(&mut node), Step::End);
-    assert!(ann.heard().is_empty() && ann.is_closed());
 }
 
 #[test]

@@ -102,10 +102,18 @@ impl Node {
         self.hub.borrow_mut().close_overdue(self.moment().now);
     }
 
+    /// Reports whether there is a leader, and returns whether the node serves.
+    pub(crate) fn observe_leader(&self, is_known: bool, options: &Options) -> bool {
+        let (mut hub, now) = (self.hub.borrow_mut(), self.moment().now);
+        let serves = hub.observe_leader(is_known, now, options);
+        hub.close_leaderless(now, options);
+        serves
+    }
+
     /// Reports a renewal that begins now.
     pub(crate) fn renew(&mut self) {
         let now = self.moment().now;
-        let renewed = self.hub.borrow_mut().sessions_to_renew(now).into_iter().collect();
+        let renewed = self.hub.borrow_mut().sessions_to_renew().into_iter().collect();
         self.hub.borrow_mut().renewed(now, &Renewals { renewed, ..Renewals::default() });
     }
 
