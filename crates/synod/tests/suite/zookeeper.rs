@@ -6,6 +6,7 @@
 #[path = "../../../zookeeper-server/tests/suite/client.rs"]
 mod client;
 
+mod imports;
 mod operation;
 
 use crate::common::address;

@@ -2,6 +2,7 @@
 
 mod copy;
 mod ensemble;
+mod findings;
 mod session;
 
 use crate::client::output::Report;
@@ -20,7 +21,11 @@ use tokio::sync::oneshot;
 pub(super) const HELP: &str = "\
 Kept:      data, access lists, versions, times, and the numbers of sequential znodes
 Not kept:  ephemeral znodes, whose clients create them again; containers and times to live, which
-           become ordinary znodes, because ZooKeeper does not tell clients what they are
+           become ordinary znodes, because ZooKeeper does not tell clients what they are;
+           zxids, which become revisions of the cluster
+
+The command reads the whole tree before it writes, and names what will not work afterwards: ACLs with
+`sasl`, znodes above the limit for requests, quotas, and zxids that go back. --dry-run ends there.
 
 The command follows the ensemble until you switch over:
   1. Stop the programs that use ZooKeeper.
@@ -43,6 +48,9 @@ pub(crate) struct Flags {
     /// Do not wait for Enter: end after the first copy, if no client is connected
     #[arg(long)]
     switch_over: bool,
+    /// Only name what will not work afterwards; write nothing
+    #[arg(long, conflicts_with_all = ["switch_over", "delete_others"])]
+    dry_run: bool,
     /// Delete znodes of the cluster that the ensemble does not have
     #[arg(long)]
     delete_others: bool,
@@ -52,22 +60,31 @@ pub(crate) struct Flags {
     digest_file: Option<PathBuf>,
 }
 
+/// What holds for every import.
+const NOTE: &str = "note: containers and znodes with a time to live become ordinary znodes, and all copied znodes get new zxids, \
+    in another order. Start the nodes with --auto-compaction-retention 1h, or history will fill their disks";
+
 /// The pause between two looks at what has changed.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(flags: &Flags, target: &Client) -> Result<Report, Problem> {
     let login = match &flags.digest_file {
         Some(path) => {
-            let read = std::fs::read_to_string(path);
-            let text = read.map_err(|error| {
+            let read = synod_text::read_secret(path);
+            Some(read.map_err(|error| {
                 Problem::Usage(format!("--digest-file {}: {error}", path.display()))
-            })?;
-            Some(text.trim_end_matches(['\r', '\n']).to_owned())
+            })?)
         }
         None => None,
     };
     let session = Session::open(&flags.servers, login.as_deref()).await?;
     let mut copy = Copy::new(session, target);
+    copy.inspect().await?;
+    eprintln!("{NOTE}");
+    if flags.dry_run {
+        return Ok(report(&copy));
+    }
+    copy.try_largest().await?;
     copy.copy_all().await?;
     if flags.delete_others {
         copy.delete_others().await?;
@@ -93,6 +110,7 @@ pub(super) async fn run(flags: &Flags, target: &Client) -> Result<Report, Proble
         }
         // What has no event, such as a new access list. It is the last copy if nothing was written meanwhile.
         if copy.copy_all().await? == 0 && copy.copy_changes().await? == 0 {
+            copy.compare_zxids().await?;
             return Ok(report(&copy));
         }
     }
@@ -134,7 +152,7 @@ fn report(copy: &Copy<'_>) -> Report {
         plain: format!("{znodes}\n").into_bytes(),
         columns: vec!["znodes", "ephemeral, not copied"],
         rows: vec![vec![znodes.to_string(), skipped.to_string()]],
-        json: json!({ "znodes": znodes, "ephemerals": skipped }),
+        json: json!({ "znodes": znodes, "ephemerals": skipped, "findings": copy.findings().to_json() }),
         ..Report::default()
     }
 }

@@ -1,8 +1,11 @@
 //! Copies znodes into the cluster.
 
+use super::findings::{Finding, Findings};
 use super::session::{Answer, Session, named};
 use crate::client::problem::Problem;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_api::etcdserverpb::AuthStatusRequest;
+use synod_api::etcdserverpb::auth_client::AuthClient;
 use synod_api::synod::tree::v1 as pb;
 use synod_api::synod::tree::v1::tree_client::TreeClient;
 use synod_client::{Call, Client, Get, Keys, Kind};
@@ -31,7 +34,17 @@ pub(super) struct Copy<'a> {
     target: &'a Client,
     /// What was copied: the transactions and counters of each znode when it was read.
     copied: BTreeMap<String, Version>,
+    /// How many znodes the last walk has found, except ephemeral ones.
+    found: usize,
     ephemerals: usize,
+    findings: Findings,
+}
+
+/// What a walk through the whole tree does.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Walk {
+    Inspect,
+    Copy,
 }
 
 /// What changes with a znode.
@@ -58,16 +71,23 @@ enum Found {
 
 impl<'a> Copy<'a> {
     pub(super) fn new(session: Session, target: &'a Client) -> Self {
-        Self { session, target, copied: BTreeMap::new(), ephemerals: 0 }
+        Self {
+            session,
+            target,
+            copied: BTreeMap::new(),
+            found: 0,
+            ephemerals: 0,
+            findings: Findings::default(),
+        }
     }
 
     pub(super) fn server(&self) -> &str {
         self.session.server()
     }
 
-    /// How many znodes are copied.
+    /// How many znodes there were in the last look at everything, except ephemeral ones.
     pub(super) fn znodes(&self) -> usize {
-        self.copied.len()
+        self.found
     }
 
     /// How many ephemeral znodes there were in the last copy of everything.
@@ -75,8 +95,68 @@ impl<'a> Copy<'a> {
         self.ephemerals
     }
 
+    pub(super) fn findings(&self) -> &Findings {
+        &self.findings
+    }
+
+    /// Reads the whole tree, and tells the operator what will not work. Writes nothing.
+    pub(super) async fn inspect(&mut self) -> Result<(), Problem> {
+        self.walk(Walk::Inspect).await?;
+        let status = |call: Call| {
+            let request = call.request(AuthStatusRequest {});
+            async move { AuthClient::new(call.user_channel()).auth_status(request).await }
+        };
+        if self.target.call(Kind::Read, status).await?.enabled {
+            self.findings.add(Finding::Authentication, None);
+        }
+        self.compare_zxids().await
+    }
+
+    /// Tells the operator if the next zxid of the cluster is not above the ensemble's last one.
+    pub(super) async fn compare_zxids(&mut self) -> Result<(), Problem> {
+        let root = Get::new(Keys::one([TREE_PREFIX, b"/"].concat())).keys_only();
+        let revision = self.target.get(root).await?.revision;
+        self.findings.compare_zxids(self.session.last_zxid(), revision);
+        self.tell_findings()
+    }
+
+    /// Makes sure that the cluster accepts the largest znode, with a request of its size that changes no znode.
+    pub(super) async fn try_largest(&mut self) -> Result<(), Problem> {
+        let bytes = self.findings.request_bytes();
+        if bytes <= WRITE_BYTES_MAX {
+            return Ok(());
+        }
+        // This znode cannot be deleted, and the data of a deletion does not count.
+        let (path, data) = (CONFIGURATION.to_owned(), Some(vec![0; bytes].into()));
+        let probe = pb::Znode { path, deleted: true, data, ..Default::default() };
+        self.import(vec![(None, probe)]).await.map_err(|problem| match problem {
+            Problem::Refused(why) => Problem::Refused(format!(
+                "nothing is copied, because the cluster refuses a request as large as the largest znode: {why}. Start the \
+                 nodes with --max-request-bytes {}",
+                synod_group::limits::PAYLOAD_BYTES_MAX
+            )),
+            problem => problem,
+        })
+    }
+
+    /// Prints what is new, and fails if a znode cannot be imported.
+    fn tell_findings(&mut self) -> Result<(), Problem> {
+        eprint!("{}", self.findings.take_news());
+        match (self.findings.prevent_import(), self.copied.is_empty()) {
+            (false, _) => Ok(()),
+            (true, true) => {
+                Err(Problem::Refused("nothing is copied: some znodes cannot be imported".into()))
+            }
+            (true, false) => Err(Problem::Incomplete("some znodes cannot be imported".into())),
+        }
+    }
+
     /// Copies every znode that is not copied as it is now. Returns how many that were.
     pub(super) async fn copy_all(&mut self) -> Result<usize, Problem> {
+        self.walk(Walk::Copy).await
+    }
+
+    async fn walk(&mut self, walk: Walk) -> Result<usize, Problem> {
         let (mut level, mut seen, mut count) = (vec!["/".to_owned()], BTreeSet::new(), 0);
         self.ephemerals = 0;
         while !level.is_empty() {
@@ -96,11 +176,14 @@ impl<'a> Copy<'a> {
                         Found::Nothing => {}
                     }
                 }
-                count += changed.len();
-                self.write(changed).await?;
+                if walk == Walk::Copy {
+                    count += changed.len();
+                    self.write(changed).await?;
+                }
             }
             level = below;
         }
+        self.found = seen.len();
         let gone = self.copied.keys().filter(|path| !seen.contains(*path)).cloned();
         let gone = gone.collect::<Vec<_>>();
         count += gone.len();
@@ -174,14 +257,25 @@ impl<'a> Copy<'a> {
         });
         let requests: Vec<Request> = requests.collect();
         let answers = self.session.ask_all(&requests).await.map_err(lost)?;
-        paths.iter().zip(answers.chunks(3)).map(|(path, answers)| found(path, answers)).collect()
+        let all = paths.iter().zip(answers.chunks(3)).map(|(path, answers)| found(path, answers));
+        let all = all.collect::<Result<Vec<_>, _>>()?;
+        for found in &all {
+            if let Found::Znode(read) = found {
+                self.findings.inspect(&read.znode);
+            }
+        }
+        Ok(all)
     }
 
     async fn write(&mut self, changed: Vec<(Version, pb::Znode)>) -> Result<(), Problem> {
+        // The tree may have changed since it was inspected.
+        self.tell_findings()?;
         let mut batch = Vec::new();
         let mut bytes = 0;
         for (version, znode) in changed {
             let size = znode.path.len() + znode.data.as_ref().map_or(0, bytes::Bytes::len) + 100;
+            let size =
+                size + znode.acl.iter().map(|it| it.scheme.len() + it.id.len() + 12).sum::<usize>();
             if batch.len() == WRITE_MAX || !batch.is_empty() && bytes + size > WRITE_BYTES_MAX {
                 self.import(std::mem::take(&mut batch)).await?;
                 bytes = 0;

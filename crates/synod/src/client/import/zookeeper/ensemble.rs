@@ -14,6 +14,9 @@ pub(super) async fn check_no_clients(servers: &[String], own: &str) -> Result<()
         let summary = timeout(ANSWER_TIMEOUT, ask(server)).await;
         let summary = summary.map_err(|_| format!("{server} does not answer"))?;
         let summary = summary.map_err(|error| format!("{server}: {error}"))?;
+        if summary.contains("not currently serving") {
+            return Err(format!("{server} has no leader: wait until it has one, or leave it out"));
+        }
         let Some(connections) = connections(&summary) else {
             return Err(format!(
                 "{server} does not tell how many clients it has: allow `srvr` in 4lw.commands.whitelist"

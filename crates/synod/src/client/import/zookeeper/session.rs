@@ -27,6 +27,8 @@ pub(super) struct Session {
     server: String,
     socket: BufReader<TcpStream>,
     last_xid: i32,
+    /// The newest transaction that the server has shown.
+    last_zxid: i64,
     /// Paths that have changed, if the server tells.
     changed: BTreeSet<String>,
     /// Whether the server reports every change.
@@ -56,6 +58,7 @@ impl Session {
             server: server.to_owned(),
             socket: BufReader::new(socket),
             last_xid: 0,
+            last_zxid: 0,
             changed: BTreeSet::new(),
             is_told: false,
         };
@@ -91,6 +94,10 @@ impl Session {
         &self.server
     }
 
+    pub(super) fn last_zxid(&self) -> i64 {
+        self.last_zxid
+    }
+
     /// The paths that have changed since the last call; `None` if the server does not tell.
     pub(super) async fn take_changed(&mut self) -> Result<Option<BTreeSet<String>>, String> {
         // The answer comes after all events before it, and the question keeps the session alive.
@@ -118,6 +125,7 @@ impl Session {
         while answers.len() < requests.len() {
             let mut fields = self.read_frame().await?;
             let head = ResponseHead::read(&mut fields).map_err(|error| error.to_string())?;
+            self.last_zxid = self.last_zxid.max(head.zxid);
             match (head.xid, head.error) {
                 (-1, _) => self.note(&fields)?,
                 (_, 0) => answers.push(Ok(fields)),
