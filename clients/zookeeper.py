@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs programs that use ZooKeeper against Synod: its own shell, Curator's recipes while leaders are killed, and the
-test suite of kazoo. Sends random requests to Synod and to a real ZooKeeper, and compares the answers. See README.md."""
+test suite of kazoo. Sends random requests and all commands of monitors to Synod and to a real ZooKeeper, and compares
+the answers. See README.md."""
 
 import argparse
 import contextlib
@@ -13,16 +14,18 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from collections.abc import Callable, Iterable, Iterator
 
 from cluster import TIMEOUT_SECONDS, Cluster, free_ports
 from installs import python_packages, run
+from zookeeper_monitors import Comparison, Server
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
 BUILD = TARGET / "clients" / "zookeeper"
-SYNOD = TARGET / "release" / "synod"
+SYNOD = pathlib.Path(os.environ.get("SYNOD", TARGET / "release" / "synod")).resolve()
 # Rounds of the recipes between two kills.
 ROUNDS_BETWEEN = 20
 # How often each system loses its leader, and for how long clients are watched afterwards.
@@ -41,9 +44,10 @@ LEFT_OUT = {
 
 def java(*arguments: str | pathlib.Path) -> list[str]:
     """A command with ZooKeeper's and Curator's classes."""
-    libraries = BUILD / "java"
+    project = HERE / "zookeeper" / "pom.xml"
+    libraries = BUILD / f"java-{zlib.crc32(project.read_bytes()):08x}"
     if not libraries.exists():
-        run(["mvn", "--quiet", "--batch-mode", "--file", HERE / "zookeeper" / "pom.xml",
+        run(["mvn", "--quiet", "--batch-mode", "--file", project,
              "dependency:copy-dependencies", f"-DoutputDirectory={libraries}"])
     return ["java", "--class-path", f"{libraries}/*", *map(str, arguments)]
 
@@ -168,7 +172,9 @@ def certificates() -> None:
 
 
 @contextlib.contextmanager
-def real_servers(count: int) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
+def real_servers(
+    count: int, settings: Iterable[str] = ("admin.enableServer=false",), serves: bool = True,
+) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
     """Real ZooKeepers that know each other, by their addresses."""
     with tempfile.TemporaryDirectory() as directory:
         ports, others = free_ports(count), free_ports(2 * count)
@@ -181,14 +187,14 @@ def real_servers(count: int) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
             configuration = data / "zoo.cfg"
             configuration.write_text("\n".join([
                 "tickTime=2000", "initLimit=10", "syncLimit=5", f"dataDir={data}", f"clientPort={port}",
-                "clientPortAddress=127.0.0.1", "admin.enableServer=false", "maxClientCnxns=0",
+                "clientPortAddress=127.0.0.1", *settings, "maxClientCnxns=0",
                 "4lw.commands.whitelist=*", *(members if count > 1 else [])]) + "\n")
             processes[f"127.0.0.1:{port}"] = subprocess.Popen(
                 java("-Xmx512m", "-Dzookeeper.extendedTypesEnabled=true",
                      "org.apache.zookeeper.server.quorum.QuorumPeerMain", configuration),
                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
-            for server in processes:
+            for server in processes if serves else []:
                 wait_for(server)
             yield processes
         finally:
@@ -229,6 +235,56 @@ def differential() -> None:
         run(["cargo", "test", "--locked", "--release", "--package", "synod-zookeeper-server", "--test", "suite"],
             cwd=ROOT, env={**os.environ, "SYNOD_ZOOKEEPER": next(iter(servers)), "SYNOD_ROUNDS": "400"})
     print("a real ZooKeeper answers the same")
+
+
+def monitors() -> None:
+    """Every four-letter word and admin command, to Synod and to one real ZooKeeper at a time."""
+    differences: list[str] = []
+
+    @contextlib.contextmanager
+    def real(members: int) -> Iterator[Server]:
+        """The first of so many members; a standalone server if there are none."""
+        admin, *others = free_ports(1 + 2 * members)
+        settings = ["admin.serverAddress=127.0.0.1", f"admin.serverPort={admin}",
+                    f"standaloneEnabled={str(members == 0).lower()}",
+                    *(f"server.{at}=127.0.0.1:{others[2 * at]}:{others[2 * at + 1]}" for at in range(members))]
+        with real_servers(1, settings, serves=False) as servers:
+            yield Server(int(next(iter(servers)).split(":")[1]), admin)
+
+    @contextlib.contextmanager
+    def first_node(members: int) -> Iterator[Server]:
+        port, client, *peers = free_ports(2 + members)
+        listed = ",".join(f"n{at}=http://127.0.0.1:{peer}" for at, peer in enumerate(peers))
+        with tempfile.TemporaryDirectory() as directory, subprocess.Popen([
+            SYNOD, "start", "--name=n0", f"--data-dir={directory}", f"--initial-cluster={listed}",
+            f"--listen-client-urls=http://127.0.0.1:{client}", f"--listen-peer-urls=http://127.0.0.1:{peers[0]}",
+            f"--listen-zookeeper-urls=http://127.0.0.1:{port}",
+        ], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
+            try:
+                yield Server(port, port)
+            finally:
+                node.kill()
+
+    def compare(theirs: Server, ours: Server, state: str) -> None:
+        for server in (theirs, ours):
+            server.wait_for(b"srvr", state)
+        comparison = Comparison(theirs, ours, is_ensemble="leader" in state)
+        if state.startswith("Mode"):
+            comparison.with_clients()
+        else:
+            comparison.everything("at the start")
+        differences.extend(f"{state}, {difference}" for difference in comparison.differences)
+
+    with real(3) as theirs, first_node(3) as ours:
+        compare(theirs, ours, "not currently serving")
+    with real(0) as theirs, first_node(1) as ours:
+        compare(theirs, ours, "Mode: standalone")
+    with real(1) as theirs, cluster() as (nodes, servers):
+        port = int(servers.split(",")[nodes.leader()].split(":")[1])
+        compare(theirs, Server(port, port), "Mode: leader")
+    if differences:
+        raise SystemExit("\n".join(differences))
+    print("monitors get the same from a real ZooKeeper")
 
 
 def pauses() -> None:
@@ -288,7 +344,7 @@ def wait_for(server: str) -> str:
 
 PARTS: dict[str, Callable[[], None]] = {
     "shell": shell, "curator": curator, "kazoo": kazoo, "certificates": certificates, "imports": imports,
-    "pauses": pauses, "sessions": sessions, "differential": differential,
+    "monitors": monitors, "pauses": pauses, "sessions": sessions, "differential": differential,
 }
 
 
