@@ -5,19 +5,33 @@ use crate::node::Node;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::Failure;
-use tracing::warn;
+use tracing::{info, warn};
 
 /// What to do.
 pub(crate) const ADVICE: &str = "ZooKeeper's clients never compact it: start every node with \
     --auto-compaction-retention 1h";
 
+/// How often a node without a tree looks for one: the warning follows the first client closely.
+const TREE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the size of the data is looked at. It grows by a few gigabytes in this time at most.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// The size of the data at the first warning after the start: far from filling any disk.
 const FIRST_WARNING_BYTES: u64 = 64 << 20;
 
-/// Warns at the start, and whenever the data has grown by half without a compaction. Runs until the node stops.
+/// Warns once ZooKeeper's clients use the cluster, and whenever the data has grown by half without a compaction. Runs
+/// until the node stops.
 pub(crate) async fn warn_of_history(node: Arc<Node>) -> Result<(), Failure> {
+    let has_tree = || {
+        let state = node.access.state();
+        state.is_ok_and(|reader| reader.tree_totals().is_ok_and(|totals| totals.znodes > 0))
+    };
+    if !has_tree() {
+        // The port may never be used, as in most development clusters.
+        info!("history is kept forever. {ADVICE}");
+    }
+    while !has_tree() {
+        tokio::time::sleep(TREE_LOOK_INTERVAL).await;
+    }
     warn!("every write adds to the history, which will fill the disk. {ADVICE}");
     let mut growth = Growth::default();
     loop {

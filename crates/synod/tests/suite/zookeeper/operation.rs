@@ -44,8 +44,11 @@ fn monitors_follow_a_cluster_from_its_first_node_to_its_last() {
     assert!(client.is_closed());
     served.restart(follower);
     until(ports[last], "isro", "rw");
-    let said = served.cluster.nodes[last].process().said();
-    assert!(said.contains("--auto-compaction-retention"), "{said}");
+    until_some("the warning about history", || {
+        std::thread::sleep(Duration::from_millis(20));
+        let said = served.cluster.nodes[last].process().said();
+        said.lines().any(|it| it.contains("WARN") && it.contains("--auto-compaction")).then_some(())
+    });
 }
 
 /// It runs on free ports. A unit test checks the flags of all such lines as they are written.
@@ -65,5 +68,5 @@ fn the_first_start_line_of_the_docs_serves_clients() {
     let node = Process::start(&arguments, &directory.path().join("log"));
     node.wait_for("ready ");
     assert_eq!(Client::new(port).create("/a", "", 0).error(), None);
-    assert!(!node.said().contains("fill the disk"), "{}", node.said());
+    assert!(!node.said().contains("--auto-compaction"), "{}", node.said());
 }
