@@ -15,9 +15,9 @@ pub use listener::{Heard, Listener};
 
 use crate::limits::RIGHTS_CONFIRMED_FOR;
 use crate::{
-    AccessControl, Backend, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
-    Identity, KeySpace, KeySpaceChange, Leadership, Member, MemberChange, NodeMetrics, NodeView,
-    PlacementPlan, Refused, Route, Status, Unknown,
+    AccessControl, Backend, BackupSource, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
+    Failure, Identity, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, Leadership,
+    Member, MemberChange, NodeMetrics, NodeView, PlacementPlan, Refused, Route, Status, Unknown,
 };
 use bytes::Bytes;
 use request::Request;
@@ -455,7 +455,34 @@ impl Access {
     /// [`Denied`] in addition.
     pub async fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
         self.require_login().await?;
-        self.backend().key_spaces()
+        self.backend().key_spaces().await
+    }
+
+    /// See [`Backend::backup_source`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        self.require_root().await?;
+        self.backend().backup_source()
+    }
+
+    /// See [`Backend::export_key_space`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn export_key_space(&self, name: String) -> Result<KeySpaceExport, Failure> {
+        self.require_root().await?;
+        self.backend().export_key_space(name).await
+    }
+
+    /// See [`Backend::restore_key_space`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn restore_key_space(&self, restore: KeySpaceRestore) -> Result<(), Failure> {
+        self.require_root().await?;
+        self.backend().restore_key_space(restore).await
     }
 
     /// See [`Backend::change_key_spaces`].

@@ -1,9 +1,10 @@
 //! Replicated groups, as a protocol uses them.
 
 use crate::{
-    AlarmChange, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, Identity,
-    KeySpace, KeySpaceChange, Leadership, Member, MemberChange, NodeMetrics, NodeView,
-    PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status,
+    AlarmChange, BackupSource, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
+    Identity, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, Leadership, Member,
+    MemberChange, NodeMetrics, NodeView, PlacementPlan, Refused, Route, SharedAccounts,
+    SharedAlarms, Status,
 };
 use std::future::{Future, ready};
 use std::pin::Pin;
@@ -83,10 +84,30 @@ pub trait Backend: Send + Sync + 'static {
     /// not ready for it, and returns the versions afterwards. Can be repeated.
     fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions>;
 
-    /// The key spaces that teams have for themselves, as this node knows them. Fails with
-    /// [`crate::Refused::KeySpaceOnly`] on the port of one.
-    fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
-        Err(Failure::Refused(Refused::KeySpaceOnly))
+    /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
+    /// replicas. Fails with [`crate::Refused::KeySpaceOnly`] on the port of one.
+    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
+        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
+    }
+
+    /// What a backup must know of the cluster, as this node knows it; `None` if there is no cluster.
+    ///
+    /// # Errors
+    /// Group 0 cannot be read.
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        Ok(None)
+    }
+
+    /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
+    /// request may meet.
+    fn export_key_space(&self, _name: String) -> Answer<KeySpaceExport> {
+        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
+    }
+
+    /// Creates a key space from a backup, and completes once it has all its replicas. Fails with
+    /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
+    fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
+        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
     }
 
     /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.

@@ -1,8 +1,22 @@
 //! The key spaces that teams have for themselves, and changes of them.
 
 pub use synod_catalog::KeySpaceRefusal;
+use synod_consensus::GroupId;
 
-/// A key space of a cluster.
+/// What group 0 records of a key space.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct KeySpaceSettings {
+    /// Its name.
+    pub name: String,
+    /// The group that stores it.
+    pub group: GroupId,
+    /// Where every member serves it.
+    pub port: u16,
+    /// See [`KeySpace::quota_bytes`].
+    pub quota_bytes: Option<u64>,
+}
+
+/// A key space of a cluster, and its health.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct KeySpace {
     /// Its name.
@@ -11,8 +25,23 @@ pub struct KeySpace {
     pub client_urls: Vec<String>,
     /// The size in bytes from which on writes that add data are refused; `None` if the members' own quota counts.
     pub quota_bytes: Option<u64>,
-    /// What it takes on the answering member, in bytes.
+    /// What one replica takes, in bytes: that of the answering member, if it has one.
     pub used_bytes: u64,
+    /// Whether it has a leader and a majority.
+    pub is_available: bool,
+    /// The members that should store it, by name.
+    pub replicas: Vec<KeySpaceReplica>,
+    /// Why members cannot open its port.
+    pub port_problems: Vec<String>,
+}
+
+/// A member that should store a key space.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct KeySpaceReplica {
+    /// The member's name.
+    pub member: String,
+    /// Whether the member answers, and has the data.
+    pub is_up: bool,
 }
 
 /// A change of the key spaces.

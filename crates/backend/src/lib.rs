@@ -19,6 +19,7 @@ mod access_control;
 mod accounts;
 mod alarms;
 mod audit;
+mod backups;
 mod broadcasts;
 mod context;
 mod events;
@@ -45,13 +46,16 @@ pub use alarms::{
     ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
 };
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
+pub use backups::{BackupSource, KeySpaceExport, KeySpaceRestore, StateChunks, chunks_of};
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
 pub use groups::{Answer, Backend, SharedBackend};
 pub use jwt::{JwtKey, JwtKeyError};
-pub use key_spaces::{KeySpace, KeySpaceChange, KeySpaceRefusal};
+pub use key_spaces::{
+    KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,
+};
 pub use limits::RIGHTS_CONFIRMED_FOR;
 pub use members::{Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;

@@ -6,8 +6,13 @@ use ring::digest::{SHA256, digest};
 use std::fmt;
 use synod_codec::{DecodeError, Reader, Writer};
 
-/// The directory of the chunk files.
-pub(crate) const CHUNK_DIRECTORY: &str = "chunks";
+/// The directory of the chunks of a backup's first part.
+pub(crate) const FIRST_PART_DIRECTORY: &str = "chunks";
+
+/// The directory of the other parts' chunks. Releases that know one part only remove what they do not know from the first.
+pub(crate) const OTHER_PARTS_DIRECTORY: &str = "part-chunks";
+
+pub(crate) const CHUNK_DIRECTORIES: [&str; 2] = [FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY];
 
 /// The first byte of a chunk.
 const FORM: u8 = 1;
@@ -15,13 +20,18 @@ const FORM: u8 = 1;
 /// The name of a chunk, which its content determines.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ChunkName {
+    directory: &'static str,
     sha256: [u8; 32],
     bytes: u64,
 }
 
 impl ChunkName {
-    pub(crate) fn of(content: &[u8]) -> Self {
-        Self { sha256: sha256(content), bytes: content.len() as u64 }
+    pub(crate) fn of(directory: &'static str, content: &[u8]) -> Self {
+        Self { directory, sha256: sha256(content), bytes: content.len() as u64 }
+    }
+
+    pub(crate) fn is_of(&self, content: &[u8]) -> bool {
+        *self == Self::of(self.directory, content)
     }
 
     /// The length of the chunk, in bytes.
@@ -33,7 +43,7 @@ impl ChunkName {
     /// The path in the backup directory, such as `chunks/1f0c...-524288`.
     #[must_use]
     pub fn path(&self) -> String {
-        format!("{CHUNK_DIRECTORY}/{}-{}", hexadecimal(&self.sha256), self.bytes)
+        format!("{}/{}-{}", self.directory, hexadecimal(&self.sha256), self.bytes)
     }
 
     /// The line of a manifest, as `sha256sum` prints it for the file.
@@ -43,7 +53,10 @@ impl ChunkName {
 
     pub(crate) fn of_line(line: &str) -> Option<Self> {
         let (_, bytes) = line.rsplit_once('-')?;
-        let name = Self { sha256: bytes_of(line.get(..64)?)?, bytes: bytes.parse().ok()? };
+        let (directory, _) = line.get(66..)?.split_once('/')?;
+        let directory = CHUNK_DIRECTORIES.into_iter().find(|known| *known == directory)?;
+        let name =
+            Self { directory, sha256: bytes_of(line.get(..64)?)?, bytes: bytes.parse().ok()? };
         // There is one way to write a name.
         (name.line().trim_end() == line).then_some(name)
     }
@@ -138,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_name_survives_a_round_trip() {
-        let name = ChunkName::of(b"content");
+        let name = ChunkName::of(OTHER_PARTS_DIRECTORY, b"content");
         assert_eq!(ChunkName::of_line(name.line().trim_end()), Some(name));
         let upper_case = name.line().trim_end().to_uppercase();
         assert_eq!(ChunkName::of_line(&upper_case), None);

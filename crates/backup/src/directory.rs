@@ -1,11 +1,18 @@
 //! Finds the backups in a directory.
 
-use crate::BackupError;
+use crate::chunk::sha256;
 use crate::files::{io_error, read};
-use crate::manifest::{MANIFEST_SUFFIX, Manifest, ManifestError};
+use crate::manifest_text::ManifestError;
+use crate::{BackupError, Manifest};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+
+/// How the name of the file ends that makes a backup count.
+const MANIFEST_SUFFIX: &str = ".backup";
+
+/// How the name of the whole manifest ends if that file is only an extract for older releases.
+pub(crate) const WHOLE_MANIFEST_SUFFIX: &str = ".manifest";
 
 /// The longest manifest that is read, in bytes: that of about 800 GB. It must fit into memory.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
@@ -50,35 +57,30 @@ impl BackupDirectory {
         Ok(names)
     }
 
-    /// Opens the backup of this name, or the newest one.
+    /// Opens the backup of this name.
     ///
     /// # Errors
     /// There is none, or its manifest is damaged or of a later release.
-    pub fn open(&self, name: Option<&str>) -> Result<Backup, BackupError> {
-        let name = match name {
-            Some(name) => name.strip_suffix(MANIFEST_SUFFIX).unwrap_or(name).to_owned(),
-            None => self.newest()?,
-        };
-        let path = self.manifest_path(&name);
-        let text = match read(&path, MANIFEST_BYTES_MAX) {
-            Err(BackupError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
-                return Err(BackupError::NotFound { path });
-            }
-            read => read?,
-        };
-        let text = String::from_utf8(text).map_err(|_| ManifestError::Damaged("it is no text"));
-        match text.and_then(|text| Manifest::decode(&text)) {
-            Ok(manifest) => Ok(Backup { directory: self.path.clone(), name, manifest }),
-            Err(ManifestError::OtherFormat) => Err(BackupError::OtherFormat { path }),
-            Err(ManifestError::Damaged(how)) => {
-                Err(BackupError::Damaged { path, how: how.to_owned() })
+    pub fn open(&self, name: &str) -> Result<Backup, BackupError> {
+        let name = name.strip_suffix(MANIFEST_SUFFIX).unwrap_or(name).to_owned();
+        let (text, mut manifest) = read_manifest(self.manifest_path(&name))?;
+        if manifest.is_extract() {
+            let path = self.whole_manifest_path(&name);
+            let damaged =
+                |how: &str| BackupError::Damaged { path: path.clone(), how: how.to_owned() };
+            manifest = match read_manifest(path.clone()) {
+                Err(BackupError::NotFound { .. }) => return Err(damaged("it is missing")),
+                whole => whole?.1,
+            };
+            if manifest.encode_extract() != text {
+                return Err(damaged("it belongs to another backup"));
             }
         }
+        Ok(Backup { directory: self.path.clone(), name, manifest })
     }
 
-    fn newest(&self) -> Result<String, BackupError> {
-        let missing = || BackupError::NotFound { path: self.manifest_path("*") };
-        self.list()?.pop().ok_or_else(missing)
+    pub(crate) fn whole_manifest_path(&self, name: &str) -> PathBuf {
+        self.path.join(format!("{name}{WHOLE_MANIFEST_SUFFIX}"))
     }
 
     pub(crate) fn manifest_path(&self, name: &str) -> PathBuf {
@@ -86,7 +88,29 @@ impl BackupDirectory {
     }
 }
 
+fn read_manifest(path: PathBuf) -> Result<(String, Manifest), BackupError> {
+    let text = match read(&path, MANIFEST_BYTES_MAX) {
+        Err(BackupError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
+            return Err(BackupError::NotFound { path });
+        }
+        read => read?,
+    };
+    let text = String::from_utf8(text).map_err(|_| ManifestError::Damaged("it is no text"));
+    match text.and_then(|text| Manifest::decode(&text).map(|manifest| (text, manifest))) {
+        Ok(read) => Ok(read),
+        Err(ManifestError::OtherFormat) => Err(BackupError::OtherFormat { path }),
+        Err(ManifestError::Damaged(how)) => Err(BackupError::Damaged { path, how: how.to_owned() }),
+    }
+}
+
 impl Backup {
+    /// A hash that every copy of this backup has, under any name.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        let hash = sha256(self.manifest.encode().as_bytes());
+        u64::from_le_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
+    }
+
     /// The name, which begins with the time.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -33,6 +33,20 @@ pub enum BackupError {
         /// The directory, or the manifest that is missing.
         path: PathBuf,
     },
+    /// No backup in this directory has the key space.
+    NoKeySpace {
+        /// The directory.
+        path: PathBuf,
+        /// The name of the key space.
+        name: String,
+    },
+    /// The newest backup cannot be chosen, because there are backups of unrelated origins.
+    SeveralOrigins {
+        /// The directory.
+        path: PathBuf,
+        /// Two of them, each with one of its backups.
+        origins: [String; 2],
+    },
     /// A backup is written while old ones are removed, or the other way round.
     InUse {
         /// The directory.
@@ -59,6 +73,18 @@ impl fmt::Display for BackupError {
                 f,
                 "{} does not exist; `synod backup list DIRECTORY` shows the complete backups of a \
                  directory",
+                path.display()
+            ),
+            Self::NoKeySpace { path, name } => write!(
+                f,
+                "no backup in {} has a key space {name}: `synod backup list` shows what each has. If one \
+                 shows only the number of a group, name it with --backup",
+                path.display()
+            ),
+            Self::SeveralOrigins { path, origins: [one, other] } => write!(
+                f,
+                "{} has backups of different origins, such as {one} and {other}: choose one of `synod \
+                 backup list` with --backup NAME",
                 path.display()
             ),
             Self::InUse { path } => write!(

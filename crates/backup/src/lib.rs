@@ -1,8 +1,9 @@
-//! Stores backups in a directory. A backup is a sequence of records in ascending order of their keys,
-//! and a manifest. `docs/format/backup.md` has the format.
+//! Stores backups in a directory. A backup is a manifest and parts: one for the cluster's own keys, and one for each
+//! key space. A part is a sequence of records in ascending order of their keys. `docs/format/backup.md` has the format.
 //!
 //! - [`BackupDirectory::begin`] writes a backup, and [`BackupDirectory::list`] finds the existing ones.
-//! - [`Backup::records`] reads one, and a [`Verifier`] checks every byte of it.
+//! - [`BackupDirectory::newest_cluster`] and [`BackupDirectory::newest_with`] choose one to restore.
+//! - [`Backup::records`] reads a part, and a [`Verifier`] checks every byte of a backup.
 //! - [`BackupDirectory::remove_old`] removes backups that are no longer needed.
 //!
 //! The records are cut into chunks where their keys say so. So a change leaves most chunks as they
@@ -12,18 +13,21 @@
 //! - A manifest is written last, once every chunk was read back. So every listed backup was complete.
 //! - Nothing that another backup needs is changed or removed. A chunk found damaged is replaced by the
 //!   same content.
+//! - The last intact backup of a cluster or key space is never removed, and no origin is taken for another.
 //! - Memory is bounded by the size of a chunk, however large a backup is.
 //!
 //! # Tests
 //! `tests/` damages, shortens and removes files. A golden sample shows that old backups stay readable.
 
 mod boundary;
+mod choose;
 mod chunk;
 mod directory;
 mod error;
 mod files;
 mod lock;
 mod manifest;
+mod manifest_text;
 mod read;
 mod remove;
 mod time;
@@ -32,10 +36,10 @@ mod write;
 pub use chunk::ChunkName;
 pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
-pub use manifest::{Manifest, Source};
+pub use manifest::{Cluster, KeySpace, Manifest, Missing, Origin, Part, Source};
 pub use read::{Records, Verifier};
 pub use remove::Removed;
-pub use write::BackupWriter;
+pub use write::{BackupWriter, Format, PartWriter};
 
 /// A record: its key and its value.
 pub type Record = (bytes::Bytes, bytes::Bytes);

@@ -2,10 +2,10 @@
 
 use crate::chunk::{ChunkName, decode};
 use crate::files::read;
-use crate::{Backup, BackupError, Record};
+use crate::{Backup, BackupError, Part, Record};
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::vec;
 
 /// Checks backups, and reads a chunk that several of them have only once.
@@ -18,16 +18,20 @@ pub struct Verifier {
 impl Verifier {
     /// Reads every byte of the backup, and returns what is damaged or missing.
     pub fn verify(&mut self, backup: &Backup) -> Vec<BackupError> {
+        backup.manifest.parts.iter().flat_map(|part| self.verify_part(backup, part)).collect()
+    }
+
+    pub(crate) fn verify_part(&mut self, backup: &Backup, part: &Part) -> Vec<BackupError> {
         let mut records = 0;
         let mut found = Vec::new();
-        for name in &backup.manifest.chunks {
+        for name in &part.chunks {
             match self.count(&backup.directory, name) {
                 Ok(count) => records += count,
                 Err(error) => found.push(error),
             }
         }
-        found.extend(backup.accounts().err());
-        let expected = backup.manifest.records;
+        found.extend(backup.accounts(part).err());
+        let expected = part.records;
         if found.is_empty() && records != expected {
             let path = backup.directory.join(&backup.name);
             let how = format!("it names {expected} records, but its chunks have {records}");
@@ -47,27 +51,28 @@ impl Verifier {
 }
 
 impl Backup {
-    /// The records, in order. Each chunk is checked before its records are returned.
+    /// The records of a part, in order. Each chunk is checked before its records are returned.
     #[must_use]
-    pub fn records(&self) -> Records {
-        Records { backup: self.clone(), next_chunk: 0, chunk: Vec::new().into_iter() }
+    pub fn records(&self, part: &Part) -> Records {
+        let (directory, chunks) = (self.directory.clone(), part.chunks.clone().into_iter());
+        Records { directory, chunks, chunk: vec::IntoIter::default() }
     }
 
-    /// The records of the users and roles; empty if the cluster had none.
+    /// The records of a part's users and roles; empty if there were none.
     ///
     /// # Errors
     /// They are damaged.
-    pub fn accounts(&self) -> Result<Vec<Record>, BackupError> {
-        let name = self.manifest.accounts.as_ref();
+    pub fn accounts(&self, part: &Part) -> Result<Vec<Record>, BackupError> {
+        let name = part.accounts.as_ref();
         name.map_or(Ok(Vec::new()), |name| read_records(&self.directory, name))
     }
 }
 
-/// The records of a backup. Ends after an error.
+/// The records of a part. Ends after an error.
 #[derive(Debug)]
 pub struct Records {
-    backup: Backup,
-    next_chunk: usize,
+    directory: PathBuf,
+    chunks: vec::IntoIter<ChunkName>,
     chunk: vec::IntoIter<Record>,
 }
 
@@ -79,14 +84,10 @@ impl Iterator for Records {
             if let Some(record) = self.chunk.next() {
                 return Some(Ok(record));
             }
-            let name = self.backup.manifest.chunks.get(self.next_chunk)?;
-            match read_records(&self.backup.directory, name) {
-                Ok(records) => {
-                    self.next_chunk += 1;
-                    self.chunk = records.into_iter();
-                }
+            match read_records(&self.directory, &self.chunks.next()?) {
+                Ok(records) => self.chunk = records.into_iter(),
                 Err(error) => {
-                    self.next_chunk = self.backup.manifest.chunks.len();
+                    self.chunks = vec::IntoIter::default();
                     return Some(Err(error));
                 }
             }
@@ -111,7 +112,7 @@ pub(crate) fn read_chunk(directory: &Path, name: &ChunkName) -> Result<Vec<u8>, 
         let how = format!("it does not have {} bytes", name.length());
         return Err(damaged(directory, name, how));
     }
-    if ChunkName::of(&content) != *name {
+    if !name.is_of(&content) {
         return Err(damaged(directory, name, "its checksum does not match".to_owned()));
     }
     Ok(content)

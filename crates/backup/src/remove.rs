@@ -1,12 +1,16 @@
 //! Removes old backups, and the chunks that no other backup has.
 
-use crate::chunk::{CHUNK_DIRECTORY, ChunkName};
-use crate::files::{io_error, sync_directory};
+use crate::chunk::CHUNK_DIRECTORIES;
+use crate::directory::WHOLE_MANIFEST_SUFFIX;
+use crate::files::{io_error, read, sync_directory};
 use crate::lock::RemoveLock;
-use crate::{BackupDirectory, BackupError};
-use std::collections::BTreeSet;
+use crate::manifest_text::TITLE;
+use crate::{Backup, BackupDirectory, BackupError, Origin, Verifier};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::io;
 use std::num::NonZero;
+use std::path::{Path, PathBuf};
 
 /// What was removed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -15,40 +19,116 @@ pub struct Removed {
     pub backups: Vec<String>,
     /// The length of all chunks that were removed, in bytes.
     pub bytes: u64,
+    /// Older backups that stay, each with what it is the last intact backup of.
+    pub spared: Vec<(String, String)>,
+}
+
+/// Decides which backups stay. It sees them from the newest to the oldest.
+struct Retention {
+    keep: usize,
+    seen: BTreeMap<Origin, usize>,
+    /// The clusters and key spaces of which an intact backup stays.
+    covered: BTreeSet<Origin>,
+    verifier: Verifier,
+}
+
+impl Retention {
+    fn is_among_newest(&mut self, backup: &Backup) -> bool {
+        let seen = self.seen.entry(backup.manifest.origin()).or_default();
+        *seen += 1;
+        *seen <= self.keep
+    }
+
+    /// Of what this is the newest intact backup. Reads only the parts that no newer backup has intact.
+    fn newly_covers(&mut self, backup: &Backup) -> Vec<String> {
+        let mut covers = Vec::new();
+        for part in &backup.manifest.parts {
+            let origin = backup.manifest.origin_of(part);
+            if !self.covered.contains(&origin) && self.verifier.verify_part(backup, part).is_empty()
+            {
+                self.covered.insert(origin);
+                covers.push(part.to_string());
+            }
+        }
+        covers
+    }
 }
 
 impl BackupDirectory {
-    /// Removes all backups but the newest `keep`. Can be repeated if it was interrupted.
+    /// Keeps the newest `keep` backups of each origin, and the last intact one of each cluster and key space. Removes the
+    /// others. Can be repeated if it was interrupted.
     ///
     /// # Errors
-    /// A backup is being written, or the manifest of one that stays is damaged: then nothing was
-    /// removed. Or the file system refused.
+    /// A backup is being written, a manifest has a later format, or one of the newest `keep` manifests is damaged: then
+    /// nothing was removed. Or the file system refused.
     pub fn remove_old(&self, keep: NonZero<usize>) -> Result<Removed, BackupError> {
         let _lock = RemoveLock::acquire(self.path())?;
-        let mut old = self.list()?;
-        let kept = old.split_off(old.len().saturating_sub(keep.get()));
-        let mut needed = BTreeSet::new();
-        for name in &kept {
-            let backup = self.open(Some(name))?;
-            let path = |chunk: &ChunkName| self.path().join(chunk.path());
-            needed.extend(backup.manifest().all_chunks().map(path));
-        }
-        for name in &old {
+        let (mut removed, needed) = self.plan_removal(keep.get())?;
+        for name in &removed.backups {
             let path = self.manifest_path(name);
             fs::remove_file(&path).map_err(io_error("remove", path))?;
         }
         // Otherwise a manifest could come back after a power failure, without its chunks.
         sync_directory(self.path())?;
-        let mut removed = Removed { backups: old, bytes: 0 };
-        let chunks = self.path().join(CHUNK_DIRECTORY);
-        for entry in fs::read_dir(&chunks).map_err(io_error("read", &chunks))? {
-            let entry = entry.map_err(io_error("read", &chunks))?;
-            let path = entry.path();
-            if !needed.contains(&path) {
-                removed.bytes += entry.metadata().map_or(0, |metadata| metadata.len());
-                fs::remove_file(&path).map_err(io_error("remove", path))?;
-            }
+        let is_whole_manifest =
+            |path: &Path| path.to_string_lossy().ends_with(WHOLE_MANIFEST_SUFFIX) && is_ours(path);
+        remove_files(self.path(), |path| is_whole_manifest(path) && !needed.contains(path))?;
+        for directory in CHUNK_DIRECTORIES {
+            removed.bytes +=
+                remove_files(&self.path().join(directory), |path| !needed.contains(path))?;
         }
         Ok(removed)
     }
+
+    /// The backups to remove, and the files that the others need.
+    fn plan_removal(&self, keep: usize) -> Result<(Removed, BTreeSet<PathBuf>), BackupError> {
+        let (seen, covered) = (BTreeMap::new(), BTreeSet::new());
+        let mut retention = Retention { keep, seen, covered, verifier: Verifier::default() };
+        let (mut removed, mut needed) = (Removed::default(), BTreeSet::new());
+        for (newer, name) in self.list()?.into_iter().rev().enumerate() {
+            let backup = match self.open(&name) {
+                // Nothing can be restored from it.
+                Err(BackupError::Damaged { .. }) if newer >= keep => {
+                    removed.backups.push(name);
+                    continue;
+                }
+                opened => opened?,
+            };
+            let covers = retention.newly_covers(&backup);
+            if !retention.is_among_newest(&backup) {
+                if covers.is_empty() {
+                    removed.backups.push(name);
+                    continue;
+                }
+                removed.spared.push((name.clone(), covers.join(", ")));
+            }
+            needed.insert(self.whole_manifest_path(&name));
+            needed.extend(backup.manifest.all_chunks().map(|chunk| self.path().join(chunk.path())));
+        }
+        removed.backups.reverse();
+        Ok((removed, needed))
+    }
+}
+
+/// Whether a file is a manifest, and not something else that people keep in the directory.
+fn is_ours(path: &Path) -> bool {
+    read(path, TITLE.len() as u64).is_ok_and(|start| start.starts_with(TITLE.as_bytes()))
+}
+
+/// Removes files of a directory, if there is one, and returns their length in bytes.
+fn remove_files(directory: &Path, is_unneeded: impl Fn(&Path) -> bool) -> Result<u64, BackupError> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
+        entries => entries.map_err(io_error("read", directory))?,
+    };
+    let mut bytes = 0;
+    for entry in entries {
+        let entry = entry.map_err(io_error("read", directory))?;
+        let path = entry.path();
+        if is_unneeded(&path) {
+            bytes += entry.metadata().map_or(0, |metadata| metadata.len());
+            fs::remove_file(&path).map_err(io_error("remove", path))?;
+        }
+    }
+    Ok(bytes)
 }

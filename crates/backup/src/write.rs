@@ -1,16 +1,31 @@
 //! Writes a backup.
 
 use crate::boundary::ends_chunk;
-use crate::chunk::{CHUNK_DIRECTORY, ChunkContent, ChunkName};
+use crate::chunk::{
+    CHUNK_DIRECTORIES, ChunkContent, ChunkName, FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY,
+};
 use crate::files::{create_directory, io_error, prepare, remove_left_over, sync_directory};
 use crate::lock::WriteLock;
 use crate::read::read_chunk;
 use crate::time::utc;
-use crate::{Backup, BackupDirectory, BackupError, Manifest, Record, Source};
+use crate::{
+    Backup, BackupDirectory, BackupError, Cluster, KeySpace, Manifest, Missing, Part, Record,
+    Source,
+};
 use bytes::Bytes;
+use std::fs;
 use std::io;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
+
+/// What releases can restore a backup.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Format {
+    /// Those that know parts. Older ones refuse it by name.
+    Parts,
+    /// Older releases restore the first part, too.
+    AlsoForOlderReleases,
+}
 
 /// Writes a backup. If it is dropped before [`BackupWriter::finish`], there is no new backup, and the
 /// next one uses the chunks that were written.
@@ -19,12 +34,20 @@ pub struct BackupWriter {
     directory: BackupDirectory,
     _lock: WriteLock,
     time: String,
+    parts: Vec<Part>,
+    missing: Vec<Missing>,
+    new_bytes: u64,
+}
+
+/// Writes one part. If it is dropped before [`PartWriter::finish`], the backup does not have the part.
+#[derive(Debug)]
+pub struct PartWriter<'a> {
+    backup: &'a mut BackupWriter,
+    chunk_directory: &'static str,
     content: ChunkContent,
     last_key: Option<Bytes>,
     records: u64,
     chunks: Vec<ChunkName>,
-    accounts: Option<ChunkName>,
-    new_bytes: u64,
 }
 
 impl BackupDirectory {
@@ -33,27 +56,24 @@ impl BackupDirectory {
     /// # Errors
     /// The directory cannot be created, or old backups are being removed.
     pub fn begin(&self) -> Result<BackupWriter, BackupError> {
-        let chunks = self.path().join(CHUNK_DIRECTORY);
-        create_directory(&chunks)?;
+        let chunks = CHUNK_DIRECTORIES.map(|name| self.path().join(name));
+        chunks.iter().try_for_each(|path| create_directory(path))?;
         let lock = WriteLock::acquire(self.path())?;
         remove_left_over(self.path());
-        remove_left_over(&chunks);
+        chunks.iter().for_each(|path| remove_left_over(path));
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Ok(BackupWriter {
             directory: self.clone(),
             _lock: lock,
             time: utc(now.as_secs()),
-            content: ChunkContent::new(),
-            last_key: None,
-            records: 0,
-            chunks: Vec::new(),
-            accounts: None,
+            parts: Vec::new(),
+            missing: Vec::new(),
             new_bytes: 0,
         })
     }
 }
 
-impl BackupWriter {
+impl PartWriter<'_> {
     /// Adds a record. Keys ascend.
     ///
     /// # Errors
@@ -81,66 +101,116 @@ impl BackupWriter {
 
     /// Writes a chunk, unless an earlier backup has an intact one.
     fn store(&mut self, content: &[u8]) -> Result<ChunkName, BackupError> {
-        let name = ChunkName::of(content);
-        let directory = self.directory.path();
+        let name = ChunkName::of(self.chunk_directory, content);
+        let directory = self.backup.directory.path();
         if read_chunk(directory, &name).is_err() {
             let path = directory.join(name.path());
-            let file = prepare(&directory.join(CHUNK_DIRECTORY), content)?;
+            let file = prepare(&directory.join(self.chunk_directory), content)?;
             file.persist(&path).map_err(|error| io_error("name", path)(error.error))?;
-            self.new_bytes += name.length();
+            self.backup.new_bytes += name.length();
         }
         Ok(name)
     }
 
-    /// Stores the records of the users and roles beside the others, if there are any.
+    /// Adds the part to the backup, with the records of its users and roles.
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub fn set_accounts(&mut self, records: &[Record]) -> Result<(), BackupError> {
-        let mut content = ChunkContent::new();
-        records.iter().for_each(|(key, value)| content.add(key, value));
-        self.accounts = match records {
-            [] => None,
-            _ => Some(self.store(&content.take())?),
-        };
-        Ok(())
-    }
-
-    /// How many bytes of this backup no earlier one had.
-    #[must_use]
-    pub fn new_bytes(&self) -> u64 {
-        self.new_bytes
-    }
-
-    /// Completes the backup. Every byte of it was read back then.
-    ///
-    /// # Errors
-    /// See [`BackupError`].
-    pub fn finish(mut self, source: Source) -> Result<(Backup, u64), BackupError> {
+    pub fn finish(
+        mut self,
+        source: Source,
+        key_space: Option<KeySpace>,
+        accounts: &[Record],
+    ) -> Result<(), BackupError> {
         if !self.content.is_empty() {
             self.end_chunk()?;
         }
-        let directory = self.directory.path().to_owned();
-        sync_directory(&directory.join(CHUNK_DIRECTORY))?;
-        let Self { time, records, chunks, accounts, new_bytes, _lock, .. } = self;
-        let manifest = Manifest { time, source, records, chunks, accounts };
-        let mut file = prepare(&directory, manifest.encode().as_bytes())?;
-        for number in 1.. {
-            let name = name(&manifest.time, number);
-            let path = self.directory.manifest_path(&name);
-            match file.persist_noclobber(&path) {
-                Ok(_) => {
-                    sync_with_parent(&directory)?;
-                    return Ok((Backup { directory, name, manifest }, new_bytes));
-                }
-                // Another backup was begun in the same second.
-                Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => {
-                    file = error.file
-                }
-                Err(error) => return Err(io_error("name", path)(error.error)),
+        accounts.iter().for_each(|(key, value)| self.content.add(key, value));
+        let content = self.content.take();
+        let accounts = if accounts.is_empty() { None } else { Some(self.store(&content)?) };
+        let Self { backup, records, chunks, .. } = self;
+        backup.parts.push(Part { source, key_space, records, chunks, accounts });
+        Ok(())
+    }
+}
+
+impl BackupWriter {
+    /// Begins the next part. The first one is the backup's origin; the others are key spaces.
+    pub fn part(&mut self) -> PartWriter<'_> {
+        PartWriter {
+            chunk_directory: if self.parts.is_empty() {
+                FIRST_PART_DIRECTORY
+            } else {
+                OTHER_PARTS_DIRECTORY
+            },
+            backup: self,
+            content: ChunkContent::new(),
+            last_key: None,
+            records: 0,
+            chunks: Vec::new(),
+        }
+    }
+
+    /// Records that a key space could not be saved.
+    pub fn lacks(&mut self, missing: Missing) {
+        self.missing.push(missing);
+    }
+
+    /// Completes the backup, and returns it with the number of bytes that no earlier one had. Every byte of it was read
+    /// back then.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    ///
+    /// # Panics
+    /// If the backup has no part.
+    pub fn finish(self, cluster: Cluster, format: Format) -> Result<(Backup, u64), BackupError> {
+        let Self { directory, _lock, time, parts, missing, new_bytes } = self;
+        assert!(!parts.is_empty(), "a backup has its origin");
+        CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
+        let manifest = Manifest { time, cluster, parts, missing };
+        for name in (1..).map(|number| name(&manifest.time, number)) {
+            // Another backup may have been begun in the same second.
+            if write_manifest(&directory, &name, &manifest, format)? {
+                sync_with_parent(directory.path())?;
+                return Ok((
+                    Backup { directory: directory.path().to_owned(), name, manifest },
+                    new_bytes,
+                ));
             }
         }
         unreachable!("a directory has fewer files than there are numbers")
+    }
+}
+
+/// Returns whether the name was free.
+fn write_manifest(
+    directory: &BackupDirectory,
+    name: &str,
+    manifest: &Manifest,
+    format: Format,
+) -> Result<bool, BackupError> {
+    let (path, whole) = (directory.manifest_path(name), directory.whole_manifest_path(name));
+    if format == Format::Parts {
+        return create(directory, &path, &manifest.encode());
+    }
+    if !create(directory, &whole, &manifest.encode())? {
+        return Ok(false);
+    }
+    sync_directory(directory.path())?;
+    let is_created = create(directory, &path, &manifest.encode_extract())?;
+    if !is_created {
+        fs::remove_file(&whole).map_err(io_error("remove", whole))?;
+    }
+    Ok(is_created)
+}
+
+/// Writes a file, unless there is one at this path. Returns whether it did.
+fn create(directory: &BackupDirectory, path: &Path, text: &str) -> Result<bool, BackupError> {
+    match prepare(directory.path(), text.as_bytes())?.persist_noclobber(path) {
+        Ok(_) => Ok(true),
+        Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
+        Err(error) => Err(io_error("name", path)(error.error)),
     }
 }
 

@@ -3,7 +3,7 @@
 //! A key space exists as long as its group does. `docs/format/groups.md` has the bytes of its record.
 
 use crate::records::{PutIfUnchanged, damaged};
-use crate::{GroupRecords, GroupState, NewGroup, NoNewGroup, Replicas};
+use crate::{GroupRecord, GroupRecords, GroupState, NewGroup, NoNewGroup, Replicas};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -42,6 +42,8 @@ pub enum KeySpaceRefusal {
     Exists,
     /// Another key space has the port.
     PortTaken,
+    /// The node of this member, or another program on its machine, uses the port.
+    PortInUse(StoreId),
     /// There is no such key space.
     NotFound,
     /// Its group cannot be created.
@@ -50,6 +52,18 @@ pub enum KeySpaceRefusal {
     MemberSilent,
     /// The cluster's version is too old: members may run a release without key spaces.
     OldCluster,
+    /// The cluster's version is too old for a restore into the running cluster.
+    OldClusterForRestore,
+    /// The node is restoring as many key spaces as it may.
+    TooManyRestores,
+    /// The records to be restored are not the whole state of a key space.
+    BadBackup,
+    /// The cluster gave the restore up, because it could not reach the node that carried it out.
+    RestoreGivenUp,
+    /// No replica can confirm that it has every write.
+    Unavailable,
+    /// The members that store it run a release that cannot send it to another member.
+    OldHosts,
 }
 
 impl fmt::Display for KeySpaceRefusal {
@@ -62,6 +76,35 @@ impl fmt::Display for KeySpaceRefusal {
             Self::BadPort => write!(f, "a port is a number from 1 to 65535"),
             Self::Exists => write!(f, "there is a key space with this name: choose another one"),
             Self::PortTaken => write!(f, "another key space has this port: choose a free one"),
+            Self::PortInUse(member) => write!(
+                f,
+                "member {:x} cannot listen on this port, because its node or another program uses it, or \
+                 because it is privileged: choose another one",
+                member.0
+            ),
+            Self::OldClusterForRestore => write!(
+                f,
+                "a restore into a running cluster needs cluster version 3: run `synod cluster upgrade` first"
+            ),
+            Self::TooManyRestores => {
+                write!(f, "the member is restoring other key spaces: try again when one has ended")
+            }
+            Self::BadBackup => write!(
+                f,
+                "the data is not a complete key space: check the backup with `synod backup verify`"
+            ),
+            Self::RestoreGivenUp => write!(
+                f,
+                "the cluster lost contact with the member and gave the restore up: try again"
+            ),
+            Self::Unavailable => write!(
+                f,
+                "the key space has no leader: `synod keyspace list` shows which of its replicas are down"
+            ),
+            Self::OldHosts => write!(
+                f,
+                "the members that store the key space run an older release: upgrade one of them"
+            ),
             Self::NotFound => write!(f, "there is no key space with this name"),
             Self::NoGroup(reason) => reason.fmt(f),
             Self::MemberSilent => {
@@ -122,6 +165,87 @@ impl KeySpaces {
         voting: usize,
         reachable: &BTreeSet<StoreId>,
     ) -> Result<NewGroup, KeySpaceRefusal> {
+        self.check_free(name, port)?;
+        let new = self.groups.create(Replicas::Few, voting, reachable);
+        let NewGroup { group, change } = new.map_err(KeySpaceRefusal::NoGroup)?;
+        let change = self.with_record(change, name, &KeySpaceRecord { group, port, quota_bytes });
+        Ok(NewGroup { group, change })
+    }
+
+    /// Decides on the group into which `founder` restores a key space. The key space exists from
+    /// [`KeySpaces::end_restore`] on, so clients never see a part of it, or a single replica.
+    ///
+    /// # Errors
+    /// As [`KeySpaces::create`].
+    pub fn begin_restore(
+        &self,
+        (name, port): (&str, u16),
+        founder: StoreId,
+        voting: usize,
+        reachable: &BTreeSet<StoreId>,
+    ) -> Result<NewGroup, KeySpaceRefusal> {
+        self.check_free(name, port)?;
+        self.groups.create_restoring(founder, voting, reachable).map_err(KeySpaceRefusal::NoGroup)
+    }
+
+    /// The command that gives a restored group its name; `None` until the group has reached its hosts.
+    ///
+    /// # Errors
+    /// The name or the port was taken meanwhile, or the group was given up.
+    pub fn end_restore(
+        &self,
+        name: &str,
+        record: &KeySpaceRecord,
+    ) -> Result<Option<Command>, KeySpaceRefusal> {
+        let group = self.groups.get(record.group).filter(|it| it.state != GroupState::Deleted);
+        let group = group.ok_or(KeySpaceRefusal::RestoreGivenUp)?;
+        self.check_free(name, record.port)?;
+        if group.state != GroupState::Running || group.is_moving() {
+            return Ok(None);
+        }
+        let restored = GroupRecord { is_restoring: false, ..group.clone() };
+        let change = self.groups.replacement(record.group, &restored);
+        Ok(Some(self.with_record(change, name, record).command()))
+    }
+
+    /// The command that records a key space whose whole state `store` has, in a new cluster of this one member.
+    ///
+    /// # Errors
+    /// The name, the port or the group is invalid or taken.
+    pub fn restored_on(
+        &self,
+        store: StoreId,
+        name: &str,
+        record: &KeySpaceRecord,
+    ) -> Result<Command, KeySpaceRefusal> {
+        self.check_free(name, record.port)?;
+        if record.group < GroupId::FIRST_CREATED || self.groups.get(record.group).is_some() {
+            return Err(KeySpaceRefusal::BadBackup);
+        }
+        let founding = GroupRecord::founding([store].into(), Some([store].into()));
+        let group = GroupRecord { state: GroupState::Running, ..founding };
+        let change =
+            PutIfUnchanged::default().and_put(GroupRecord::key(record.group), group.encode());
+        Ok(self.with_record(change, name, record).command())
+    }
+
+    /// Adds the record to a change. Another key space with the same name or port may be created at the same time.
+    fn with_record(
+        &self,
+        change: PutIfUnchanged,
+        name: &str,
+        record: &KeySpaceRecord,
+    ) -> PutIfUnchanged {
+        change
+            .only_if_unchanged(KeyRange::prefix(PREFIX), self.changed)
+            .and_put(key(name), record.encode())
+    }
+
+    /// Checks that a new key space can have this name and port, as far as the records show.
+    ///
+    /// # Errors
+    /// One of them is invalid or taken.
+    pub fn check_free(&self, name: &str, port: u16) -> Result<(), KeySpaceRefusal> {
         let may_be_in_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         if !(1..=KEY_SPACE_NAME_BYTES_MAX).contains(&name.len())
             || !name.bytes().all(may_be_in_name)
@@ -137,14 +261,7 @@ impl KeySpaces {
         if self.iter().any(|(_, other, _)| other.port == port) {
             return Err(KeySpaceRefusal::PortTaken);
         }
-        let new = self.groups.create(Replicas::Few, voting, reachable);
-        let NewGroup { group, change } = new.map_err(KeySpaceRefusal::NoGroup)?;
-        let record = KeySpaceRecord { group, port, quota_bytes };
-        // One with the same port may be created at the same time.
-        let change = change
-            .only_if_unchanged(KeyRange::prefix(PREFIX), self.changed)
-            .and_put(key(name), record.encode());
-        Ok(NewGroup { group, change })
+        Ok(())
     }
 
     /// The command that changes the quota of a key space.
@@ -158,10 +275,7 @@ impl KeySpaces {
     ) -> Result<Command, KeySpaceRefusal> {
         let record = self.get(name).ok_or(KeySpaceRefusal::NotFound)?;
         let record = KeySpaceRecord { quota_bytes, ..record.clone() };
-        let change = PutIfUnchanged::default()
-            .only_if_unchanged(KeyRange::prefix(PREFIX), self.changed)
-            .and_put(key(name), record.encode());
-        Ok(change.command())
+        Ok(self.with_record(PutIfUnchanged::default(), name, &record).command())
     }
 
     /// The command that deletes a key space with its group.

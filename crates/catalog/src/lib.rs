@@ -19,6 +19,7 @@
 //! states of group 0.
 
 mod absences;
+mod health;
 mod key_spaces;
 mod place;
 mod places;
@@ -33,6 +34,7 @@ mod slots;
 mod steps;
 
 pub use absences::Absences;
+pub use health::{ReplicaState, is_available};
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
 pub use place::REPLICAS;
 pub use places::{CAPACITY_MAX, PlaceSettings, Places, ZONE_BYTES_MAX, set_away, set_draining};
@@ -46,4 +48,6 @@ pub use replica_log::{LeftGroup, first_record, new_log};
 pub use service_groups::Service;
 pub use sizes::{group_size, group_sizes, note_size};
 pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
-pub use steps::{Step, WantedMember, keeps_copies, keeps_quorum, next_step};
+pub use steps::{
+    Step, WantedMember, keeps_copies, keeps_quorum, learners_vote, next_demotion, next_step,
+};

@@ -25,6 +25,8 @@ pub struct GroupRecord {
     pub settled: LogIndex,
     /// Who should lead, so that the members share the work.
     pub leader: Option<StoreId>,
+    /// Whether its only founder is filling it from a backup. The group has no name and no clients until then.
+    pub is_restoring: bool,
 }
 
 /// The life of a group.
@@ -74,7 +76,7 @@ impl GroupRecord {
     /// A group to be founded.
     pub(crate) fn founding(founders: BTreeSet<StoreId>, hosts: Option<BTreeSet<StoreId>>) -> Self {
         let state = GroupState::Founding { confirmed: BTreeSet::new() };
-        Self { state, founders, hosts, settled: LogIndex::ZERO, leader: None }
+        Self { state, founders, hosts, settled: LogIndex::ZERO, leader: None, is_restoring: false }
     }
 
     /// The record with other hosts. The leader stays, if it is one of them.
@@ -121,6 +123,8 @@ impl GroupRecord {
         let is_wanted = self.hosts.as_ref().is_none_or(|hosts| hosts.contains(&store));
         let has_moved = self.hosts.is_some() && self.settled > LogIndex::ZERO;
         match (&self.state, holding) {
+            // The restore begins the replica once it has the state: an empty one must never run.
+            (GroupState::Founding { .. }, Holding::Nothing) if self.is_restoring => Duty::Nothing,
             (GroupState::Running, Holding::Left) if self.hosts.is_some() && is_wanted => {
                 Duty::Begin
             }
@@ -182,6 +186,9 @@ impl GroupRecord {
             write_stores(&mut out, hosts);
         }
         out.varint(self.settled.0).u64(self.leader.map_or(0, |leader| leader.0));
+        if self.is_restoring {
+            out.bool(true);
+        }
         out.into_bytes()
     }
 
@@ -205,7 +212,8 @@ impl GroupRecord {
         let settled = if fields.remaining() > 0 { fields.varint()? } else { 0 };
         let leader = if fields.remaining() > 0 { fields.u64()? } else { 0 };
         let leader = Some(StoreId(leader)).filter(|leader| *leader != StoreId::NONE);
-        Ok(Self { state, founders, hosts, settled: LogIndex(settled), leader })
+        let is_restoring = fields.remaining() > 0 && fields.bool()?;
+        Ok(Self { state, founders, hosts, settled: LogIndex(settled), leader, is_restoring })
     }
 }
 
@@ -241,8 +249,9 @@ mod tests {
                       \0\x02\0\0\0\0\0\0\0";
         let confirmed = GroupRecord { leader: Some(StoreId(2)), ..confirmed };
         assert_eq!(confirmed.encode(), bytes.as_slice());
-        let mut longer = bytes.to_vec();
-        longer.push(7);
+        let restoring = GroupRecord { is_restoring: true, ..confirmed.clone() };
+        assert_eq!(restoring.encode(), [bytes.as_slice(), b"\x01"].concat());
+        let longer = [bytes.as_slice(), b"\0\x07"].concat();
         assert_eq!(GroupRecord::decode(Bytes::from(longer)), Ok(confirmed));
         assert_eq!(GroupRecord::key(GroupId(0xa1)), "group/00000000000000a1");
         assert_eq!(GroupRecord::group_of_key(b"group/00000000000000a1"), Some(GroupId(0xa1)));
@@ -273,6 +282,17 @@ mod tests {
     }
 
     #[test]
+    fn a_group_that_is_being_restored_never_begins_empty() {
+        let founding = GroupRecord::founding(stores(&[1]), Some(stores(&[1, 2])));
+        let restoring = GroupRecord { is_restoring: true, ..founding };
+        assert_eq!(restoring.duty(StoreId(1), Holding::Nothing), Duty::Nothing);
+        assert_eq!(restoring.duty(StoreId(2), Holding::Nothing), Duty::Nothing);
+        assert_eq!(restoring.duty(StoreId(1), Holding::Replica), Duty::Confirm);
+        let running = restoring.confirmed_by(StoreId(1)).unwrap();
+        assert_eq!(running.duty(StoreId(2), Holding::Nothing), Duty::Begin);
+    }
+
+    #[test]
     fn a_store_leaves_once_the_group_has_moved_and_may_return() {
         let founding = GroupRecord::founding(stores(&[1]), Some(stores(&[1])));
         let running = founding.confirmed_by(StoreId(1)).unwrap();
@@ -296,6 +316,7 @@ mod tests {
             hosts in prop::option::of(prop::collection::btree_set(1u64..9, 0..5)),
             state in 0..3,
             settled: u64,
+            is_restoring: bool,
             leader in prop::option::of(1u64..9),
         ) -> GroupRecord {
             let set = |ids: BTreeSet<u64>| ids.into_iter().map(StoreId).collect();
@@ -306,7 +327,7 @@ mod tests {
             };
             let settled = LogIndex(settled);
             let leader = leader.map(StoreId);
-            GroupRecord { state, founders: set(founders), hosts: hosts.map(set), settled, leader }
+            GroupRecord { state, founders: set(founders), hosts: hosts.map(set), settled, leader, is_restoring }
         }
     }
 

@@ -167,6 +167,26 @@ impl GroupRecords {
         voting: usize,
         reachable: &BTreeSet<StoreId>,
     ) -> Result<NewGroup, NoNewGroup> {
+        Ok(self.add(&self.new_record(replicas, voting, reachable)?))
+    }
+
+    /// Decides on a group that `founder` fills from a backup. It then moves to its hosts like any other group.
+    pub(crate) fn create_restoring(
+        &self,
+        founder: StoreId,
+        voting: usize,
+        reachable: &BTreeSet<StoreId>,
+    ) -> Result<NewGroup, NoNewGroup> {
+        let placed = self.new_record(Replicas::Few, voting, reachable)?;
+        Ok(self.add(&GroupRecord { founders: [founder].into(), is_restoring: true, ..placed }))
+    }
+
+    fn new_record(
+        &self,
+        replicas: Replicas,
+        voting: usize,
+        reachable: &BTreeSet<StoreId>,
+    ) -> Result<GroupRecord, NoNewGroup> {
         let existing = self.iter().filter(|(_, record)| record.state != GroupState::Deleted);
         if existing.count() >= GROUPS_MAX {
             return Err(NoNewGroup::TooMany);
@@ -178,7 +198,7 @@ impl GroupRecords {
         if reachable.len() < needed {
             return Err(NoNewGroup::MembersAway);
         }
-        let record = match replicas {
+        Ok(match replicas {
             Replicas::Everywhere => GroupRecord::founding(reachable.clone(), None),
             Replicas::Few => {
                 let hosts = better_hosts(&BTreeSet::new(), reachable, reachable, self);
@@ -190,13 +210,16 @@ impl GroupRecords {
                 let record = GroupRecord::founding(hosts.clone(), Some(hosts));
                 GroupRecord { leader, ..record }
             }
-        };
+        })
+    }
+
+    fn add(&self, record: &GroupRecord) -> NewGroup {
         let last = self.groups.last_key_value().map_or(0, |(group, _)| group.0);
         let group = GroupId(last + 1).max(GroupId::FIRST_CREATED);
         let change = PutIfUnchanged::default()
             .only_if_unchanged(GroupRecord::all(), self.revision())
             .and_put(GroupRecord::key(group), record.encode());
-        Ok(NewGroup { group, change })
+        NewGroup { group, change }
     }
 
     /// The command that replaces the record of a group, unless it was written since.
@@ -205,9 +228,15 @@ impl GroupRecords {
     /// If there is no record of the group.
     #[must_use]
     pub fn replace(&self, group: GroupId, record: &GroupRecord) -> Command {
+        self.replacement(group, record).command()
+    }
+
+    pub(crate) fn replacement(&self, group: GroupId, record: &GroupRecord) -> PutIfUnchanged {
         let (_, written) = self.groups[&group];
         let key = GroupRecord::key(group);
-        write_if_unchanged((KeyRange::single(key.clone()), written), key, record.encode())
+        let change =
+            PutIfUnchanged::default().only_if_unchanged(KeyRange::single(key.clone()), written);
+        change.and_put(key, record.encode())
     }
 
     /// The command that deletes a group, or gives up one that is being founded; `None` if there is no such group.

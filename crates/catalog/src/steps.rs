@@ -91,6 +91,24 @@ pub fn next_step(
     if is_settled { Step::Settled } else { Step::Wait }
 }
 
+/// Whether learners of the cluster vote in a group that is on a few `hosts`. Not beside the cluster's only voter: that
+/// cluster works without its learners, and so must its key spaces. `members` are those of the cluster.
+#[must_use]
+pub fn learners_vote(members: &BTreeMap<StoreId, WantedMember>, hosts: &BTreeSet<StoreId>) -> bool {
+    let mut voters = members.iter().filter(|(_, member)| member.has_joined && !member.is_learner);
+    !matches!((voters.next(), voters.next()), (Some((only, _)), None) if hosts.contains(only))
+}
+
+/// The change that takes a vote which a host should not have, in a group that [`next_step`] has settled.
+#[must_use]
+pub fn next_demotion(
+    wanted: &BTreeMap<StoreId, WantedMember>,
+    membership: &Membership,
+) -> Option<Change> {
+    let is_learner = |store: &&StoreId| wanted.get(store).is_some_and(|member| member.is_learner);
+    membership.voters.iter().find(is_learner).copied().map(Change::Demote)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,6 +129,21 @@ mod tests {
             next = next.changed(Change::Promote(store)).unwrap().left();
         }
         next
+    }
+
+    #[test]
+    fn a_key_space_does_not_depend_on_the_learners_of_a_single_voter() {
+        let hosts = |ids: &[u64]| ids.iter().copied().map(StoreId).collect();
+        let (voter, learner, expected) = ((false, true), (true, true), (false, false));
+        let alone = want(&[(1, voter), (2, learner), (3, learner), (4, expected)].into());
+        assert!(!learners_vote(&alone, &hosts(&[1, 2])));
+        assert!(learners_vote(&alone, &hosts(&[2, 3])), "a group needs voters");
+        let two = want(&[(1, voter), (2, learner), (3, voter)].into());
+        assert!(learners_vote(&two, &hosts(&[1, 2, 3])));
+        let both = Membership::of_voters(hosts(&[1, 2]));
+        let change = next_demotion(&alone, &both).unwrap();
+        assert_eq!(change, Change::Demote(StoreId(2)));
+        assert_eq!(next_demotion(&alone, &carry_out(&both, change)), None);
     }
 
     proptest! {

@@ -118,7 +118,10 @@ impl HttpLayer {
 
     /// Writes the metrics on a blocking thread, because it reads files of the system.
     async fn metrics(self) -> Response<Body> {
-        let write = move || page::write(&self.options.metrics, &self.base.as_node());
+        let call = self.base.as_node();
+        // The port of a key space knows no others.
+        let key_spaces = call.access.key_spaces().await.unwrap_or_default();
+        let write = move || page::write(&self.options.metrics, &call, &key_spaces);
         match tokio::task::spawn_blocking(write).await {
             Ok(page) => reply::of(StatusCode::OK, METRICS, page),
             Err(_) => reply::error(StatusCode::SERVICE_UNAVAILABLE, "synod: stopping"),

@@ -1,10 +1,12 @@
 //! Synod's own KeySpaces service: lists, creates and deletes the key spaces of teams.
 
-use crate::errors::failure;
+use crate::errors::{failure, key_space_refused};
 use crate::header;
+use crate::limits::LIST_CATCH_UP_TIMEOUT;
 use crate::proto::synod::keyspace::v1 as pb;
 use crate::service_base::ServiceBase;
-use synod_backend::{Failure, KeySpace, KeySpaceChange, KeySpaceRefusal, Refused};
+use synod_backend::{KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica};
+use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 /// The service.
@@ -17,6 +19,8 @@ impl pb::key_spaces_server::KeySpaces for KeySpaces {
         request: Request<pb::ListRequest>,
     ) -> Result<Response<pb::ListResponse>, Status> {
         let (call, pb::ListRequest {}) = self.0.admit(request)?;
+        // Catches up with group 0 if it can. Without a majority, operators need the list most.
+        let _ = timeout(LIST_CATCH_UP_TIMEOUT, call.access.confirm_rights()).await;
         let list = call.access.key_spaces().await.map_err(failure)?;
         let key_spaces = list.into_iter().map(message).collect();
         let header = Some(header::without_revision(&call));
@@ -28,9 +32,7 @@ impl pb::key_spaces_server::KeySpaces for KeySpaces {
         request: Request<pb::CreateRequest>,
     ) -> Result<Response<pb::CreateResponse>, Status> {
         let (call, pb::CreateRequest { name, port, quota_bytes }) = self.0.admit(request)?;
-        let bad_port = |_| failure(Failure::Refused(Refused::KeySpaces(KeySpaceRefusal::BadPort)));
-        let port = u16::try_from(port).map_err(bad_port)?;
-        let quota_bytes = quota(quota_bytes);
+        let (port, quota_bytes) = (port_number(port)?, quota(quota_bytes));
         let change = KeySpaceChange::Create { name: name.clone(), port, quota_bytes };
         call.access.change_key_spaces(change).await.map_err(failure)?;
         let list = call.access.key_spaces().await.map_err(failure)?;
@@ -62,15 +64,25 @@ impl pb::key_spaces_server::KeySpaces for KeySpaces {
     }
 }
 
-fn quota(bytes: u64) -> Option<u64> {
+pub(crate) fn port_number(port: u32) -> Result<u16, Status> {
+    u16::try_from(port).map_err(|_| key_space_refused(KeySpaceRefusal::BadPort))
+}
+
+pub(crate) fn quota(bytes: u64) -> Option<u64> {
     (bytes > 0).then_some(bytes)
 }
 
 fn message(key_space: KeySpace) -> pb::KeySpace {
+    let replica = |KeySpaceReplica { member, is_up }| pb::Replica { member, is_up };
     pb::KeySpace {
         name: key_space.name,
         client_urls: key_space.client_urls,
         quota_bytes: key_space.quota_bytes.unwrap_or(0),
         used_bytes: key_space.used_bytes,
+        health: Some(pb::Health {
+            is_available: key_space.is_available,
+            replicas: key_space.replicas.into_iter().map(replica).collect(),
+            port_problems: key_space.port_problems,
+        }),
     }
 }

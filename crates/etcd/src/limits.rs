@@ -36,6 +36,15 @@ pub const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// cannot free the space of compacted history. At this speed, 8 GB take two hours.
 pub const BACKUP_BYTES_PER_SECOND_MIN: f64 = 1_048_576.0;
 
+/// How long a list of key spaces waits for the newest state of group 0, before it shows what the member knows.
+pub const LIST_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The longest record of a restored key space, in bytes: more than any entry of a log can write.
+pub const RESTORED_RECORD_BYTES_MAX: usize = 8 << 20;
+
+/// The length of all users and roles of a restored key space, in bytes: hundreds of thousands of them.
+pub const RESTORED_ACCOUNTS_BYTES_MAX: usize = 64 << 20;
+
 /// How much of the key space a snapshot reads at a time, in bytes.
 pub const SNAPSHOT_PAGE_BYTES: usize = 1 << 20;
 

@@ -10,10 +10,11 @@ use crate::shared_status::SharedGroup;
 use std::future::Future;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    AlarmChange, Answer, Backend, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
-    Failure, Identity, InboundStream, KeySpace, KeySpaceChange, Leadership, Member, MemberChange,
-    NodeMetrics, NodeView, Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts,
-    SharedAlarms, Status, Unknown, adds_data,
+    AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent, ClusterVersions,
+    Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange, KeySpaceExport,
+    KeySpaceRestore, Leadership, Member, MemberChange, NodeMetrics, NodeView, Opening, Peers,
+    PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, Unknown,
+    adds_data,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -252,8 +253,20 @@ impl Backend for NodeHandle {
         self.explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
     }
 
-    fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
-        self.list_key_spaces()
+    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
+        self.explained(self.clone().list_key_spaces())
+    }
+
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        self.describe_for_backup().map(Some)
+    }
+
+    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
+        self.explained(self.clone().export_named(name))
+    }
+
+    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
+        self.explained(in_task(self.clone().carry_out_restore(restore)))
     }
 
     fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {

@@ -46,6 +46,8 @@ pub struct NodeConfig {
     pub client_urls: Vec<String>,
     /// On which host clients reach the key spaces of this node; `None` if it is that of `client_urls`.
     pub key_space_host: Option<String>,
+    /// The hosts on which the ports of key spaces are opened. A new key space needs its port free on each.
+    pub key_space_listen_hosts: Vec<String>,
     /// The node's zone and capacity; published to the cluster.
     pub place: PlaceSettings,
     /// The replicas of a member that was away for so long are recreated elsewhere. The same on every node.
@@ -110,6 +112,7 @@ impl NodeConfig {
             peer_urls: Vec::new(),
             client_urls: Vec::new(),
             key_space_host: None,
+            key_space_listen_hosts: Vec::new(),
             place: PlaceSettings::default(),
             repair_after: REPAIR_AFTER_DEFAULT,
             relay_policy: Policy::default(),

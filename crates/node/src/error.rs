@@ -2,6 +2,7 @@
 
 use crate::bootstrap::BootstrapError;
 use crate::identity::IdentityError;
+use crate::recovery::AbsentKeySpace;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
@@ -39,6 +40,8 @@ pub enum StartErrorCause {
     KeySpaceElsewhere(String),
     /// These other members have the key space, too, and were not removed from the cluster.
     KeySpaceShared(Vec<String>),
+    /// Continuing the cluster from this member would lose these key spaces, and the operator has not named them all.
+    KeySpacesWouldBeLost(Vec<AbsentKeySpace>),
     /// The members in group 0 cannot be read.
     Unreadable(String),
     /// The log cannot be opened.
@@ -85,7 +88,7 @@ impl StartError {
             Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
-            Cause::State(_) | Cause::Stopped => false,
+            Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
 }
@@ -116,7 +119,7 @@ impl fmt::Display for StartError {
             Cause::NothingToContinue => write!(
                 f,
                 "the data directory {directory} has no member of a cluster: there is nothing to \
-                 continue"
+                 continue or save"
             ),
             Cause::MajorityAnswers(names) => write!(
                 f,
@@ -134,6 +137,19 @@ impl fmt::Display for StartError {
                  member remove` while this member runs, and try again",
                 names.join(", ")
             ),
+            Cause::KeySpacesWouldBeLost(absent) => {
+                let places: Vec<String> = absent.iter().map(ToString::to_string).collect();
+                let names: Vec<&str> = absent.iter().map(|it| it.name.as_str()).collect();
+                write!(
+                    f,
+                    "continuing from {directory} would lose key spaces of which it has no replica: {}. \
+                     Nothing was changed. Continue from a member that has them, or save each from a stopped \
+                     member with `synod backup create BACKUPS --data-dir DIRECTORY --keyspace NAME`, and run \
+                     `synod recover --data-dir {directory} --confirm --drop-keyspaces {}`",
+                    places.join("; "),
+                    names.join(",")
+                )
+            }
             Cause::Unreadable(text) => write!(f, "the data directory {directory}: {text}"),
             Cause::Log(error) => write!(f, "the log in {directory}: {error}"),
             Cause::LogWrite(error) => write!(f, "the log in {directory}: {error}"),

@@ -13,6 +13,7 @@ use crate::events::EventLog;
 use crate::failure::StopReason;
 use crate::gossip::{Broadcasts, Neighbours};
 use crate::hosting::GroupSettings;
+use crate::key_spaces::LocalKeySpaces;
 use crate::log_thread::LogTask;
 use crate::peer_admission::PeerAdmission;
 use crate::queue::Queue;
@@ -70,6 +71,7 @@ pub(crate) struct HandleShared {
     pub(crate) broadcasts: Broadcasts,
     pub(crate) relay_policy: Policy,
     pub(crate) events: EventLog,
+    pub(crate) key_spaces: LocalKeySpaces,
     /// Counts how often other groups may have to be served.
     pub(crate) serving: watch::Sender<u64>,
 }

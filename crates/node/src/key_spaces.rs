@@ -2,9 +2,17 @@
 //!
 //! Each is a group of its own. `synod-catalog` decides on changes of their records in group 0.
 
+mod export;
+mod free_port;
+mod health;
+mod local;
 mod port;
+mod questions;
 mod relay;
+mod restore;
 
+pub(crate) use export::{accounts_in, backup_source};
+pub(crate) use local::LocalKeySpaces;
 pub use port::KeySpacePort;
 pub use relay::{Introduction, KeySpaceRelay};
 
@@ -14,7 +22,7 @@ use crate::handle::NodeHandle;
 use crate::members::{store_key, store_of_key, unreadable};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_backend::{Backend, Context, Failure, KeySpace, KeySpaceChange, Refused};
+use synod_backend::{Backend, Context, Failure, KeySpaceChange, Refused};
 use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{KeyRange, Range};
@@ -84,20 +92,6 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// See [`Backend::key_spaces`].
-    pub(crate) fn list_key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
-        let spaces = self.read_key_spaces()?;
-        let list = spaces.iter().map(|(name, record, _)| {
-            Ok(KeySpace {
-                name: name.to_owned(),
-                client_urls: self.urls_on(record.port)?.into_iter().map(|(_, url)| url).collect(),
-                quota_bytes: record.quota_bytes,
-                used_bytes: self.size_of(record.group),
-            })
-        });
-        list.collect()
-    }
-
     /// See [`Backend::change_key_spaces`].
     pub(crate) async fn carry_out_on_key_spaces(
         self,
@@ -111,6 +105,8 @@ impl NodeHandle {
             let spaces = self.read_key_spaces()?;
             let (command, founded) = match &change {
                 KeySpaceChange::Create { name, port, quota_bytes } => {
+                    spaces.check_free(name, *port).map_err(refused)?;
+                    self.check_port_is_free(*port).await?;
                     let (voting, reachable) = self.voters(Replicas::Few)?;
                     let settings = (*port, *quota_bytes);
                     let new = spaces.create(name, settings, voting.len(), &reachable);

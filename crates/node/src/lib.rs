@@ -84,6 +84,9 @@ pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
 pub use members::NodeRecord;
 pub use node::Node;
-pub use restore::{FirstMember, History, RestoreError, RestoredCluster, RestoredRecord};
+pub use restore::{
+    FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
+    RestoredState,
+};
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
-pub use synod_transport::PeerTls;
+pub use synod_transport::{ClusterId, PeerTls};

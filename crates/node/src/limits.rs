@@ -203,3 +203,26 @@ pub const EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a restored node waits for listed peers before it first serves alone. Nodes that are started together open
 /// their ports within this time.
 pub const OTHER_RESTORES_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a member may take to report on its replicas. One that is silent for so long counts as down.
+pub const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long the members' reports are reused, so that frequent requests for metrics cost the others little.
+pub const REPORTS_VALID_FOR: Duration = Duration::from_millis(250);
+
+/// The maximum length of a message about replicas, in bytes: a chunk of a state with one record of the largest size, or
+/// a report on every key space.
+pub const REPLICAS_MESSAGE_BYTES_MAX: usize = 16 << 20;
+
+/// How long a port may stay in use before a new key space is refused: the port of one that was just deleted closes sooner.
+pub const PORT_RELEASE_TIMEOUT: Duration = Duration::from_millis(1500);
+
+/// How long a backup waits for a key space to elect a leader; less than a client command's default timeout.
+pub const EXPORT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a chunk of a backup may take between two members. Longer than a client may pause, which is judged by the
+/// member that it asked.
+pub const EXPORT_STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The key spaces that a node restores at a time. Each takes a thread, and the memory of an engine.
+pub const RESTORES_MAX: usize = 4;

@@ -98,6 +98,7 @@ impl Node {
             tasks.spawn("absences", watch_members(handle.clone(), config.repair_after)),
             tasks.spawn("groups", follow_groups(handle.clone(), config.auto_compaction)),
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
+            tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("events", handle.clone().tell_events()),
         ];
         if let Some(host) = &config.key_space_host {

@@ -8,7 +8,12 @@
 //!
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
+//! - A key space of which the member has no replica is dropped only if the operator names it.
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
+
+mod stopped;
+
+pub use stopped::StoppedMember;
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord};
 use crate::cluster_version::ClusterVersion;
@@ -16,14 +21,14 @@ use crate::config::NodeConfig;
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::limits::ANSWER_TIMEOUT;
-use crate::members::{Roster, host_port};
+use crate::members::host_port;
 use crate::random;
 use crate::start::{Data, make_only_voter, newest_membership};
 use std::collections::BTreeMap;
+use std::fmt;
 use std::net::{TcpStream, ToSocketAddrs};
-use synod_catalog::{KeySpaces, LeftGroup};
+use synod_catalog::LeftGroup;
 use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{KeySpace, ReadError, Reader};
 use synod_storage::{GroupLog, RealDisk};
 use synod_transport::ClusterId;
 use tracing::{info, warn};
@@ -38,6 +43,8 @@ pub struct Survivor {
     pub cluster: ClusterId,
     /// How far each group's log reaches. Continue from the member whose log reaches furthest.
     pub groups: Vec<GroupPosition>,
+    /// The key spaces that continuing from this member would lose.
+    pub absent_key_spaces: Vec<AbsentKeySpace>,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
     /// The peer URL that the cluster knows the member by, if any.
@@ -45,16 +52,36 @@ pub struct Survivor {
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupPosition {
     /// The group.
     pub group: GroupId,
+    /// The team's key space that it stores, if it does.
+    pub key_space: Option<String>,
     /// The term of the last entry.
     pub term: u64,
     /// The index of the last entry.
     pub last: LogIndex,
     /// The last entry that the member knows to be committed.
     pub committed: LogIndex,
+}
+
+/// A key space of which a member has no replica.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AbsentKeySpace {
+    /// Its name.
+    pub name: String,
+    /// The names of the other members that have one, as far as this one knows.
+    pub hosts: Vec<String>,
+    /// Whether it was moving to these members, so that others may have it instead.
+    pub was_moving: bool,
+}
+
+impl fmt::Display for AbsentKeySpace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = if self.was_moving { "was moving to" } else { "is stored on" };
+        write!(f, "key space {} {place} {}", self.name, self.hosts.join(", "))
+    }
 }
 
 /// Another member of the cluster.
@@ -80,16 +107,9 @@ impl Survivor {
 /// # Errors
 /// The directory has no member of a cluster, is in use, or is damaged.
 pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
-    let data = Data::open(config)?;
-    let Some(record) = data.identity.identity().bootstrap.clone() else {
-        return Err(StartErrorCause::NothingToContinue);
-    };
-    for group in [GroupId::META, GroupId::DEFAULT] {
-        if !data.groups.contains_key(&group) {
-            return Err(StartErrorCause::LogLost(group));
-        }
-    }
-    let roster = Roster::read(&record, &meta(&data)?).map_err(unreadable)?;
+    let member = StoppedMember::open(config)?;
+    let (data, roster) = (&member.data, member.roster()?);
+    let key_spaces = member.source()?.key_spaces;
     let own = data.identity.identity().store;
     let itself = roster.members.get(&own).map(|member| &member.node);
     let itself = itself.or_else(|| roster.removed.get(&own));
@@ -106,6 +126,7 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
         let last = log.entries.last();
         GroupPosition {
             group: *group,
+            key_space: key_spaces.iter().find(|it| it.group == *group).map(|it| it.name.clone()),
             term: last.map_or(log.snapshot.ballot, |entry| entry.ballot).round,
             last: last.map_or(log.snapshot.index, |entry| entry.index),
             committed: log.hard_state.committed.max(log.snapshot.index),
@@ -113,25 +134,8 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
     };
     let groups = data.groups.iter().filter(|(_, log)| LeftGroup::in_log(log).is_none());
     let groups = groups.map(position).collect();
-    Ok(Survivor { cluster: record.cluster, groups, others: others.collect(), peer_url })
-}
-
-fn unreadable(error: ReadError) -> StartErrorCause {
-    StartErrorCause::Unreadable(error.to_string())
-}
-
-/// The state of group 0 after the whole log, committed or not: this member may not know yet what is. Nothing of it is
-/// written to the disk.
-fn meta(data: &Data) -> Result<Reader, StartErrorCause> {
-    let log = &data.groups[&GroupId::META];
-    let engine = data.engines.of(GroupId::META).map_err(StartErrorCause::Engine)?;
-    let opened = KeySpace::open(engine, GroupId::META, log.generation);
-    let mut meta = opened.map_err(StartErrorCause::State)?;
-    let applied = meta.applied();
-    for entry in log.entries.iter().filter(|entry| entry.index > applied) {
-        meta.apply(entry).map_err(StartErrorCause::State)?;
-    }
-    Ok(meta.reader())
+    let (cluster, absent_key_spaces) = (member.record.cluster, member.absent_key_spaces()?);
+    Ok(Survivor { cluster, groups, absent_key_spaces, others: others.collect(), peer_url })
 }
 
 fn answers(url: &str) -> bool {
@@ -139,15 +143,23 @@ fn answers(url: &str) -> bool {
     addresses.any(|address| TcpStream::connect_timeout(&address, ANSWER_TIMEOUT).is_ok())
 }
 
-/// Continues the cluster from the member in a data directory, and returns the id of the new cluster.
+/// Continues the cluster from the member in a data directory, and returns the id of the new cluster. `dropped` names
+/// the key spaces that may be lost by it.
 ///
 /// # Errors
-/// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost.
-pub fn continue_alone(config: &NodeConfig) -> Result<ClusterId, StartErrorCause> {
+/// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost, and
+/// [`StartErrorCause::KeySpacesWouldBeLost`].
+pub fn continue_alone(
+    config: &NodeConfig,
+    dropped: &[String],
+) -> Result<ClusterId, StartErrorCause> {
     let survivor = survey(config)?;
     if survivor.has_majority() {
         let answering = survivor.others.into_iter().filter(|other| other.answers);
         return Err(StartErrorCause::MajorityAnswers(answering.map(|other| other.name).collect()));
+    }
+    if survivor.absent_key_spaces.iter().any(|absent| !dropped.contains(&absent.name)) {
+        return Err(StartErrorCause::KeySpacesWouldBeLost(survivor.absent_key_spaces));
     }
     let mut data = Data::open(config)?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
@@ -182,24 +194,13 @@ pub fn continue_alone(config: &NodeConfig) -> Result<ClusterId, StartErrorCause>
 /// # Errors
 /// [`StartErrorCause::KeySpaceElsewhere`] and [`StartErrorCause::KeySpaceShared`].
 pub fn continue_key_space(config: &NodeConfig, name: &str) -> Result<(), StartErrorCause> {
-    let mut data = Data::open(config)?;
-    let record = data.identity.identity().bootstrap.clone();
-    let record = record.ok_or(StartErrorCause::NothingToContinue)?;
-    if !data.groups.contains_key(&GroupId::META) {
-        return Err(StartErrorCause::LogLost(GroupId::META));
-    }
-    let meta = meta(&data)?;
-    let key_spaces = KeySpaces::read(&meta).map_err(unreadable)?;
+    let member = StoppedMember::open(config)?;
     let elsewhere = || StartErrorCause::KeySpaceElsewhere(name.to_owned());
-    let group = key_spaces.get(name).ok_or_else(elsewhere)?.group;
-    let has_data = |log: &GroupLog| LeftGroup::in_log(log).is_none() && log.is_complete();
-    let log = data.groups.remove(&group).filter(has_data);
-    let log = log.ok_or_else(elsewhere)?;
+    let key_spaces = member.source()?.key_spaces;
+    let group = key_spaces.iter().find(|it| it.name == name).ok_or_else(elsewhere)?.group;
+    let log = member.replica(group).ok_or_else(elsewhere)?.clone();
+    let (roster, mut data) = (member.roster()?, member.data);
     let (own, membership) = (data.identity.identity().store, newest_membership(&log));
-    if !membership.stores().any(|store| store == own) {
-        return Err(elsewhere());
-    }
-    let roster = Roster::read(&record, &meta).map_err(unreadable)?;
     let others = membership.stores().filter(|store| *store != own);
     let others = others.filter_map(|store| Some(roster.members.get(&store)?.node.name.clone()));
     let others: Vec<String> = others.collect();
@@ -219,7 +220,7 @@ pub(crate) fn continue_once(config: &NodeConfig) -> Result<(), StartErrorCause> 
     let identity = IdentityFile::peek(&disk).map_err(StartErrorCause::Identity)?;
     let Some(record) = identity.and_then(|identity| identity.bootstrap) else { return Ok(()) };
     if record.continues == ClusterId::NONE {
-        return continue_alone(config).map(drop);
+        return continue_alone(config, &[]).map(drop);
     }
     warn!(cluster = %record.cluster, "this node has continued its cluster before: remove --force-new-cluster");
     Ok(())

@@ -1,4 +1,4 @@
-//! Creates the data directory of a new cluster whose key space begins with the state of a backup.
+//! Creates the data directory of a new cluster whose key spaces begin with the states of a backup.
 //!
 //! The cluster has one member and a new id. Further members join it as they join any other.
 //!
@@ -14,24 +14,29 @@ mod error;
 mod history;
 mod state;
 
+pub(crate) use accounts::account_commands;
 pub use error::RestoreError;
 pub use history::History;
-pub use state::RestoredRecord;
+pub(crate) use state::import_state;
+pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
 
-use crate::bootstrap::{BootstrapMember, BootstrapRecord};
+use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};
 use crate::cluster_version::ClusterVersion;
+use crate::engines::Engines;
 use crate::identity::{Identity, IdentityFile};
-use crate::paths::{ENGINE_DIRECTORY, LOG_DIRECTORY};
+use crate::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
 use crate::random;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use synod_auth::Accounts;
+use synod_auth::{Accounts, Realm};
 use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId};
+use synod_mvcc::KeySpace;
 use synod_storage::{
-    DirectoryLock, Disk, Engine, Generation, Log, LogIdentity, LogOptions, LsmEngine, LsmOptions,
-    RealDisk, Record,
+    DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, OPEN_FILES_DEFAULT, RealDisk,
+    Record,
 };
 use synod_transport::ClusterId;
 
@@ -54,6 +59,17 @@ pub struct FirstMember {
     pub peer_url: String,
     /// The users, roles and rights of the cluster.
     pub accounts: Accounts,
+    /// The backup, by which other restores of it are recognized.
+    pub restored_from: RestoredFrom,
+}
+
+/// A directory that is being filled.
+struct Filling {
+    store: StoreId,
+    engines: Engines,
+    meta: KeySpace,
+    /// The last entry that the state of each group contains, except for group 0.
+    applied: BTreeMap<GroupId, LogIndex>,
 }
 
 /// A cluster that was created from a backup.
@@ -66,11 +82,11 @@ pub struct RestoredCluster {
 }
 
 impl FirstMember {
-    /// Creates the data directory with the state that `import` writes to the engine. After an error the
+    /// Creates the data directory with the states that `import` writes. After an error the
     /// directory is empty again.
     fn create(
         &self,
-        import: impl FnOnce(&Arc<dyn Engine>) -> Result<LogIndex, RestoreError>,
+        import: impl FnOnce(&mut Filling) -> Result<(), RestoreError>,
     ) -> Result<RestoredCluster, RestoreError> {
         let root = &self.data_directory;
         check_empty(root)?;
@@ -81,7 +97,7 @@ impl FirstMember {
         check_empty(root)?;
         let created = self.fill(disk, record, import);
         if created.is_err() {
-            for directory in [LOG_DIRECTORY, ENGINE_DIRECTORY] {
+            for directory in [LOG_DIRECTORY, ENGINE_DIRECTORY, GROUPS_DIRECTORY] {
                 // Without an identity, what remains is refused by every node.
                 let _ = fs::remove_dir_all(root.join(directory));
             }
@@ -93,7 +109,7 @@ impl FirstMember {
         &self,
         disk: Arc<dyn Disk>,
         bootstrap: BootstrapRecord,
-        import: impl FnOnce(&Arc<dyn Engine>) -> Result<LogIndex, RestoreError>,
+        import: impl FnOnce(&mut Filling) -> Result<(), RestoreError>,
     ) -> Result<RestoredCluster, RestoreError> {
         let (cluster, store) = (bootstrap.cluster, bootstrap.members[0].store);
         let log_identity =
@@ -101,18 +117,22 @@ impl FirstMember {
         let options = LogOptions::default();
         let (mut log, _) = Log::open(Arc::clone(&disk), LOG_DIRECTORY, options, log_identity)
             .map_err(|error| RestoreError::Log(error.to_string()))?;
-        let engine = self.data_directory.join(ENGINE_DIRECTORY);
-        let engine = LsmEngine::open(&engine, &LsmOptions::default());
-        let engine: Arc<dyn Engine> = Arc::new(engine.map_err(RestoreError::engine)?);
-        let applied = import(&engine)?;
-        let accounts = accounts::write(&engine, &self.accounts)?;
+        let engines = Engines::open(&self.data_directory, OPEN_FILES_DEFAULT)
+            .map_err(RestoreError::engine)?;
+        let engine = engines.of(GroupId::META).map_err(RestoreError::engine)?;
+        let meta = KeySpace::open(Arc::clone(&engine), GroupId::META, GENERATION)
+            .map_err(RestoreError::engine)?;
+        let mut filling = Filling { store, engines, meta, applied: BTreeMap::new() };
+        import(&mut filling)?;
+        filling.write_accounts(Realm::Cluster, &self.accounts)?;
+        filling.applied.insert(GroupId::META, filling.meta.applied());
         engine.flush().map_err(RestoreError::engine)?;
-        let first = |group, index| {
+        let first = |(group, index)| {
             let membership = bootstrap.membership();
             let meta = SnapshotMeta { index, ballot: Ballot::ZERO, membership };
             Record::Install(group, meta, GENERATION)
         };
-        let records = [first(GroupId::META, accounts), first(GroupId::DEFAULT, applied)];
+        let records = filling.applied.into_iter().map(first).collect::<Vec<_>>();
         log.append(&records)
             .and_then(|_| log.sync())
             .map_err(|error| RestoreError::Log(error.to_string()))?;
@@ -123,7 +143,8 @@ impl FirstMember {
             name: self.name.clone(),
             cluster_version: bootstrap.cluster_version,
             bootstrap: Some(bootstrap),
-            installed: true,
+            // Until the node has made sure that no listed peer is another restore.
+            installed: false,
             starts: Vec::new(),
         };
         IdentityFile::create(disk, identity).map_err(RestoreError::Identity)?;
@@ -144,7 +165,7 @@ impl FirstMember {
             // The lost cluster may still run elsewhere, as the source of a copy.
             continues: ClusterId::NONE,
             absent: Vec::new(),
-            restored_from: None,
+            restored_from: Some(self.restored_from),
         };
         // What cannot be decoded must not be written.
         BootstrapRecord::decode(record.encode()).map_err(RestoreError::Member)

@@ -28,6 +28,7 @@ use crate::handle::{HandleShared, NodeHandle};
 use crate::hosting::GroupSettings;
 use crate::identity::IdentityFile;
 use crate::join;
+use crate::key_spaces::LocalKeySpaces;
 use crate::limits::{INTENTS_MET_MAX, REQUESTS_IN_FLIGHT_MAX};
 use crate::log_thread::LogThread;
 use crate::node::{Node, ThreadInputs, Threads};
@@ -43,7 +44,7 @@ use crate::stop_signal::StopSignal;
 use crate::streams::Streams;
 use crate::transactions::Transactions;
 pub(crate) use data::{BOOTSTRAP_GROUPS, Data};
-pub(crate) use only_voter::{make_only_voter, newest_membership};
+pub(crate) use only_voter::{has_replica, make_only_voter, newest_membership};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -301,6 +302,7 @@ impl Parts {
                 broadcasts: Broadcasts::default(),
                 relay_policy: self.config.relay_policy,
                 events: EventLog::default(),
+                key_spaces: LocalKeySpaces::new(self.config.key_space_listen_hosts.clone()),
                 serving: watch::Sender::new(0),
             }),
         };

@@ -75,6 +75,7 @@ impl Exit {
             | StartErrorCause::NothingToContinue
             | StartErrorCause::MajorityAnswers(_)
             | StartErrorCause::KeySpaceElsewhere(_)
+            | StartErrorCause::KeySpacesWouldBeLost(_)
             | StartErrorCause::KeySpaceShared(_) => Self::CannotStart,
             StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Self::Refused,
             StartErrorCause::Stopped | StartErrorCause::System(_) => Self::Other,

@@ -6,10 +6,8 @@ use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use synod_node::identity::IdentityFile;
-use synod_node::recovery::{Survivor, continue_alone, continue_key_space, survey};
-use synod_node::{NodeConfig, StartError, StartErrorCause};
-use synod_storage::RealDisk;
+use synod_node::recovery::{StoppedMember, Survivor, continue_alone, continue_key_space, survey};
+use synod_node::{StartError, StartErrorCause};
 
 pub(crate) const HELP: &str = "\
 Stop the member's node first. Without --confirm, the command only shows what the member has. Run it on
@@ -20,7 +18,13 @@ With --confirm, the member becomes the only one of a new cluster, and keeps all 
 node, and add new members with `synod member add`. Empty the data directories of the other old members:
 they can neither join with them nor return to their cluster.
 
-A key space has copies on three members, and can lose two of them while the cluster still works. Remove
+A member may have no replica of some key spaces. The command names them and the members that have them,
+and continues only if --drop-keyspaces names them all. Save them first, and empty no directory before
+they are restored:
+  synod backup create /mnt/backups --data-dir OTHER_SURVIVOR --keyspace orders
+  synod backup restore /mnt/backups --keyspace orders      # once the new cluster runs
+
+A key space has replicas on three members, and can lose two of them while the cluster still works. Remove
 the lost members with `synod member remove`. Then stop the third member, run the command there with
 --keyspace and --confirm, and start it again.";
 
@@ -38,6 +42,16 @@ pub(crate) struct RecoverFlags {
     /// Continue the cluster, or the key space, from this member
     #[arg(long)]
     confirm: bool,
+
+    /// Continue although these key spaces are lost by it, because this member has no replica of them
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        requires = "confirm",
+        conflicts_with = "keyspace"
+    )]
+    drop_keyspaces: Vec<String>,
 }
 
 pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
@@ -53,42 +67,39 @@ pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
 }
 
 fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
-    if !flags.data_dir.is_dir() {
-        return Err(StartErrorCause::NothingToContinue);
-    }
-    let disk = RealDisk::open(&flags.data_dir).map_err(StartErrorCause::Directory)?;
-    let identity = IdentityFile::peek(&disk).map_err(StartErrorCause::Identity)?;
-    let identity = identity.ok_or(StartErrorCause::NothingToContinue)?;
-    let config = NodeConfig {
-        consensus: identity.consensus,
-        ..NodeConfig::new(&identity.name, &flags.data_dir)
-    };
+    let config = StoppedMember::config_of(&flags.data_dir)?;
     if let Some(key_space) = &flags.keyspace {
         continue_key_space(&config, key_space)?;
         return Ok(format!(
             "{} continues the key space {key_space}: start its node, and other members will get copies\n",
-            identity.name
+            config.name
         ));
     }
     if flags.confirm {
-        let cluster = continue_alone(&config)?;
+        let cluster = continue_alone(&config, &flags.drop_keyspaces)?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
              `synod member add`\n",
-            identity.name
+            config.name
         ));
     }
-    Ok(describe(&identity.name, &survey(&config)?))
+    Ok(describe(&config.name, &survey(&config)?))
 }
 
 fn describe(name: &str, survivor: &Survivor) -> String {
     let mut text = format!("member {name} of cluster {}\n\n", survivor.cluster);
-    text.push_str("GROUP  LAST TERM  LAST INDEX  KNOWN TO BE COMMITTED\n");
+    text.push_str("GROUP  LAST TERM  LAST INDEX  KNOWN TO BE COMMITTED  KEY SPACE\n");
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
-        let _ = writeln!(text, "{id:<5}  {term:<9}  {:<10}  {}", group.last.0, group.committed.0);
+        let (last, committed) = (group.last.0, group.committed.0);
+        let key_space = group.key_space.as_deref().unwrap_or_default();
+        let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
+        let _ = writeln!(text, "{}", line.trim_end());
     }
     text.push('\n');
+    for absent in &survivor.absent_key_spaces {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
+    }
     for other in &survivor.others {
         let state = if other.answers { "answers" } else { "does not answer" };
         let _ = writeln!(text, "{} {state}", other.name);

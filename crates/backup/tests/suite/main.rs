@@ -2,16 +2,19 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+mod origins;
+
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use synod_backup::{
-    Backup, BackupDirectory, BackupError, ChunkName, Record, Removed, Source, Verifier,
+    Backup, BackupDirectory, BackupError, ChunkName, Cluster, Format, Record, Removed, Source,
+    Verifier,
 };
 
-const SOURCE: Source = Source { cluster: 0xc1, group: 1, applied: 70, revision: 60 };
+const SOURCE: Source = Source { group: 1, applied: 70, revision: 60 };
 
 /// Records of 1,000 bytes, about 4 MB together, which no chunk has room for.
 fn records() -> BTreeMap<Bytes, Bytes> {
@@ -24,9 +27,10 @@ fn records() -> BTreeMap<Bytes, Bytes> {
 
 fn write(directory: &BackupDirectory, records: &BTreeMap<Bytes, Bytes>) -> (Backup, u64) {
     let mut writer = directory.begin().unwrap();
-    records.iter().for_each(|(key, value)| writer.add(key.clone(), value).unwrap());
-    writer.set_accounts(&users()).unwrap();
-    writer.finish(SOURCE).unwrap()
+    let mut part = writer.part();
+    records.iter().for_each(|(key, value)| part.add(key.clone(), value).unwrap());
+    part.finish(SOURCE, None, &users()).unwrap();
+    writer.finish(Cluster { id: 0xc1, ..Cluster::default() }, Format::AlsoForOlderReleases).unwrap()
 }
 
 fn users() -> Vec<Record> {
@@ -34,7 +38,12 @@ fn users() -> Vec<Record> {
 }
 
 fn read(backup: &Backup) -> BTreeMap<Bytes, Bytes> {
-    backup.records().collect::<Result<Vec<Record>, _>>().unwrap().into_iter().collect()
+    backup
+        .records(backup.manifest().first())
+        .collect::<Result<Vec<Record>, _>>()
+        .unwrap()
+        .into_iter()
+        .collect()
 }
 
 /// All files below a directory that have a content.
@@ -58,7 +67,7 @@ fn problems(directory: &BackupDirectory) -> Vec<PathBuf> {
         BackupError::Damaged { path, .. } => path,
         other => panic!("{other}"),
     };
-    let opened = directory.open(None);
+    let opened = directory.newest_cluster();
     opened
         .map_or_else(|error| vec![error], |backup| Verifier::default().verify(&backup))
         .into_iter()
@@ -73,17 +82,18 @@ fn a_second_backup_stores_only_what_changed() {
     let mut records = records();
     let (first, new_bytes) = write(&directory, &records);
     assert_eq!(new_bytes, first.manifest().bytes());
-    assert!(first.manifest().chunks.len() > 3, "{:?}", first.manifest());
+    assert!(first.manifest().first().chunks.len() > 3, "{:?}", first.manifest());
     let before = records.clone();
     records.insert(Bytes::from_static(&[0, 0, 7, 7, 7]), Bytes::from_static(b"new"));
 
     let (second, new_bytes) = write(&directory, &records);
-    let shared = |name| first.manifest().chunks.contains(name);
-    let new: Vec<_> = second.manifest().chunks.iter().filter(|name| !shared(name)).collect();
+    let shared = |name| first.manifest().first().chunks.contains(name);
+    let new: Vec<_> =
+        second.manifest().first().chunks.iter().filter(|name| !shared(name)).collect();
     assert!(new.len() <= 2, "{new:?}");
     assert_eq!(new_bytes, new.iter().map(|name| name.length()).sum::<u64>());
     assert_eq!(directory.list().unwrap(), [first.name(), second.name()]);
-    assert_eq!(directory.open(None).unwrap().name(), second.name());
+    assert_eq!(directory.newest_cluster().unwrap().name(), second.name());
     assert_eq!((read(&first), read(&second)), (before, records));
 }
 
@@ -126,10 +136,12 @@ fn an_interrupted_backup_is_not_listed_and_harms_no_other() {
     let mut changed = records();
     changed.values_mut().for_each(|value| *value = Bytes::from_static(b"other"));
     let mut writer = directory.begin().unwrap();
+    let mut part = writer.part();
     for (key, value) in records().iter().map(|(key, value)| (key, [value, &b"x"[..]].concat())) {
-        writer.add(key.clone(), &value).unwrap();
+        part.add(key.clone(), &value).unwrap();
     }
-    assert!(writer.new_bytes() > 1_000_000, "it has written chunks");
+    let written = files(&root.path().join("chunks")).len();
+    assert!(written > first.manifest().first().chunks.len() + 3, "it has written chunks");
     drop(writer);
     assert_eq!(directory.list().unwrap(), [first.name()]);
     assert_eq!(problems(&directory), Vec::<PathBuf>::new());
@@ -140,11 +152,11 @@ fn a_damaged_chunk_is_replaced_by_the_next_backup_that_has_it() {
     let root = tempfile::tempdir().unwrap();
     let directory = BackupDirectory::at(root.path());
     let (first, _) = write(&directory, &records());
-    let chunk = root.path().join(first.manifest().chunks[1].path());
+    let chunk = root.path().join(first.manifest().first().chunks[1].path());
     fs::write(&chunk, "damage").unwrap();
     assert_eq!(Verifier::default().verify(&first).len(), 1);
     let (_, new_bytes) = write(&directory, &records());
-    assert_eq!(new_bytes, first.manifest().chunks[1].length());
+    assert_eq!(new_bytes, first.manifest().first().chunks[1].length());
     assert!(Verifier::default().verify(&first).is_empty());
 }
 
@@ -169,14 +181,14 @@ fn old_backups_are_removed_with_the_chunks_that_no_other_has() {
     let removed = keep(1).unwrap();
     assert_eq!(removed.backups, [backups[0].name(), backups[1].name()]);
     let last = &backups[2];
-    assert_eq!(last.accounts().unwrap(), users());
-    let is_old = |chunk: &&ChunkName| !last.manifest().chunks.contains(chunk);
+    assert_eq!(last.accounts(last.manifest().first()).unwrap(), users());
+    let is_old = |chunk: &&ChunkName| !last.manifest().first().chunks.contains(chunk);
     let old: BTreeSet<_> =
-        backups.iter().flat_map(|one| &one.manifest().chunks).filter(is_old).collect();
+        backups.iter().flat_map(|one| &one.manifest().first().chunks).filter(is_old).collect();
     assert_eq!(removed.bytes, old.iter().map(|chunk| chunk.length()).sum::<u64>());
     assert_eq!(directory.list().unwrap(), [last.name()]);
     assert!(Verifier::default().verify(last).is_empty());
-    let manifest = last.manifest();
+    let manifest = last.manifest().first();
     let distinct: BTreeSet<_> = manifest.chunks.iter().chain(&manifest.accounts).collect();
     assert_eq!(files(&root.path().join("chunks")).len(), distinct.len());
 
@@ -190,17 +202,18 @@ fn old_backups_are_removed_with_the_chunks_that_no_other_has() {
 #[test]
 fn a_backup_of_the_first_release_with_backups_is_read_and_written_as_it_was() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
-    let backup = BackupDirectory::at(golden).open(None).unwrap();
+    let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     assert!(Verifier::default().verify(&backup).is_empty());
     let root = tempfile::tempdir().unwrap();
     let (again, _) = write(&BackupDirectory::at(root.path()), &read(&backup));
-    assert_eq!(again.manifest().chunks, backup.manifest().chunks);
+    assert_eq!(again.manifest().first().chunks, backup.manifest().first().chunks);
 }
 
 #[test]
 fn records_out_of_order_are_refused() {
     let root = tempfile::tempdir().unwrap();
     let mut writer = BackupDirectory::at(root.path()).begin().unwrap();
+    let mut writer = writer.part();
     writer.add(Bytes::from_static(b"b"), b"").unwrap();
     for key in ["b", "a"] {
         assert!(matches!(writer.add(key.into(), b""), Err(BackupError::OutOfOrder)));

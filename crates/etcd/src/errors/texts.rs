@@ -24,11 +24,20 @@ pub fn campaign_lost() -> Status {
 #[must_use]
 pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
     let code = match reason {
-        KeySpaceRefusal::BadName | KeySpaceRefusal::BadPort => Code::InvalidArgument,
-        KeySpaceRefusal::Exists | KeySpaceRefusal::PortTaken => Code::AlreadyExists,
+        KeySpaceRefusal::BadName | KeySpaceRefusal::BadPort | KeySpaceRefusal::BadBackup => {
+            Code::InvalidArgument
+        }
+        KeySpaceRefusal::Exists | KeySpaceRefusal::PortTaken | KeySpaceRefusal::PortInUse(_) => {
+            Code::AlreadyExists
+        }
         KeySpaceRefusal::NotFound => Code::NotFound,
         KeySpaceRefusal::NoGroup(_)
         | KeySpaceRefusal::MemberSilent
+        | KeySpaceRefusal::OldClusterForRestore
+        | KeySpaceRefusal::TooManyRestores
+        | KeySpaceRefusal::RestoreGivenUp
+        | KeySpaceRefusal::Unavailable
+        | KeySpaceRefusal::OldHosts
         | KeySpaceRefusal::OldCluster => Code::FailedPrecondition,
     };
     status(code, &format!("synod: {reason}"), true)

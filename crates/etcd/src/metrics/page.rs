@@ -5,15 +5,16 @@ use super::text::Text;
 use super::{Metrics, process, read};
 use crate::ETCD_VERSION;
 use crate::call::Call;
-use synod_backend::Histogram;
+use synod_backend::{Histogram, KeySpace};
 
 /// Writes all counters and the state of the member.
-pub(crate) fn write(metrics: &Metrics, base: &Call) -> String {
+pub(crate) fn write(metrics: &Metrics, base: &Call, key_spaces: &[KeySpace]) -> String {
     let mut text = Text::default();
     write_member(&mut text, base);
     write_log(&mut text, base);
     write_size(&mut text, base);
     write_alarms(&mut text, base);
+    write_key_spaces(&mut text, key_spaces);
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
     process::write(&mut text);
@@ -98,6 +99,29 @@ fn write_size(text: &mut Text, base: &Call) {
         let help = "Revision of the key space on this member.";
         text.single("synod_revision", "gauge", help, revision.0);
     }
+}
+
+fn write_key_spaces(text: &mut Text, key_spaces: &[KeySpace]) {
+    if key_spaces.is_empty() {
+        return;
+    }
+    let mut gauge = |name, help, value: fn(&KeySpace) -> u64| {
+        text.family(name, "gauge", help);
+        key_spaces.iter().for_each(|it| text.sample(name, &[("keyspace", &it.name)], value(it)));
+    };
+    let help = "1 if the key space has a leader and a majority, 0 otherwise.";
+    gauge("synod_keyspace_available", help, |it| it.is_available.into());
+    let help = "Replicas that the key space should have.";
+    gauge("synod_keyspace_replicas", help, |it| it.replicas.len() as u64);
+    let help = "Replicas of the key space that answer and have its data.";
+    gauge("synod_keyspace_replicas_up", help, |it| {
+        it.replicas.iter().filter(|it| it.is_up).count() as u64
+    });
+    let help = "Members that cannot open the port of the key space.";
+    gauge("synod_keyspace_closed_ports", help, |it| it.port_problems.len() as u64);
+    gauge("synod_keyspace_size_bytes", "Size of one replica of the key space.", |it| it.used_bytes);
+    let help = "Quota of the key space; 0 if that of the members counts.";
+    gauge("synod_keyspace_quota_bytes", help, |it| it.quota_bytes.unwrap_or(0));
 }
 
 fn write_port(text: &mut Text, metrics: &Metrics) {

@@ -141,6 +141,8 @@ const ROUTES: &[Route] = &[
     ("grpc.health.v1.Health/Check", &[], Nothing),
     ("grpc.health.v1.Health/Watch", &[], Nothing),
     ("synod.backup.v1.Backup/Export", &[], Root),
+    ("synod.backup.v1.Backup/ExportKeySpace", &[("name", "none")], Root),
+    ("synod.backup.v1.Backup/RestoreKeySpace", &[], Root),
     ("synod.broadcast.v1.Broadcasts/Listen", &[("topic", "news")], Read),
     ("synod.broadcast.v1.Broadcasts/Send", &[("topic", "news")], Write),
     ("synod.cluster.v1.Cluster/Apply", &[], Root),

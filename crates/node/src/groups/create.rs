@@ -9,6 +9,7 @@ use std::fmt;
 use synod_backend::{Backend, Context, Failure, Refused};
 use synod_catalog::{
     GroupRecord, GroupRecords, GroupState, NoNewGroup, Places, REPLICAS, Replicas, Service,
+    learners_vote,
 };
 use synod_consensus::{GroupId, Instant, StoreId};
 use synod_mvcc::Command;
@@ -115,10 +116,17 @@ impl NodeHandle {
     pub(crate) fn wanted_members(&self, group: GroupId) -> Result<Roster, Failure> {
         let mut roster = self.roster().map_err(unreadable)?;
         if let Some(hosts) = self.group_record(group)?.and_then(|record| record.hosts) {
+            let all_vote = learners_vote(&roster.wanted(), &hosts);
             roster.members.retain(|store, _| hosts.contains(store));
-            roster.members.values_mut().for_each(|member| member.learner = false);
+            roster.members.values_mut().for_each(|member| member.learner &= !all_vote);
         }
         Ok(roster)
+    }
+
+    /// Whether this node should vote in a group that it hosts, as far as it can tell.
+    pub(super) fn should_vote(&self, group: GroupId) -> bool {
+        let wanted = self.wanted_members(group).unwrap_or_default();
+        wanted.members.get(&self.store()).is_none_or(|own| !own.learner)
     }
 
     /// The command that gives a group better hosts, if it should have others. `in_group` are its present members.
@@ -188,15 +196,20 @@ impl NodeHandle {
     }
 
     /// Deletes groups whose founding takes too long, because the node that created them has failed, or never ends,
-    /// because a founder was removed.
+    /// because a founder was removed. Returns whether no group is being founded or restored.
     pub(crate) async fn give_up_foundings(
         &self,
         since: &mut BTreeMap<GroupId, Instant>,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let (records, now) = (self.group_records()?, self.shared.clock.now());
         let is_founding = |group: GroupId| {
-            let state = records.get(group).map(|record| &record.state);
-            matches!(state, Some(GroupState::Founding { .. }))
+            records.get(group).is_some_and(|record| match record.state {
+                GroupState::Deleted => false,
+                // A restore may take as long as its node runs.
+                _ if record.is_restoring => !record.founders.iter().all(|it| self.reaches(*it)),
+                GroupState::Founding { .. } => true,
+                GroupState::Running => false,
+            })
         };
         since.retain(|group, _| is_founding(*group));
         let members = self.roster().map_err(unreadable)?.members;
@@ -210,7 +223,8 @@ impl NodeHandle {
                 self.change_meta(&command).await?;
             }
         }
-        Ok(())
+        let mut existing = records.iter().filter(|(_, it)| it.state != GroupState::Deleted);
+        Ok(since.is_empty() && !existing.any(|(_, record)| record.is_restoring))
     }
 
     async fn await_end_of_founding(&self, group: GroupId) -> Result<(), CreateGroupError> {

@@ -103,9 +103,9 @@ impl NodeHandle {
         &self,
         foundings: &mut BTreeMap<GroupId, Instant>,
     ) -> Result<bool, Failure> {
-        self.give_up_foundings(foundings).await?;
+        let is_founded = self.give_up_foundings(foundings).await?;
         let services = self.create_service_groups().await?;
-        Ok(self.carry_out_plan().await? && services && foundings.is_empty())
+        Ok(self.carry_out_plan().await? && services && is_founded)
     }
 
     /// Does one thing that the records ask of this node.
@@ -114,6 +114,7 @@ impl NodeHandle {
         self.follow_quotas()?;
         let mut waits = self.serve_clients(&records);
         for (group, record) in records.iter() {
+            waits |= self.end_abandoned_restore(group, record).await?;
             match record.duty(self.store(), self.shared.status.holding(group)) {
                 Duty::Nothing => continue,
                 Duty::Begin => {
@@ -155,7 +156,8 @@ impl NodeHandle {
             let Some(shared) = self.shared.status.group(group) else { continue };
             let serves = record.hosts.is_none() || shared.is_up_to_date();
             has_changed |= shared.serves() != serves;
-            moves |= !serves || record.is_moving();
+            let awaits_vote = || !serves && self.should_vote(group);
+            moves |= record.is_moving() || awaits_vote();
             shared.set_serving(serves);
         }
         if has_changed {
@@ -170,7 +172,7 @@ impl NodeHandle {
     }
 
     /// Stops the node, unless it stops already: it can neither host a group nor go on without it.
-    fn give_up(&self, cause: StartErrorCause) -> Failure {
+    pub(crate) fn give_up(&self, cause: StartErrorCause) -> Failure {
         if let StartErrorCause::Stopped = cause {
             return Failure::Refused(Refused::Stopped);
         }

@@ -9,8 +9,8 @@ use crate::handle::NodeHandle;
 use std::sync::Arc;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Answer, Backend, ClusterVersions, Context, Failure, Identity, Leadership, Member, MemberChange,
-    NodeMetrics, Refused, SharedAccounts, Status,
+    AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure, Identity,
+    Leadership, Member, MemberChange, NodeMetrics, Refused, SharedAccounts, SharedAlarms, Status,
 };
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
@@ -146,6 +146,15 @@ impl Backend for KeySpacePort {
         refuse()
     }
 
+    /// A team sees nothing of the other key spaces.
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        let mut source = self.node.describe_for_backup()?;
+        let own =
+            std::mem::take(&mut source.key_spaces).into_iter().find(|it| it.group == self.group);
+        source.port_of = Some(own.ok_or(Failure::Refused(Refused::UnknownGroup))?);
+        Ok(Some(source))
+    }
+
     fn accounts(&self) -> SharedAccounts {
         self.accounts.accounts.clone()
     }
@@ -156,6 +165,14 @@ impl Backend for KeySpacePort {
 
     fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
         self.node.change_accounts_of(self.group, change, caller)
+    }
+
+    fn alarms(&self) -> SharedAlarms {
+        self.accounts.alarms.clone()
+    }
+
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+        self.ask(context, |node| node.change_alarm(context, change))
     }
 
     fn leadership(&self, context: &Context) -> Leadership {

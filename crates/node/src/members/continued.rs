@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use synod_backend::{Backend, Context, Failure, Refused};
 use synod_catalog::{GroupRecord, GroupState};
 use synod_consensus::{GroupId, StoreId};
-use synod_mvcc::{Command, KeyRange, Put, Range, ReadError, Reader, Txn, TxnOperation};
+use synod_mvcc::{Command, Delete, KeyRange, Put, Range, ReadError, Reader, Txn, TxnOperation};
 use synod_transport::ClusterId;
 
 const META: Context = Context::new(GroupId::META);
@@ -81,7 +81,10 @@ impl NodeHandle {
             let deleted = GroupRecord { state: GroupState::Deleted, ..record.clone() };
             put(GroupRecord::key(group), deleted.encode())
         });
-        let success = removals.chain(deletions).chain([settled]).collect();
+        // The survivor is the founder now, whatever it was before: perhaps a learner, or removed.
+        let range = KeyRange::single(MemberRecord::key(self.store()));
+        let founder = TxnOperation::Delete(Delete { range, want_previous: false });
+        let success = removals.chain(deletions).chain([founder, settled]).collect();
         let txn = Txn { compares: Vec::new(), success, failure: Vec::new() };
         self.propose(&META, &Command::Txn(txn)).await.map(drop)
     }

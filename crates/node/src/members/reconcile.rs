@@ -8,7 +8,9 @@ use crate::requests::{Waiter, proposal_result};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_backend::{Backend, Context, Failure};
-use synod_catalog::{GroupRecord, Step, group_size, keeps_copies, next_step, note_size};
+use synod_catalog::{
+    GroupRecord, Step, group_size, keeps_copies, next_demotion, next_step, note_size,
+};
 use synod_consensus::{Change, GroupId, Instant, StoreId};
 use synod_group::Input;
 use tokio::sync::oneshot;
@@ -138,7 +140,9 @@ impl NodeHandle {
         let (membership, settled_at) =
             shared.with_status(|it| (it.group.membership.clone(), it.group.settled_at));
         let hosts: BTreeSet<StoreId> = record.hosts.iter().flatten().copied().collect();
-        let Some(settled) = settled_at.filter(|_| membership.voters == hosts) else {
+        let Some(settled) =
+            settled_at.filter(|_| membership.stores().collect::<BTreeSet<_>>() == hosts)
+        else {
             return Ok(false);
         };
         if self.pass_leadership(group, record).await {
@@ -160,7 +164,11 @@ impl NodeHandle {
             GroupId::META => reaches(store) && self.is_in_another_group(store),
             _ => !keeps_copies(&members, &membership.voters, store, &reaches),
         };
-        Ok(next_step(&wanted, &membership, &reaches, &needed))
+        let step = next_step(&wanted, &membership, &reaches, &needed);
+        if step != Step::Settled || self.group_record(group)?.is_none_or(|it| it.hosts.is_none()) {
+            return Ok(step);
+        }
+        Ok(next_demotion(&wanted, &membership).map_or(step, Step::Change))
     }
 
     fn is_in_another_group(&self, store: StoreId) -> bool {

@@ -1,27 +1,39 @@
-//! Writes the users, roles and rights with which a cluster begins.
+//! Writes the users, roles and rights with which a cluster or a key space begins.
 
 use super::history::apply;
-use super::{GENERATION, RestoreError};
+use super::{Filling, RestoreError};
 use std::io;
-use std::sync::Arc;
-use synod_auth::Accounts;
+use synod_auth::{Accounts, Realm};
 use synod_backend::{Failure, draw};
-use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{Command, KeySpace, Put};
-use synod_storage::Engine;
+use synod_catalog::PutIfUnchanged;
+use synod_mvcc::Command;
 
-/// Writes them to group 0, and returns the last entry that its state contains. Tokens of the cluster that
-/// they are from are invalid here.
-pub(super) fn write(
-    engine: &Arc<dyn Engine>,
-    accounts: &Accounts,
-) -> Result<LogIndex, RestoreError> {
-    let no_randomness = |failure: Failure| RestoreError::Directory(io::Error::other(failure));
-    let secret = draw().map_err(no_randomness)?;
-    let mut meta = KeySpace::open(Arc::clone(engine), GroupId::META, GENERATION)
-        .map_err(RestoreError::engine)?;
-    for (key, value) in accounts.records(secret) {
-        apply(&mut meta, &Command::Put(Put { key, value, ..Put::default() }))?;
+/// The records of one command take about so many bytes, far fewer than an entry of the log may have.
+const COMMAND_BYTES: usize = 256 << 10;
+
+/// The commands that write accounts to group 0. Tokens of the cluster that they are from are invalid here.
+pub(crate) fn account_commands(realm: Realm, accounts: &Accounts) -> Result<Vec<Command>, Failure> {
+    let (mut commands, mut change, mut bytes) = (Vec::new(), PutIfUnchanged::default(), 0);
+    let mut records = accounts.records(draw()?).into_iter().peekable();
+    while let Some((key, value)) = records.next() {
+        bytes += key.len() + value.len();
+        change = change.and_put(realm.key(&key), value);
+        if bytes >= COMMAND_BYTES || records.peek().is_none() {
+            commands.push(std::mem::take(&mut change).command());
+            bytes = 0;
+        }
     }
-    Ok(meta.applied())
+    Ok(commands)
+}
+
+impl Filling {
+    pub(super) fn write_accounts(
+        &mut self,
+        realm: Realm,
+        accounts: &Accounts,
+    ) -> Result<(), RestoreError> {
+        let no_randomness = |failure| RestoreError::Directory(io::Error::other(failure));
+        let commands = account_commands(realm, accounts).map_err(no_randomness)?;
+        commands.iter().try_for_each(|command| apply(&mut self.meta, command))
+    }
 }

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use synod_catalog::KeySpaceRefusal;
 use synod_codec::DecodeError;
 use synod_group::limits::PAYLOAD_BYTES_MAX;
 use synod_mvcc::{HistoryError, ImportError};
@@ -42,10 +43,12 @@ pub enum RestoreError {
     },
     /// The backup was taken in the middle of a transaction over several groups.
     OpenTransaction,
+    /// The backup has a key space of this name that no cluster can have.
+    KeySpace(String, KeySpaceRefusal),
 }
 
 impl RestoreError {
-    pub(super) fn engine(error: impl fmt::Display) -> Self {
+    pub(crate) fn engine(error: impl fmt::Display) -> Self {
         Self::Engine(error.to_string())
     }
 }
@@ -96,6 +99,9 @@ impl fmt::Display for RestoreError {
                 "the value of {key} has {bytes} bytes, but {PAYLOAD_BYTES_MAX} with the key is the most \
                  that Synod stores: store it in several keys"
             ),
+            Self::KeySpace(name, why) => {
+                write!(f, "the key space {name} cannot be restored: {why}")
+            }
             Self::OpenTransaction => write!(
                 f,
                 "the backup was taken in the middle of a transaction over several groups, whose \

@@ -39,9 +39,12 @@ impl FirstMember {
         >,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
-        self.create(|engine| {
-            let key_space = history.replay(engine)?;
-            key_space.continue_by(policy).map_err(RestoreError::engine)
+        self.create(|filling| {
+            let engine = filling.engines.of(GroupId::DEFAULT).map_err(RestoreError::engine)?;
+            let applied =
+                history.replay(&engine)?.continue_by(policy).map_err(RestoreError::engine)?;
+            filling.applied.insert(GroupId::DEFAULT, applied);
+            Ok(())
         })
     }
 }

@@ -1,40 +1,95 @@
 //! Writes the records of a backup to the engine.
 
-use super::{FirstMember, GENERATION, RestoreError, RestoredCluster};
+use super::history::apply;
+use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster};
 use crate::limits::{ENGINE_MEMORY_BYTES_MAX, SNAPSHOT_CHUNK_BYTES};
 use bytes::Bytes;
 use std::error::Error;
 use std::sync::Arc;
+use synod_auth::{Accounts, Realm};
+use synod_backend::KeySpaceSettings;
+use synod_catalog::{KeySpaceRecord, KeySpaces};
 use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{Fatal, ImportError, Importer, RevisionPolicy, SnapshotChunk, SnapshotState};
+use synod_mvcc::{
+    Fatal, ImportError, Importer, KeySpace, RevisionPolicy, SnapshotChunk, SnapshotState,
+};
 use synod_storage::Engine;
 
 /// A record of the key space, or why it cannot be read.
 pub type RestoredRecord<E> = Result<(Bytes, Bytes), E>;
 
+/// The state of one group in a backup.
+#[derive(Clone, Debug)]
+pub struct RestoredState<R> {
+    /// The records of a snapshot, in their order.
+    pub records: R,
+    /// The last entry that the state contains.
+    pub applied: LogIndex,
+}
+
+/// A team's key space in a backup.
+#[derive(Clone, Debug)]
+pub struct RestoredKeySpace<R> {
+    /// Its name, group, port and quota.
+    pub settings: KeySpaceSettings,
+    /// Its users and roles.
+    pub accounts: Accounts,
+    /// Its data.
+    pub state: RestoredState<R>,
+}
+
 impl FirstMember {
-    /// Creates a cluster from the records of a snapshot, in their order. `applied` is the last entry
-    /// that its state contains.
+    /// Creates a cluster with these keys of its own, and these key spaces of teams.
     ///
     /// # Errors
     /// See [`RestoreError`]. The directory is empty again.
-    pub fn restore<E: Error + Send + Sync + 'static>(
+    pub fn restore<E: Error + Send + Sync + 'static, R: Iterator<Item = RestoredRecord<E>>>(
         &self,
-        records: impl Iterator<Item = RestoredRecord<E>>,
-        applied: LogIndex,
+        keys: RestoredState<R>,
+        key_spaces: Vec<RestoredKeySpace<R>>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
-        self.create(|engine| import(engine, records, applied, policy))
+        self.create(|filling| {
+            filling.import(GroupId::DEFAULT, keys, policy)?;
+            for RestoredKeySpace { settings, accounts, state } in key_spaces {
+                filling.record_key_space(&settings)?;
+                filling.write_accounts(Realm::KeySpace(settings.group), &accounts)?;
+                filling.import(settings.group, state, policy)?;
+            }
+            Ok(())
+        })
     }
 }
 
-fn import<E: Error + Send + Sync + 'static>(
+impl Filling {
+    fn import<E: Error + Send + Sync + 'static>(
+        &mut self,
+        group: GroupId,
+        RestoredState { records, applied }: RestoredState<impl Iterator<Item = RestoredRecord<E>>>,
+        policy: RevisionPolicy,
+    ) -> Result<(), RestoreError> {
+        let engine = self.engines.of(group).map_err(RestoreError::engine)?;
+        self.applied.insert(group, import_state(&engine, group, records, applied, policy)?);
+        Ok(())
+    }
+
+    fn record_key_space(&mut self, settings: &KeySpaceSettings) -> Result<(), RestoreError> {
+        let KeySpaceSettings { ref name, group, port, quota_bytes } = *settings;
+        let spaces = KeySpaces::read(&self.meta.reader()).map_err(RestoreError::engine)?;
+        let command =
+            spaces.restored_on(self.store, name, &KeySpaceRecord { group, port, quota_bytes });
+        apply(&mut self.meta, &command.map_err(|why| RestoreError::KeySpace(name.clone(), why))?)
+    }
+}
+
+/// Writes the first state of a group durably, and checks that it can be opened. Returns the last entry that it contains.
+pub(crate) fn import_state<E: Error + Send + Sync + 'static>(
     engine: &Arc<dyn Engine>,
+    group: GroupId,
     records: impl Iterator<Item = RestoredRecord<E>>,
     applied: LogIndex,
     policy: RevisionPolicy,
 ) -> Result<LogIndex, RestoreError> {
-    let group = GroupId::DEFAULT;
     let mut importer = Importer::new(Arc::clone(engine), group, GENERATION)?;
     let mut records = records.peekable();
     let empty = |after| SnapshotChunk { group, applied, after, last: false, records: Vec::new() };
@@ -58,7 +113,10 @@ fn import<E: Error + Send + Sync + 'static>(
             }
         }
     }
-    Ok(importer.finish()?)
+    let applied = importer.finish()?;
+    KeySpace::open(Arc::clone(engine), group, GENERATION).map_err(ImportError::NotAKeySpace)?;
+    engine.flush().map_err(RestoreError::engine)?;
+    Ok(applied)
 }
 
 /// Applies the policy to the state record.

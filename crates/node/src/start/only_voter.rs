@@ -3,7 +3,9 @@
 use super::data::BOOTSTRAP_GROUPS;
 use std::collections::BTreeMap;
 use synod_catalog::LeftGroup;
-use synod_consensus::{Ballot, Entry, EntryKind, GroupId, HardState, Membership, Origin, StoreId};
+use synod_consensus::{
+    Ballot, Entry, EntryKind, GroupId, HardState, LogIndex, Membership, Origin, StoreId,
+};
 use synod_storage::{GroupLog, Log, LogError, Record};
 
 /// Appends memberships up to the one of `store` alone to the log of each group that has another one.
@@ -15,16 +17,10 @@ pub(crate) fn make_only_voter(
     groups: &mut BTreeMap<GroupId, GroupLog>,
 ) -> Result<(), LogError> {
     let mut records = Vec::new();
-    for (group, group_log) in groups.iter_mut().filter(|(_, log)| LeftGroup::in_log(log).is_none())
+    for (group, group_log) in
+        groups.iter_mut().filter(|(group, log)| has_replica(store, **group, log))
     {
-        let newest = newest_membership(group_log);
-        let is_member = newest.stores().any(|member| member == store);
-        let has_data = BOOTSTRAP_GROUPS.contains(group) || is_member && group_log.is_complete();
-        if !has_data {
-            // It has just begun to host the group, and does not have its data yet.
-            continue;
-        }
-        let memberships = steps_to(store, newest);
+        let memberships = steps_to(store, newest_membership(group_log));
         if memberships.is_empty() {
             continue;
         }
@@ -51,6 +47,14 @@ pub(crate) fn make_only_voter(
     }
     log.append(&records)?;
     log.sync().map(drop)
+}
+
+/// Whether the log of `store` has a group's data: not if the store has left the group, or has just begun to host it.
+pub(crate) fn has_replica(store: StoreId, group: GroupId, log: &GroupLog) -> bool {
+    let is_member = || newest_membership(log).stores().any(|member| member == store);
+    let is_empty = log.entries.is_empty() && log.snapshot.index == LogIndex::ZERO;
+    BOOTSTRAP_GROUPS.contains(&group)
+        || LeftGroup::in_log(log).is_none() && !is_empty && log.is_complete() && is_member()
 }
 
 /// The memberships that lead from `current` to that of `store` alone. Each follows from the one before

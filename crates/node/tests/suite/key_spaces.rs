@@ -155,7 +155,7 @@ async fn the_port_of_a_key_space_leads_nowhere_else() {
     let removal = MemberChange::Remove { id: node.handle().store().0 };
     assert_eq!(port.change_members(&own, removal).await.unwrap_err(), refused);
     assert_eq!(port.upgrade_cluster(&own).await.unwrap_err(), refused);
-    assert_eq!(port.key_spaces().unwrap_err(), refused);
+    assert_eq!(port.key_spaces().await.unwrap_err(), refused);
     let deletion = KeySpaceChange::Delete { name: "orders".into() };
     assert_eq!(port.change_key_spaces(deletion).await.unwrap_err(), refused);
     node.stop().await;
@@ -189,7 +189,7 @@ async fn a_full_key_space_leaves_the_others_alone() {
     change(&node, raised).await.unwrap();
     // The node learns of it in a moment.
     write(&port, "key", "value").await;
-    assert!(node.handle().key_spaces().unwrap()[0].used_bytes > 1 << 20);
+    assert!(node.handle().key_spaces().await.unwrap()[0].used_bytes > 1 << 20);
     node.stop().await;
 }
 

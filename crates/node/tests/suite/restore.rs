@@ -9,12 +9,15 @@ use std::convert::Infallible;
 use std::fs;
 use std::time::Duration;
 use synod_auth::Accounts;
-use synod_backend::{Backend, Context, MemberChange};
+use synod_backend::{Answer, Backend, Context, KeySpaceRestore, MemberChange};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{
     CHUNK_BYTES_MAX, Command, Delete, KeyRange, LeaseId, Put, RevisionPolicy, SnapshotChunk,
 };
-use synod_node::{FirstMember, Node, NodeConfig, RestoreError};
+use synod_node::bootstrap::RestoredFrom;
+use synod_node::{FirstMember, Node, NodeConfig, RestoreError, RestoredState};
+use synod_transport::ClusterId;
+use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 const CONTEXT: Context = Context::new(GROUP);
@@ -51,6 +54,7 @@ fn first_member(env: &TestEnv, name: &str) -> FirstMember {
         consensus: env.consensus,
         peer_url: env.url(name).to_owned(),
         accounts: Accounts::default(),
+        restored_from: RestoredFrom { backup: 1, cluster: ClusterId(2) },
     }
 }
 
@@ -95,7 +99,11 @@ async fn a_restored_cluster_has_the_whole_state_and_members_join_it() {
     for protocol in [Protocol::Raft, Protocol::Paxos] {
         let mut env = TestEnv::new(&["old", "new"], protocol);
         let (before, applied) = state_of_another_cluster(&env).await;
-        let restored = first_member(&env, "new").restore(readable(&before), applied, AS_IT_WAS);
+        let restored = first_member(&env, "new").restore(
+            RestoredState { records: readable(&before), applied },
+            Vec::new(),
+            AS_IT_WAS,
+        );
         let restored = restored.unwrap();
 
         let node = env.start_with(alone(&env, "new")).await.unwrap();
@@ -141,7 +149,9 @@ async fn skipped_revisions_are_never_handed_out_and_history_ends_there() {
     let env = TestEnv::new(&["old", "new"], Protocol::Raft);
     let (before, applied) = state_of_another_cluster(&env).await;
     let policy = RevisionPolicy { skipped: 1_000, compact: true };
-    first_member(&env, "new").restore(readable(&before), applied, policy).unwrap();
+    first_member(&env, "new")
+        .restore(RestoredState { records: readable(&before), applied }, Vec::new(), policy)
+        .unwrap();
     let node = env.start_with(alone(&env, "new")).await.unwrap();
     let reader = node.handle().reader(&CONTEXT).unwrap();
     // 20 puts, one with a lease, one deletion, after revision 1.
@@ -155,15 +165,85 @@ async fn skipped_revisions_are_never_handed_out_and_history_ends_there() {
 async fn a_restore_changes_no_data_and_leaves_none_after_an_error() {
     let env = TestEnv::new(&["old", "new"], Protocol::Raft);
     let (before, applied) = state_of_another_cluster(&env).await;
-    let old = first_member(&env, "old").restore(readable(&before), applied, AS_IT_WAS);
+    let old = first_member(&env, "old").restore(
+        RestoredState { records: readable(&before), applied },
+        Vec::new(),
+        AS_IT_WAS,
+    );
     assert!(matches!(old, Err(RestoreError::NotEmpty(_))), "{old:?}");
     assert!(env.start_with(alone(&env, "old")).await.is_ok());
 
     let new = first_member(&env, "new");
     let broken = || readable(&before).take(before.len() - 1);
-    let failed = new.restore(broken(), applied, AS_IT_WAS);
+    let failed = new.restore(RestoredState { records: broken(), applied }, Vec::new(), AS_IT_WAS);
     assert!(matches!(failed, Err(RestoreError::State(_))), "{failed:?}");
     let left = fs::read_dir(env.data("new")).unwrap().map(|file| file.unwrap().file_name());
     assert_eq!(left.collect::<Vec<_>>(), ["LOCK"]);
-    assert!(new.restore(readable(&before), applied, AS_IT_WAS).is_ok());
+    assert!(
+        new.restore(RestoredState { records: readable(&before), applied }, Vec::new(), AS_IT_WAS)
+            .is_ok()
+    );
+}
+
+/// Begins to restore a state as the key space `orders`. Its records are for the caller to send.
+fn begin_restore(
+    node: &Node,
+    applied: LogIndex,
+) -> (mpsc::Sender<Vec<(Bytes, Bytes)>>, Answer<()>) {
+    let (batches, records) = mpsc::channel(1);
+    let (name, accounts) = ("orders".to_owned(), Accounts::default());
+    let restore = KeySpaceRestore {
+        name,
+        port: 4001,
+        quota_bytes: None,
+        accounts,
+        applied,
+        policy: AS_IT_WAS,
+        records,
+    };
+    (batches, node.handle().restore_key_space(restore))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_restore_of_a_key_space_leaves_nothing_and_can_be_repeated() {
+    let env = TestEnv::new(&["old", "new"], Protocol::Raft);
+    let (before, applied) = state_of_another_cluster(&env).await;
+    let all: Vec<_> = before.into_iter().collect();
+    let mut node = env.start_with(alone(&env, "new")).await.unwrap();
+    let groups = || fs::read_dir(env.data("new").join("groups")).map_or(0, Iterator::count);
+    let until_groups = |count| {
+        with_timeout(async move {
+            while groups() != count {
+                sleep(Duration::from_millis(10)).await;
+            }
+        })
+    };
+    // That of files.
+    until_groups(1).await;
+    for node_stops in [false, true] {
+        put(&node, "there is", "a leader").await;
+        let (batches, restored) = begin_restore(&node, applied);
+        batches.send(all[..all.len() - 1].to_vec()).await.unwrap();
+        until_groups(2).await;
+        assert_eq!(node.handle().key_spaces().await.unwrap(), []);
+        let running = if node_stops {
+            node.stop().await;
+            None
+        } else {
+            Some(node)
+        };
+        drop(batches);
+        assert!(with_timeout(restored).await.is_err());
+        node = match running {
+            Some(node) => node,
+            None => env.start_with(alone(&env, "new")).await.unwrap(),
+        };
+        until_groups(1).await;
+    }
+    let (batches, restored) = begin_restore(&node, applied);
+    batches.send(all).await.unwrap();
+    drop(batches);
+    with_timeout(restored).await.unwrap();
+    assert_eq!(node.handle().key_spaces().await.unwrap()[0].name, "orders");
+    node.stop().await;
 }

@@ -1,44 +1,42 @@
 //! `synod backup`.
 
 mod create;
+mod export;
 mod restore;
+mod upload;
 
 use super::Global;
 use super::output::Report;
 use super::problem::Problem;
 use clap::Subcommand;
+use create::Create;
 use restore::Restore;
 use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
-use synod_backup::{BackupDirectory, BackupError, Manifest, Removed, Verifier};
+use synod_backup::{BackupDirectory, BackupError, Manifest, Part, Removed, Verifier};
 
-/// Notes for the help of `synod backup create`.
-const CREATE_HELP: &str = "\
-The backup has every write that was acknowledged before the command, with revisions, history and
-leases. One directory holds many backups; what an earlier one has is not stored again. Every byte is
-read back before the backup counts.
-
-Prints the backup's name, its revision, its size, and how many bytes were new.
+/// Notes for the help of `synod backup remove`.
+const REMOVE_HELP: &str = "\
+Counts the backups of each cluster and of each single key space apart. An older backup stays, too, if it
+is the last intact one of a cluster or key space; to give that up, delete its .backup file.
 
 Example:
-  synod backup create /mnt/backups --endpoints n1:2379,n2:2379,n3:2379";
+  synod backup remove /mnt/backups --keep 30";
 
 /// Notes for the help of `synod backup verify`.
 const VERIFY_HELP: &str = "\
-Exit code 1 if anything is damaged or missing. Without Synod, `sha256sum --check FILE.backup`, run in
-the directory, checks the data, too.";
+Exit code 1 if anything is damaged or missing, also a key space that was down during a backup. Without
+Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use NAME.manifest
+where there is one.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Backup {
-    /// Back up the data of the cluster
-    #[command(after_help = CREATE_HELP)]
-    Create {
-        /// Where backups are stored, on this machine; created if it does not exist
-        directory: PathBuf,
-    },
-    /// List the backups in a directory with revision, size and cluster, the oldest first
+    /// Back up everything that the cluster stores
+    #[command(after_help = create::HELP)]
+    Create(Create),
+    /// List the backups in a directory with revision, size, origin and key spaces, the oldest first
     List {
         /// The directory of `synod backup create`
         directory: PathBuf,
@@ -53,15 +51,15 @@ pub(crate) enum Backup {
         backup: Option<String>,
     },
     /// Remove old backups from a directory, and the data that no other backup has
-    #[command(after_help = "Example:\n  synod backup remove /mnt/backups --keep 30")]
+    #[command(after_help = REMOVE_HELP)]
     Remove {
         /// The directory of `synod backup create`
         directory: PathBuf,
-        /// How many of the newest backups stay
+        /// How many of the newest backups of each origin stay
         #[arg(long, value_name = "COUNT")]
         keep: NonZero<usize>,
     },
-    /// Create the data directory of a new cluster from a backup
+    /// Create the data directory of a new cluster from a backup, or one key space in a running cluster
     #[command(after_help = restore::HELP)]
     Restore(Restore),
 }
@@ -69,11 +67,11 @@ pub(crate) enum Backup {
 impl Backup {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
         match self {
-            Self::Create { directory } => create::run(&directory, global).await,
+            Self::Create(create) => create.run(global).await,
             Self::List { directory } => list(&BackupDirectory::at(directory)),
             Self::Verify { directory, backup } => verify(&BackupDirectory::at(directory), backup),
             Self::Remove { directory, keep } => remove(&BackupDirectory::at(directory), keep),
-            Self::Restore(restore) => restore.run(),
+            Self::Restore(restore) => restore.run(global).await,
         }
     }
 }
@@ -85,21 +83,25 @@ fn refused(error: BackupError) -> Problem {
 
 fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
     let names = directory.list().map_err(refused)?;
-    let opened = |name: &String| directory.open(Some(name)).map(|backup| backup.manifest().clone());
+    let opened = |name: &String| directory.open(name).map(|backup| backup.manifest().clone());
     let found: Vec<_> = names.iter().map(|name| (name, opened(name))).collect();
     let rows: Vec<Vec<String>> = found.iter().map(|(name, manifest)| row(name, manifest)).collect();
     let object = |(name, manifest): &(&String, Result<Manifest, BackupError>)| match manifest {
         Ok(manifest) => json!({
             "backup": name,
-            "revision": manifest.source.revision,
+            "revision": manifest.first().source.revision,
             "bytes": manifest.bytes(),
-            "cluster": format!("{:x}", manifest.source.cluster),
+            "cluster": format!("{:x}", manifest.origin().id_for_clients()),
+            "origin": origin(manifest),
+            "consensus": manifest.cluster.consensus,
+            "key_spaces": saved(manifest),
+            "missing": missing(manifest),
         }),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
     };
     Ok(Report {
         plain: lines(&rows),
-        columns: vec!["backup", "revision", "bytes", "cluster"],
+        columns: vec!["backup", "revision", "bytes", "cluster", "origin", "key spaces", "missing"],
         json: found.iter().map(object).collect(),
         rows,
         ..Report::default()
@@ -107,15 +109,42 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
 }
 
 fn row(name: &str, manifest: &Result<Manifest, BackupError>) -> Vec<String> {
-    let [revision, bytes, cluster] = match manifest {
+    let list = |names: Vec<&str>| if names.is_empty() { "-".to_owned() } else { names.join(",") };
+    let cells = match manifest {
         Ok(manifest) => [
-            manifest.source.revision.to_string(),
+            manifest.first().source.revision.to_string(),
             manifest.bytes().to_string(),
-            format!("{:x}", manifest.source.cluster),
+            format!("{:x}", manifest.origin().id_for_clients()),
+            origin(manifest),
+            list(saved(manifest)),
+            list(missing(manifest)),
         ],
-        Err(error) => ["-".to_owned(), "-".to_owned(), error.to_string()],
+        Err(error) => ["-", "-", &error.to_string(), "-", "-", "-"].map(str::to_owned),
     };
-    vec![name.to_owned(), revision, bytes, cluster]
+    std::iter::once(name.to_owned()).chain(cells).collect()
+}
+
+/// What a backup is of, for people.
+fn origin(manifest: &Manifest) -> String {
+    match manifest.origin() {
+        origin if origin.is_cluster() => "cluster".to_owned(),
+        origin => format!("{} in cluster {:x}", manifest.first(), origin.cluster),
+    }
+}
+
+/// The names of the key spaces that a backup has.
+fn saved(manifest: &Manifest) -> Vec<&str> {
+    manifest.parts.iter().filter_map(Part::name).collect()
+}
+
+/// The names of those that it lacks.
+fn missing(manifest: &Manifest) -> Vec<&str> {
+    manifest.missing.iter().map(|missing| missing.key_space.as_str()).collect()
+}
+
+/// One sentence for each key space that a backup lacks.
+fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
+    manifest.missing.iter().map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason))
 }
 
 fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, Problem> {
@@ -125,18 +154,20 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
     };
     if names.is_empty() {
         // Says that there is none.
-        directory.open(None).map_err(refused)?;
+        directory.newest_cluster().map_err(refused)?;
     }
     let mut verifier = Verifier::default();
     let mut rows = Vec::new();
     let mut objects: Vec<Value> = Vec::new();
     let mut negative = false;
     for name in names {
-        let problems = match directory.open(Some(&name)) {
-            Ok(backup) => verifier.verify(&backup),
-            Err(error) => vec![error],
+        let problems: Vec<String> = match directory.open(&name) {
+            Ok(backup) => {
+                let damage = verifier.verify(&backup);
+                damage.iter().map(ToString::to_string).chain(lacks(backup.manifest())).collect()
+            }
+            Err(error) => vec![error.to_string()],
         };
-        let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
         negative |= !problems.is_empty();
         if problems.is_empty() {
             rows.push(vec![name.clone(), "good".to_owned()]);
@@ -155,12 +186,16 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
 }
 
 fn remove(directory: &BackupDirectory, keep: NonZero<usize>) -> Result<Report, Problem> {
-    let Removed { backups, bytes } = directory.remove_old(keep).map_err(refused)?;
+    let Removed { backups, bytes, spared } = directory.remove_old(keep).map_err(refused)?;
+    for (name, origins) in &spared {
+        eprintln!("{name} stays: it is the last intact backup of {origins}");
+    }
+    let spared: Vec<&String> = spared.iter().map(|(name, _)| name).collect();
     let row = vec![backups.len().to_string(), bytes.to_string()];
     Ok(Report {
         plain: lines(std::slice::from_ref(&row)),
         columns: vec!["removed", "bytes"],
-        json: json!({ "removed": backups, "bytes": bytes }),
+        json: json!({ "removed": backups, "bytes": bytes, "spared": spared }),
         rows: vec![row],
         ..Report::default()
     })

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
+use synod_api::etcdserverpb::StatusRequest;
+use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_client::{Client, Dial, DialError, Kind, Options, UserChannel};
 use tonic::transport::Channel;
 use tonic::{Response, Status};
@@ -92,6 +94,15 @@ impl Cluster {
         Ok(self.client.try_call(kind, |attempt| call(attempt.user_channel())).await?)
     }
 
+    /// The channel to a member that answers and accepts the login, for a call without a time limit.
+    pub(super) async fn working_channel(&self) -> Result<UserChannel, Problem> {
+        let call = |channel: UserChannel| async move {
+            let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
+            Ok(status.map(|_| channel))
+        };
+        self.call(Kind::Read, call).await
+    }
+
     /// Sends a read to every member.
     pub(super) async fn each<T, F>(
         &self,
@@ -101,11 +112,25 @@ impl Cluster {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let mut answers = Vec::with_capacity(self.members.len());
-        for (address, member) in &self.members {
-            let answer = member.try_call(Kind::Read, |attempt| call(attempt.user_channel())).await;
-            answers.push((address.as_str(), answer.map_err(Problem::from)));
+        for (index, (address, _)) in self.members.iter().enumerate() {
+            answers.push((address.as_str(), self.at(index, &call).await));
         }
         answers
+    }
+
+    /// Sends a read to the member at this place among the endpoints.
+    pub(super) async fn at<T, F>(
+        &self,
+        index: usize,
+        call: impl Fn(UserChannel) -> F,
+    ) -> Result<T, Problem>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        Ok(self.members[index]
+            .1
+            .try_call(Kind::Read, |attempt| call(attempt.user_channel()))
+            .await?)
     }
 
     /// The number of members.

@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{
-    CreateRequest, DeleteRequest, KeySpace, ListRequest, UpdateRequest,
+    CreateRequest, DeleteRequest, Health, KeySpace, ListRequest, Replica, UpdateRequest,
 };
 use synod_client::Kind;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout_at};
 
 const CREATE_HELP: &str = "\
-A key space is like an etcd cluster of its own: it has its own revisions, leases, watches, users and
-backups. Every member serves it on the same port.
+A key space is like an etcd cluster of its own: it has its own revisions, leases, watches and users.
+Every member serves it on the same port, which must be free on all of them.
 
 Example:
   synod keyspace create orders --port 4001 --quota 2GiB
@@ -32,7 +32,7 @@ const LISTEN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Subcommands of `synod keyspace`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Keyspace {
-    /// List the key spaces with their addresses, sizes and quotas
+    /// List the key spaces with their addresses, sizes, quotas, health and replicas
     List,
     /// Create a key space, and print its addresses
     #[command(after_help = CREATE_HELP)]
@@ -106,13 +106,44 @@ impl Keyspace {
     }
 }
 
-async fn list(cluster: &Cluster) -> Result<Report, Problem> {
+/// The key spaces of the cluster.
+pub(super) async fn fetch(cluster: &Cluster) -> Result<Vec<KeySpace>, Problem> {
     let call = |channel| async move { KeySpacesClient::new(channel).list(ListRequest {}).await };
-    let list = cluster.call(Kind::Read, call).await?.key_spaces;
+    Ok(cluster.call(Kind::Read, call).await?.key_spaces)
+}
+
+/// What keeps clients from using a key space, through all members or some; `None` if nothing does.
+pub(super) fn outage(health: &Health) -> Option<String> {
+    let down = members(health, |replica| !replica.is_up);
+    let unavailable = match (health.is_available, down.is_empty()) {
+        (true, _) => None,
+        (false, true) => Some("unavailable: no leader".to_owned()),
+        (false, false) => Some(format!("unavailable: no majority without {}", down.join(", "))),
+    };
+    let problems: Vec<String> =
+        unavailable.into_iter().chain(health.port_problems.clone()).collect();
+    (!problems.is_empty()).then(|| problems.join("; "))
+}
+
+/// `ok`, or what is wrong.
+fn summary(health: &Health) -> String {
+    let down = members(health, |replica| !replica.is_up);
+    outage(health).unwrap_or_else(|| match down.is_empty() {
+        true => "ok".to_owned(),
+        false => format!("degraded: without {}", down.join(", ")),
+    })
+}
+
+fn members(health: &Health, filter: impl Fn(&&Replica) -> bool) -> Vec<&str> {
+    health.replicas.iter().filter(filter).map(|replica| replica.member.as_str()).collect()
+}
+
+async fn list(cluster: &Cluster) -> Result<Report, Problem> {
+    let list = fetch(cluster).await?;
     let rows: Vec<Vec<String>> = list.iter().map(row).collect();
     Ok(Report {
         plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
-        columns: vec!["key space", "client urls", "bytes", "quota"],
+        columns: vec!["key space", "client urls", "bytes", "quota", "health", "replicas"],
         json: Value::Array(list.iter().map(object).collect()),
         rows,
         ..Report::default()
@@ -120,20 +151,28 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
 }
 
 fn row(key_space: &KeySpace) -> Vec<String> {
+    let health = key_space.health.as_ref();
     vec![
         key_space.name.clone(),
         key_space.client_urls.join(","),
         key_space.used_bytes.to_string(),
         key_space.quota_bytes.to_string(),
+        health.map_or_else(|| "unknown".to_owned(), summary),
+        health.map_or_else(|| "-".to_owned(), |it| members(it, |_| true).join(",")),
     ]
 }
 
 fn object(key_space: &KeySpace) -> Value {
+    let health = key_space.health.as_ref();
+    let replica = |it: &Replica| json!({ "member": it.member, "up": it.is_up });
     json!({
         "name": key_space.name,
         "client_urls": key_space.client_urls,
         "used_bytes": key_space.used_bytes,
         "quota_bytes": key_space.quota_bytes,
+        "health": health.map(summary),
+        "available": health.map(|it| it.is_available),
+        "replicas": health.map(|it| it.replicas.iter().map(replica).collect::<Vec<_>>()),
     })
 }
 
@@ -149,18 +188,7 @@ async fn create(
         async move { KeySpacesClient::new(channel).create(request).await }
     };
     let created = cluster.call(Kind::Once, call).await?.key_space.unwrap_or_default();
-    let deadline = Instant::now() + LISTEN_TIMEOUT;
-    let mut notes = Vec::new();
-    for url in &created.client_urls {
-        if timeout_at(deadline, until_listening(url)).await.is_err() {
-            notes.push(format!(
-                "{url} does not accept connections yet: if that member runs, its log says why"
-            ));
-        }
-    }
-    for note in &notes {
-        eprintln!("{note}");
-    }
+    await_ports(&created.client_urls).await;
     let urls = created.client_urls.join(",");
     Ok(Report {
         plain: format!("{urls}\n").into_bytes(),
@@ -169,6 +197,18 @@ async fn create(
         rows: vec![vec![created.name.clone(), urls]],
         ..Report::default()
     })
+}
+
+/// Waits until the members listen on the port of a new key space, and names those that do not.
+pub(super) async fn await_ports(urls: &[String]) {
+    let deadline = Instant::now() + LISTEN_TIMEOUT;
+    for url in urls {
+        if timeout_at(deadline, until_listening(url)).await.is_err() {
+            eprintln!(
+                "{url} does not accept connections yet: if that member runs, its log says why"
+            );
+        }
+    }
 }
 
 /// Waits until a server accepts connections at a URL.

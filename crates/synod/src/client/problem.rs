@@ -88,6 +88,11 @@ impl Problem {
         }
     }
 
+    /// A refusal of a member, with advice if its text is one of etcd's.
+    pub(super) fn refused_with(message: &str) -> Self {
+        Self::Refused(explain(message))
+    }
+
     /// Returns the exit code; see [`super::EXIT_CODES`].
     pub(super) fn exit_code(&self) -> u8 {
         match self {
@@ -124,7 +129,7 @@ impl From<synod_client::Error> for Problem {
     fn from(error: synod_client::Error) -> Self {
         use synod_client::Error;
         match error {
-            Error::Refused(refusal) => Self::Refused(explain(&refusal.message)),
+            Error::Refused(refusal) => Self::refused_with(&refusal.message),
             Error::Unavailable(text) => Self::Unavailable(text),
             Error::Unknown(text) => Self::Unknown(text),
             Error::Invalid(text) => Self::Usage(text),

@@ -1,23 +1,36 @@
 //! `synod status`.
 
 use super::connection::Cluster;
+use super::keyspace::outage;
 use super::output::Report;
 use super::problem::Problem;
 use clap::Args;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::time::Duration;
 use synod_api::CONSENSUS_KEY;
 use synod_api::etcdserverpb::kv_client::KvClient;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::etcdserverpb::{RangeRequest, StatusRequest, StatusResponse};
+use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
+use synod_api::synod::keyspace::v1::{KeySpace, ListRequest};
 use synod_client::UserChannel;
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Response};
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 Each endpoint reports its own state and answers a linearizable read, which needs a majority of the
-members. Its health is `ok` only if that read succeeds.
+members. Its health is `ok` only if that read succeeds, every key space is available, and all endpoints
+belong to one cluster.
 
-Exit code 3: an endpoint cannot be reached, or its read failed.";
+Exit code 3: an endpoint cannot be reached, or its health is not `ok`.";
+
+/// How long a key space whose replicas are up may take to elect a leader, before that counts as an outage.
+const ELECTION_PATIENCE: Duration = Duration::from_secs(2);
+
+/// The pause between two looks at such a key space.
+const ELECTION_POLL: Duration = Duration::from_millis(250);
 
 /// Flags of `synod status`: none.
 #[derive(Args, Clone, Debug)]
@@ -28,14 +41,18 @@ struct Health {
     status: StatusResponse,
     /// The consensus protocol; `None` for etcd, which does not report it.
     consensus: Option<String>,
-    read: Result<(), String>,
+    /// What is wrong.
+    problems: Vec<String>,
 }
 
 impl Status {
     pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
-        let answers = cluster.each(ask).await;
+        let mut answers = cluster.each(ask).await;
+        let mut healths: Vec<_> = answers.iter_mut().map(|(_, it)| it.as_mut().ok()).collect();
+        add_outages(cluster, &mut healths).await;
+        add_differing_clusters(&mut healths);
         let healthy = |answer: &Result<Health, Problem>| {
-            answer.as_ref().is_ok_and(|health| health.read.is_ok())
+            answer.as_ref().is_ok_and(|health| health.problems.is_empty())
         };
         let all_healthy = answers.iter().all(|(_, answer)| healthy(answer));
         let rows: Vec<_> = answers.iter().map(|(address, answer)| row(address, answer)).collect();
@@ -60,14 +77,57 @@ async fn ask(channel: UserChannel) -> Result<Response<Health>, tonic::Status> {
     Ok(Response::new(Health {
         consensus: consensus.map(str::to_owned),
         status: status.into_inner(),
-        read: match read {
+        problems: match read {
             // A member that knows who may not read is as healthy as one that reads.
             Err(status) if status.code() != Code::PermissionDenied => {
-                Err(status.message().to_owned())
+                vec![status.message().to_owned()]
             }
-            Ok(_) | Err(_) => Ok(()),
+            Ok(_) | Err(_) => Vec::new(),
         },
     }))
+}
+
+/// Adds the key spaces that each endpoint reports as unusable.
+async fn add_outages(cluster: &Cluster, healths: &mut [Option<&mut Health>]) {
+    let deadline = Instant::now() + ELECTION_PATIENCE;
+    for (index, health) in healths.iter_mut().enumerate() {
+        let Some(health) = health else { continue };
+        let call =
+            |channel| async move { KeySpacesClient::new(channel).list(ListRequest {}).await };
+        // etcd and the port of a key space have no list.
+        let list = || async { cluster.at(index, call).await.unwrap_or_default().key_spaces };
+        let mut key_spaces = list().await;
+        while key_spaces.iter().any(is_electing) && Instant::now() < deadline {
+            sleep(ELECTION_POLL).await;
+            key_spaces = list().await;
+        }
+        let outage = |it: &KeySpace| {
+            Some(format!("key space {}: {}", it.name, outage(it.health.as_ref()?)?))
+        };
+        health.problems.extend(key_spaces.iter().filter_map(outage));
+    }
+}
+
+fn is_electing(key_space: &KeySpace) -> bool {
+    key_space.health.as_ref().is_some_and(|health| {
+        let up = health.replicas.iter().filter(|replica| replica.is_up).count();
+        !health.is_available && up > health.replicas.len() / 2
+    })
+}
+
+/// Endpoints of several clusters accept writes that the others never see.
+fn add_differing_clusters(healths: &mut [Option<&mut Health>]) {
+    let ids: BTreeSet<u64> = healths.iter().flatten().map(|it| cluster_id(&it.status)).collect();
+    for health in healths.iter_mut().flatten().filter(|_| ids.len() > 1) {
+        let (own, count) = (cluster_id(&health.status), ids.len());
+        health.problems.push(format!(
+            "the endpoints belong to {count} different clusters, this one to {own:x}"
+        ));
+    }
+}
+
+fn cluster_id(status: &StatusResponse) -> u64 {
+    status.header.as_ref().map_or(0, |header| header.cluster_id)
 }
 
 const COLUMNS: [&str; 10] = [
@@ -95,7 +155,7 @@ fn row(address: &str, answer: &Result<Health, Problem>) -> Vec<String> {
     let status = &health.status;
     vec![
         address.to_owned(),
-        health.read.clone().err().unwrap_or_else(|| "ok".into()),
+        if health.problems.is_empty() { "ok".into() } else { health.problems.join("; ") },
         format!("{:x}", member(status)),
         status.version.clone(),
         health.consensus.clone().unwrap_or_default(),
@@ -109,9 +169,10 @@ fn row(address: &str, answer: &Result<Health, Problem>) -> Vec<String> {
 
 fn object(address: &str, answer: &Result<Health, Problem>) -> Value {
     match answer {
-        Ok(Health { status, consensus, read }) => json!({
+        Ok(Health { status, consensus, problems }) => json!({
             "endpoint": address,
-            "healthy": read.is_ok(),
+            "healthy": problems.is_empty(),
+            "cluster": format!("{:x}", cluster_id(status)),
             "member": format!("{:x}", member(status)),
             "version": status.version,
             "consensus": consensus,
@@ -122,7 +183,7 @@ fn object(address: &str, answer: &Result<Health, Problem>) -> Value {
             "applied": status.raft_applied_index,
             "database_bytes": status.db_size,
             "database_used_bytes": status.db_size_in_use,
-            "errors": status.errors.iter().chain(read.as_ref().err()).collect::<Vec<_>>(),
+            "errors": status.errors.iter().chain(problems).collect::<Vec<_>>(),
         }),
         Err(problem) => json!({
             "endpoint": address, "healthy": false, "errors": [problem.to_string()],

@@ -76,6 +76,8 @@ pub(super) async fn serve_key_spaces(
     mut closing: watch::Receiver<bool>,
 ) -> Result<(), String> {
     let (mut changed, mut relayed) = (node.key_spaces_changed(), node.relayed_clients());
+    // The key spaces that exist already get their ports without waiting for a change.
+    changed.mark_changed();
     let (open, servers, problems) = (BTreeMap::new(), JoinSet::new(), BTreeMap::new());
     let mut ports = Ports { node, options, open, servers, problems };
     let mut retry = interval(RETRY_INTERVAL);
@@ -149,6 +151,7 @@ impl Ports {
                 }
             }
         }
+        self.node.set_port_problems(self.problems.clone());
         Ok(())
     }
 
@@ -219,7 +222,8 @@ impl Ports {
             simple @ TokenKind::Simple(_) => simple.clone(),
         };
         let (group, logins) = (port.group(), LoginOptions { tokens, ..options.logins.clone() });
-        let access_control = AccessControl::new(Arc::new(port), logins, options.audit.clone());
+        let audit = options.audit.of_key_space(port.name());
+        let access_control = AccessControl::new(Arc::new(port), logins, audit);
         let mut clients = Some(clients);
         for (listener, tls) in listeners {
             let port = ClientPort::new(listener, tls).with_descriptors(options.descriptors);

@@ -155,6 +155,7 @@ fn node_config(plan: &Plan, client: &[String], peer: &[String]) -> Result<NodeCo
         peer_urls,
         client_urls: or_else(&plan.advertise_client, client),
         key_space_host: plan.key_space_host.clone(),
+        key_space_listen_hosts: plan.listen_key_spaces.iter().map(|it| it.host.clone()).collect(),
         place: plan.place.clone(),
         repair_after: plan.repair_after,
         relay_policy: plan.relay_policy,

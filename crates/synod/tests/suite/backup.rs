@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
+mod key_spaces;
+mod recovery;
+
 use crate::common::budget::budget;
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::command::{json, restore, synod};

@@ -2,8 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
+use crate::common::teams::{Team, assert_ends, at};
+use crate::common::until_some;
 use crate::dev::{Dev, free_ports};
+use std::net::TcpListener;
 
 /// The exit code of a refusal.
 const REFUSED: i32 = 5;
@@ -42,4 +46,27 @@ fn a_team_gets_a_key_space_on_a_port_of_its_own() {
     let gone = synod(&cluster, &["keyspace", "delete", "orders"]);
     assert_eq!(gone.status.code(), Some(REFUSED), "{gone:?}");
     assert!(dev.stop().success());
+}
+
+#[test]
+fn a_port_that_is_in_use_on_any_member_is_refused_or_reported() {
+    let mut cluster = Cluster::start("raft");
+    let on_second =
+        |cluster: &Cluster, port| TcpListener::bind((cluster.nodes[1].client.ip(), port)).unwrap();
+    let program = on_second(&cluster, 0);
+    for port in [cluster.nodes[2].client.port(), program.local_addr().unwrap().port()] {
+        let refused =
+            at(&cluster, 0, &["keyspace", "create", "orders", "--port", &port.to_string()]);
+        assert_ends(&refused, REFUSED, "cannot listen on this port");
+    }
+    let orders = Team::create(&cluster, "orders", &[]);
+    cluster.nodes[1].kill();
+    let program = on_second(&cluster, orders.port);
+    cluster.restart(1);
+    let is_reported =
+        || orders.listed(&cluster, 0)["health"].as_str().unwrap().contains("n2 cannot listen on");
+    until_some("the closed port", || is_reported().then_some(()));
+    assert_ends(&at(&cluster, 0, &["status"]), 3, "n2 cannot listen on");
+    drop(program);
+    orders.hosts(&cluster, 0, 3);
 }

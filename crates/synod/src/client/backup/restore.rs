@@ -1,27 +1,34 @@
 //! `synod backup restore`.
 
-use super::{lines, refused};
-use crate::client::etcd_data;
+mod key_space;
+
+use super::{lacks, lines, origin, refused, saved};
 use crate::client::output::Report;
 use crate::client::problem::Problem;
+use crate::client::{Global, etcd_data};
 use crate::process::create_private_files;
 use crate::server::{HostPort, check_name, has_etcd_member};
 use clap::{ArgAction, Args};
 use serde_json::json;
 use std::path::PathBuf;
 use synod_auth::Accounts;
-use synod_backup::BackupDirectory;
-use synod_consensus::{LogIndex, Protocol};
+use synod_backend::KeySpaceSettings;
+use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
+use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_etcd::accounts_of_etcd;
 use synod_etcd_file::{FileError, Member};
 use synod_mvcc::RevisionPolicy;
-use synod_node::{FirstMember, RestoreError, RestoredCluster};
+use synod_node::bootstrap::RestoredFrom;
+use synod_node::{
+    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
+};
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 Works offline. The new cluster has this one member, and a new id; `synod member add` adds others. It
-has the keys, versions and leases of the backup, and the users with their passwords and roles. Leases start
-with their whole time to live.
+has the keys, versions and leases of the backup, the users with their passwords and roles, and the key
+spaces with their ports, quotas and users. Leases start with their whole time to live. Restore on one
+node only: every restore is a cluster of its own.
 
 Writes after the backup are lost, but clients may have seen their revisions. So the new cluster leaves
 out 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from before
@@ -30,6 +37,11 @@ is told to start over. If no such client is left, --bump-revision 0 keeps revisi
 Example:
   synod backup restore /mnt/backups --name n1 --data-dir /var/lib/synod \\
       --initial-advertise-peer-urls http://10.0.0.1:2380
+
+With --keyspace, one key space is created in the running cluster of --endpoints instead. An existing one
+is never changed: delete it first, or choose another name and port.
+  synod backup restore /mnt/backups --keyspace orders
+  synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
 
 The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after a
 crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards, clients can
@@ -47,9 +59,22 @@ pub(crate) struct Restore {
     /// The directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
     /// directory of a stopped etcd
     source: PathBuf,
-    /// The backup, as shown by `synod backup list` [default: the newest]
+    /// The backup, as shown by `synod backup list` [default: the newest of the cluster, or with the key space]
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
+    /// Restore only this key space, into the running cluster
+    #[arg(long, value_name = "NAME")]
+    #[arg(conflicts_with_all = ["name", "data_dir", "initial_advertise_peer_urls", "consensus", "skip_keyspaces"])]
+    keyspace: Option<String>,
+    /// Name of the restored key space [default: the one that it had]
+    #[arg(long = "as", value_name = "NAME", requires = "keyspace")]
+    new_name: Option<String>,
+    /// Port of the restored key space [default: the one that it had]
+    #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Key spaces to leave out of the new cluster, such as damaged ones
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    skip_keyspaces: Vec<String>,
     /// Name of the node
     #[arg(long, default_value = "default", value_name = "NAME")]
     name: String,
@@ -64,9 +89,9 @@ pub(crate) struct Restore {
         value_name = "URLS"
     )]
     initial_advertise_peer_urls: Vec<String>,
-    /// Consensus protocol of the new cluster, raft or paxos
-    #[arg(long, default_value = "raft", value_name = "PROTOCOL")]
-    consensus: Protocol,
+    /// Consensus protocol of the new cluster, raft or paxos [default: that of the backup, or raft]
+    #[arg(long, value_name = "PROTOCOL")]
+    consensus: Option<Protocol>,
     /// How many revisions to leave out after that of the backup
     #[arg(long, default_value_t = BUMP_DEFAULT, value_name = "COUNT")]
     bump_revision: u64,
@@ -77,7 +102,19 @@ pub(crate) struct Restore {
 }
 
 impl Restore {
-    pub(super) fn run(self) -> Result<Report, Problem> {
+    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+        match &self.keyspace {
+            Some(name) => self.restore_key_space(name, global).await,
+            None => self.restore_cluster(),
+        }
+    }
+
+    fn policy(&self) -> RevisionPolicy {
+        let compact = self.mark_compacted.unwrap_or(self.bump_revision > 0);
+        RevisionPolicy { skipped: self.bump_revision, compact }
+    }
+
+    fn restore_cluster(&self) -> Result<Report, Problem> {
         check_name("name", &self.name).map_err(Problem::Usage)?;
         let flag = "initial-advertise-peer-urls";
         let parse = |url: &String| HostPort::parse(flag, url.trim());
@@ -92,14 +129,13 @@ impl Restore {
         let member = FirstMember {
             name: self.name.clone(),
             data_directory: self.data_dir.clone().unwrap_or_else(default_directory),
-            consensus: self.consensus,
+            consensus: self.consensus.unwrap_or_default(),
             peer_url: urls[0].to_string(),
             accounts: Accounts::default(),
+            // The members of an etcd have different files, so all its data counts as one backup.
+            restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
         };
-        let policy = RevisionPolicy {
-            skipped: self.bump_revision,
-            compact: self.mark_compacted.unwrap_or(self.bump_revision > 0),
-        };
+        let policy = self.policy();
         create_private_files();
         let is_of_etcd = self.source.is_file() || has_etcd_member(&self.source);
         let (name, restored) = if is_of_etcd {
@@ -133,16 +169,89 @@ impl Restore {
 
     /// Restores a backup, and returns its name.
     fn restore_backup(&self, mut member: FirstMember, policy: RevisionPolicy) -> Restored {
-        let backup = BackupDirectory::at(&self.source).open(self.backup.as_deref());
+        let directory = BackupDirectory::at(&self.source);
+        let backup = self
+            .backup
+            .as_ref()
+            .map_or_else(|| directory.newest_cluster(), |name| directory.open(name));
         let backup = backup.map_err(refused)?;
-        let accounts = Accounts::of_records(backup.accounts().map_err(refused)?);
-        member.accounts = accounts.map_err(|error| {
-            let text = "the users and roles cannot be read; use the release that wrote the backup";
-            Problem::Refused(format!("{text}: {error}"))
-        })?;
-        let applied = LogIndex(backup.manifest().source.applied);
-        let restored = member.restore(backup.records(), applied, policy);
+        let manifest = backup.manifest();
+        member.accounts = accounts(&backup, manifest.first())?;
+        member.restored_from = RestoredFrom {
+            backup: backup.fingerprint(),
+            cluster: ClusterId(manifest.origin().id_for_clients()),
+        };
+        if let (None, Some(protocol)) = (self.consensus, &manifest.cluster.consensus) {
+            let unknown = |_| {
+                Problem::Refused(format!(
+                    "the backup names the protocol {protocol}: choose one with --consensus"
+                ))
+            };
+            member.consensus = protocol.parse().map_err(unknown)?;
+        }
+        let restored =
+            member.restore(state(&backup, manifest.first()), self.key_spaces(&backup)?, policy);
+        if restored.is_ok() {
+            self.describe(&backup);
+        }
         Ok((backup.name().to_owned(), restored))
+    }
+
+    /// The key spaces of the new cluster.
+    fn key_spaces(&self, backup: &Backup) -> Result<Vec<RestoredKeySpace<Records>>, Problem> {
+        let others = &backup.manifest().parts[1..];
+        if let Some(name) =
+            self.skip_keyspaces.iter().find(|name| others.iter().all(|it| it.name() != Some(name)))
+        {
+            return Err(Problem::Usage(format!(
+                "--skip-keyspaces: the backup {} has no key space {name}",
+                backup.name()
+            )));
+        }
+        let mut key_spaces = Vec::new();
+        for part in others {
+            let Some(KeySpace { name, port, quota_bytes }) = part.key_space.clone() else {
+                continue;
+            };
+            if !self.skip_keyspaces.contains(&name) {
+                let (group, quota_bytes) =
+                    (GroupId(part.source.group), (quota_bytes > 0).then_some(quota_bytes));
+                let settings = KeySpaceSettings { name, group, port, quota_bytes };
+                key_spaces.push(RestoredKeySpace {
+                    settings,
+                    accounts: accounts(backup, part)?,
+                    state: state(backup, part),
+                });
+            }
+        }
+        Ok(key_spaces)
+    }
+
+    /// Tells the operator what the new cluster has, and what it lacks.
+    fn describe(&self, backup: &Backup) {
+        let manifest = backup.manifest();
+        if !manifest.origin().is_cluster() {
+            return eprintln!(
+                "the new cluster has the keys and users of one team as its own: {}. --keyspace restores \
+                 them as a key space instead",
+                origin(manifest)
+            );
+        }
+        let mut names = saved(manifest);
+        names.retain(|name| !self.skip_keyspaces.iter().any(|skipped| skipped == name));
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        eprintln!(
+            "restored cluster {:x} as of {}; key spaces: {names}",
+            manifest.cluster.id, manifest.time
+        );
+        for (missing, lack) in manifest.missing.iter().zip(lacks(manifest)) {
+            eprintln!(
+                "WARNING: the backup {lack}. Once the cluster runs, `synod backup restore {} --keyspace {}` \
+                 takes it from the newest backup that has it",
+                self.source.display(),
+                missing.key_space
+            );
+        }
     }
 
     /// Restores a snapshot or a data directory of an etcd, and returns its path.
@@ -162,6 +271,17 @@ impl Restore {
         let restored = member.restore_history(history, policy);
         Ok((name, restored))
     }
+}
+
+fn state(backup: &Backup, part: &Part) -> RestoredState<Records> {
+    RestoredState { records: backup.records(part), applied: LogIndex(part.source.applied) }
+}
+
+fn accounts(backup: &Backup, part: &Part) -> Result<Accounts, Problem> {
+    Accounts::of_records(backup.accounts(part).map_err(refused)?).map_err(|error| {
+        let text = "the users and roles cannot be read; use the release that wrote the backup";
+        Problem::Refused(format!("{text}: {error}"))
+    })
 }
 
 /// The name of the source and the outcome, unless the source cannot be read at all.

@@ -3,7 +3,8 @@
 use super::address;
 use super::clients::Clients;
 use super::process::{Ended, Process};
-use std::net::SocketAddr;
+use std::io::Write;
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use synod_etcd::proto::etcdserverpb as pb;
 use tempfile::TempDir;
@@ -151,6 +152,15 @@ impl Cluster {
     /// Where clients connect, node by node.
     pub fn endpoints(&self) -> Vec<String> {
         self.nodes.iter().map(Node::endpoint).collect()
+    }
+
+    /// The page `/metrics` of a node.
+    pub fn metrics(&self, number: usize) -> String {
+        let mut stream = TcpStream::connect(self.nodes[number].client).unwrap();
+        stream
+            .write_all(b"GET /metrics HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n")
+            .unwrap();
+        std::io::read_to_string(stream).unwrap()
     }
 
     /// A client of one node.

@@ -24,6 +24,7 @@ pub mod load;
 pub mod oracle;
 pub mod process;
 pub mod running;
+pub mod teams;
 
 use std::io::Write;
 use std::path::Path;

@@ -1,0 +1,77 @@
+//! What a backup reads from a cluster, and what a restore brings to one.
+
+use crate::{Failure, KeySpaceSettings};
+use bytes::Bytes;
+use synod_auth::Accounts;
+use synod_consensus::{LogIndex, Protocol};
+use synod_mvcc::{CHUNK_BYTES_MAX, Reader, RevisionPolicy};
+use tokio::sync::mpsc;
+
+/// The cluster that a backup is taken from.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BackupSource {
+    /// The cluster's id; also on the port of a key space.
+    pub cluster: u64,
+    /// The cluster whose data this one began with, by a recovery or a restore.
+    pub predecessor: Option<u64>,
+    /// Its consensus protocol.
+    pub consensus: Protocol,
+    /// Its version, which decides what releases must be able to restore the backup.
+    pub cluster_version: u32,
+    /// The key space of this port; `None` on the cluster's own port.
+    pub port_of: Option<KeySpaceSettings>,
+    /// The key spaces of teams; none on the port of one.
+    pub key_spaces: Vec<KeySpaceSettings>,
+}
+
+/// The encoded chunks of one state, in order. They end early after an error; the last chunk says that it is the last.
+pub type StateChunks = mpsc::Receiver<Result<Bytes, Failure>>;
+
+/// The whole of a team's key space, with every write that was acknowledged before it was asked for.
+#[derive(Debug)]
+pub struct KeySpaceExport {
+    /// Its name, port and quota.
+    pub settings: KeySpaceSettings,
+    /// Its users and roles.
+    pub accounts: Accounts,
+    /// Its state.
+    pub chunks: StateChunks,
+}
+
+/// A key space that is to be created from a backup.
+#[derive(Debug)]
+pub struct KeySpaceRestore {
+    /// Its name.
+    pub name: String,
+    /// Where every member serves it.
+    pub port: u16,
+    /// See [`crate::KeySpace::quota_bytes`].
+    pub quota_bytes: Option<u64>,
+    /// Its users and roles.
+    pub accounts: Accounts,
+    /// The last entry that the state contains.
+    pub applied: LogIndex,
+    /// How its revisions continue.
+    pub policy: RevisionPolicy,
+    /// Batches of the state's records, in order. If they end before the last record, nothing is created.
+    pub records: mpsc::Receiver<Vec<(Bytes, Bytes)>>,
+}
+
+/// Reads a state on a blocking thread, one chunk ahead of the receiver. The engine keeps what the state needs until the
+/// receiver is dropped.
+#[must_use]
+pub fn chunks_of(reader: Reader) -> StateChunks {
+    let (sender, chunks) = mpsc::channel(1);
+    tokio::task::spawn_blocking(move || {
+        let mut after = None;
+        loop {
+            let chunk = reader.export_chunk(after.as_ref(), CHUNK_BYTES_MAX);
+            after = chunk.as_ref().ok().and_then(|chunk| chunk.resume_after.clone());
+            let chunk = chunk.map(|chunk| chunk.bytes).map_err(|it| Failure::Fatal(it.to_string()));
+            if sender.blocking_send(chunk).is_err() || after.is_none() {
+                return;
+            }
+        }
+    });
+    chunks
+}

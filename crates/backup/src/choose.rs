@@ -1,0 +1,76 @@
+//! Chooses the backup to restore when the operator names none. One directory may hold backups of several origins.
+
+use crate::{Backup, BackupDirectory, BackupError, Manifest, Part};
+
+impl BackupDirectory {
+    /// The newest backup of a whole cluster. If the directory has backups of one key space and nothing else, the newest of
+    /// those.
+    ///
+    /// # Errors
+    /// There is none, there are several origins to choose from, or a newer manifest cannot be read.
+    pub fn newest_cluster(&self) -> Result<Backup, BackupError> {
+        let of_cluster = self.newest(|it| it.origin().is_cluster().then(|| it.first()))?;
+        let chosen = match of_cluster {
+            Some(backup) => Some(backup),
+            None => self.newest(|manifest| Some(manifest.first()))?,
+        };
+        chosen.ok_or_else(|| BackupError::NotFound { path: self.manifest_path("*") })
+    }
+
+    /// The newest backup that has the key space of this name.
+    ///
+    /// # Errors
+    /// As [`BackupDirectory::newest_cluster`].
+    pub fn newest_with(&self, key_space: &str) -> Result<Backup, BackupError> {
+        let none =
+            || BackupError::NoKeySpace { path: self.path().to_owned(), name: key_space.to_owned() };
+        self.newest(|manifest| manifest.key_space(key_space))?.ok_or_else(none)
+    }
+
+    /// The newest backup with a wanted part, if each such part continues the one before it.
+    fn newest(
+        &self,
+        wanted: impl Fn(&Manifest) -> Option<&Part>,
+    ) -> Result<Option<Backup>, BackupError> {
+        let (mut newest, mut unreadable) = (None::<Backup>, None);
+        for name in self.list()? {
+            let backup = match self.open(&name) {
+                Ok(backup) => backup,
+                Err(error) => {
+                    unreadable = Some(error);
+                    continue;
+                }
+            };
+            let Some(part) = wanted(&backup.manifest) else { continue };
+            if let Some(older) = &newest
+                && let Some(before) = wanted(&older.manifest)
+                && !continues((&backup.manifest, part), (&older.manifest, before))
+            {
+                let origins = [describe(older, before), describe(&backup, part)];
+                return Err(BackupError::SeveralOrigins { path: self.path().to_owned(), origins });
+            }
+            (newest, unreadable) = (Some(backup), None);
+        }
+        // It may be the one that is wanted.
+        unreadable.map_or(Ok(newest), Err)
+    }
+}
+
+/// Whether a part is of the same data as an older one: in the same cluster, or in one that was restored or recovered
+/// from it.
+fn continues((newer, part): (&Manifest, &Part), (older, before): (&Manifest, &Part)) -> bool {
+    let is_same = match (part.name(), before.name()) {
+        (Some(name), Some(before)) => name == before,
+        _ => part.source.group == before.source.group,
+    };
+    let id = older.cluster.id;
+    is_same && (newer.cluster.id == id || newer.cluster.predecessor == Some(id))
+}
+
+fn describe(backup: &Backup, part: &Part) -> String {
+    let (cluster, name) = (backup.manifest.cluster.id, &backup.name);
+    match backup.manifest.origin_of(part).is_cluster() {
+        true => format!("cluster {cluster:x} ({name})"),
+        false => format!("{part} of cluster {cluster:x} ({name})"),
+    }
+}

@@ -1,0 +1,63 @@
+//! Backs up the data directory of a stopped member.
+
+use super::{Written, go_on_without, without_origin};
+use crate::client::backup::export::{Export, NotStored};
+use crate::client::backup::refused;
+use crate::client::problem::Problem;
+use std::path::Path;
+use synod_backend::KeySpaceSettings;
+use synod_backup::{BackupDirectory, BackupWriter, Cluster};
+use synod_consensus::GroupId;
+use synod_node::recovery::StoppedMember;
+use synod_node::{StartError, StartErrorCause};
+
+/// Saves all that the member has, or `only` one key space.
+pub(super) async fn save(
+    directory: &BackupDirectory,
+    data: &Path,
+    only: Option<&str>,
+) -> Result<Written, Problem> {
+    let unusable = |cause| Problem::Refused(describe(data, cause));
+    let config = StoppedMember::config_of(data).map_err(unusable)?;
+    let member = StoppedMember::open(&config).map_err(unusable)?;
+    let source = member.source().map_err(unusable)?;
+    let origin = only.map(|name| {
+        let found = source.key_spaces.iter().find(|it| it.name == name);
+        found.ok_or_else(|| unusable(StartErrorCause::KeySpaceElsewhere(name.to_owned())))
+    });
+    let first = export(&member, data, origin.transpose()?).map_err(Problem::Refused)?;
+    let mut writer = directory.begin().map_err(refused)?;
+    first.store(&mut writer).await.map_err(without_origin)?;
+    for key_space in source.key_spaces.iter().filter(|_| only.is_none()) {
+        if let Err(error) = store(&mut writer, export(&member, data, Some(key_space))).await {
+            go_on_without(&mut writer, &key_space.name, error)?;
+        }
+    }
+    let consensus = Some(source.consensus.to_string());
+    let cluster = Cluster { id: source.cluster, predecessor: source.predecessor, consensus };
+    Ok((writer, cluster, source.cluster_version))
+}
+
+async fn store(writer: &mut BackupWriter, export: Result<Export, String>) -> Result<(), NotStored> {
+    export.map_err(NotStored::Incomplete)?.store(writer).await.map(drop)
+}
+
+/// Exports a key space, or the cluster's own keys.
+fn export(
+    member: &StoppedMember,
+    data: &Path,
+    key_space: Option<&KeySpaceSettings>,
+) -> Result<Export, String> {
+    let group = key_space.map_or(GroupId::DEFAULT, |key_space| key_space.group);
+    if let Some((accounts, state)) = member.export(group).map_err(|cause| describe(data, cause))? {
+        return Ok(Export::of_directory(key_space, &accounts, state));
+    }
+    let absent = member.absent_key_spaces().map_err(|cause| describe(data, cause))?;
+    let own = absent.iter().filter(|it| key_space.is_some_and(|wanted| wanted.name == it.name));
+    let place: String = own.map(ToString::to_string).collect();
+    Err(format!("{} has no replica; {place}", data.display()))
+}
+
+fn describe(data: &Path, cause: StartErrorCause) -> String {
+    StartError { data_directory: data.to_owned(), cause }.to_string()
+}
