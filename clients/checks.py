@@ -75,6 +75,10 @@ LIBRARIES = ("synod-api", "synod-balance", "synod-client", "synod-consensus", "s
              "synod-random")
 
 CHECKS = (
+    Check("lifecycle", "TLS, users and all kinds of data through upgrade, restart, restore and recovery", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/lifecycle.py"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("clients", "client libraries of several languages while the leader is killed", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/run"),

@@ -1,5 +1,6 @@
-"""Installs what the checks run against Synod: Python packages and programs in Go."""
+"""Installs what the checks run against Synod: Python packages, programs in Go, and earlier releases."""
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -28,3 +29,20 @@ def go_program(
     """Builds a program with the versions that a module file names."""
     run(["go", "build", "-buildvcs=false", f"-modfile={modules}", f"-tags={tags}", "-o", program, "."], cwd=source)
     return program
+
+
+def release(commit: str, target: pathlib.Path) -> str:
+    """Builds a release from this repository's history, unless it is built already. Returns the binary."""
+    place = target / "releases" / commit
+    synod = place / "target" / "release" / "synod"
+    if not synod.exists():
+        source = place / "source"
+        source.mkdir(parents=True, exist_ok=True)
+        root = pathlib.Path(__file__).resolve().parent.parent
+        archive = subprocess.run(["git", "archive", commit], cwd=root, stdout=subprocess.PIPE)
+        if archive.returncode != 0:
+            raise SystemExit(f"the history lacks {commit}: run `git fetch --unshallow` first")
+        subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+        run(["cargo", "build", "--locked", "--release", "--package", "synod"], cwd=source,
+            env=dict(os.environ, CARGO_TARGET_DIR=str(place / "target")))
+    return str(synod)

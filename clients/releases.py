@@ -18,6 +18,7 @@ import time
 import urllib.request
 
 from cluster import NODES, TIMEOUT_SECONDS, Cluster
+from installs import release
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
@@ -29,22 +30,6 @@ WRITES_BETWEEN = 50
 CLUSTER_VERSION, FIRST_CLUSTER_VERSION = "3.7.0", "3.5.0"
 # Exit codes of a client command that was refused, and of a node whose data has an unknown format.
 REFUSED, UNKNOWN_FORMAT = 5, 8
-
-
-def first_release() -> str:
-    """Builds the first release from this repository's history, unless it is built already. Returns the binary."""
-    place = TARGET / "releases" / FIRST_RELEASE
-    synod = place / "target" / "release" / "synod"
-    if not synod.exists():
-        source = place / "source"
-        source.mkdir(parents=True, exist_ok=True)
-        archive = subprocess.run(["git", "archive", FIRST_RELEASE], cwd=ROOT, stdout=subprocess.PIPE)
-        if archive.returncode != 0:
-            raise SystemExit(f"the history lacks {FIRST_RELEASE}: run `git fetch --unshallow` first")
-        subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-        subprocess.run(["cargo", "build", "--locked", "--release", "--package", "synod"], cwd=source,
-                       env=dict(os.environ, CARGO_TARGET_DIR=str(place / "target")), check=True)
-    return str(synod)
 
 
 class Writer(threading.Thread):
@@ -196,7 +181,7 @@ def main() -> None:
     parser.add_argument("--consensus", choices=("raft", "paxos"), help="consensus protocol; default: both")
     parser.add_argument("--seed", type=int, default=1, help="which nodes are killed, and when; default: %(default)s")
     arguments = parser.parse_args()
-    old, new = first_release(), str(TARGET / "release" / "synod")
+    old, new = release(FIRST_RELEASE, TARGET), str(TARGET / "release" / "synod")
     for consensus in [arguments.consensus] if arguments.consensus else ["raft", "paxos"]:
         check(consensus, old, new, arguments.rounds, arguments.seed)
     print("no acknowledged write was lost")

@@ -1,0 +1,208 @@
+"""Takes one cluster of five nodes, with TLS, users and every kind of data, through its life by the documented commands.
+
+    clients/lifecycle.py [--consensus raft|paxos] [--synod BINARY] [--released BINARY]
+
+After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
+"""
+
+import argparse
+import os
+import pathlib
+import re
+import shlex
+import site
+import tempfile
+import time
+
+from installs import python_packages, release
+from lifecycle_data import KINDS
+from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
+
+HERE = pathlib.Path(__file__).resolve().parent
+TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target"))
+# The release that the cluster begins with.
+RELEASED = "61394d7"
+EXISTING = "--initial-cluster-state=existing"
+# Exit codes of a node or of `synod recover`.
+CANNOT_START, UNKNOWN_FORMAT = 6, 8
+
+
+class Lifecycle:
+    """The steps, which follow docs/operating.md."""
+
+    def __init__(self, cluster: SecureCluster, released: str) -> None:
+        self.cluster, self.old, self.new = cluster, released, cluster.synod
+        self.kinds = [kind(cluster) for kind in KINDS]
+        self.writes = 0
+        self.began = time.monotonic()
+
+    def check(self, step: str, *, writes: bool = True) -> None:
+        """Compares all data once the cluster is healthy, without a second try, and then writes more."""
+        eventually(self.is_healthy)
+        for node in self.cluster.running() if self.writes else []:
+            for kind in self.kinds:
+                kind.compare(node)
+                kind.check_refusals(node)
+        if writes:
+            for kind in self.kinds:
+                kind.write(self.writes)
+            self.writes += 1
+        print(f"  {time.monotonic() - self.began:4.0f} s  {step}", flush=True)
+
+    def is_healthy(self) -> None:
+        """Every node serves, votes, and has the replicas that it should have."""
+        status = self.cluster.read("status")
+        expect(all(it["role"] in ("leader", "follower") for it in status), f"not all members vote: {status}")
+        for node in self.cluster.running():
+            for space in self.cluster.read("keyspace", "list", at=node):
+                # Released nodes do not report the health of key spaces.
+                is_whole = space["health"] == "ok" and len(space["replicas"]) == min(3, len(status))
+                expect(space["health"] is None or is_whole, f"{node} lists {space}")
+                port = int(space["client_urls"][0].rsplit(":", 1)[1])
+                self.cluster.run("auth", "status", at=node, port=port, user=None)
+
+    def start(self, binary: str, *names: str) -> None:
+        for name in names:
+            self.cluster.launch(name, binary)
+        self.cluster.await_ready(*names)
+
+    def exchange(self, binary: str, *names: str) -> None:
+        for name in names:
+            self.cluster.stop(name)
+            self.start(binary, name)
+            eventually(self.is_healthy)
+
+    def add_members(self, *names: str) -> None:
+        for name in names:
+            printed = eventually(lambda: self.cluster.run("member", "add", name, self.cluster.peer_url(name)))
+            listed = re.search(r"--initial-cluster[ =](\S+)", printed)
+            if listed is None:
+                raise Failed(f"`member add` prints no --initial-cluster: {printed}")
+            self.cluster.launch(name, self.new, EXISTING, f"--initial-cluster={shlex.split(listed[1])[0]}")
+            self.cluster.await_ready(name)
+            eventually(self.is_healthy)
+
+    def begin(self) -> None:
+        self.start(self.old, *NAMES)
+        self.check(f"five nodes of {RELEASED}")
+
+    def upgrade(self) -> None:
+        self.exchange(self.new, "n1", "n2", "n3")
+        self.check("three nodes are upgraded")
+        self.exchange(self.new, "n4", "n5")
+        self.check("all nodes are upgraded")
+        saved = self.cluster.read("backup", "create", "before-upgrade")
+        expect(saved["key_spaces"] == ["billing", "orders"], f"the backup before the upgrade: {saved}")
+        self.cluster.run("backup", "restore", "before-upgrade", "--data-dir=restored-by-old", binary=self.old)
+        self.exchange(self.old, "n1", "n5")
+        self.check("two nodes have gone back")
+        self.exchange(self.new, "n1", "n5")
+        expect(eventually(lambda: self.cluster.run("cluster", "upgrade")) == "3\n", "the new version is not 3")
+        self.cluster.run("cluster", "status", at="n2")
+        self.cluster.stop("n2")
+        self.cluster.launch("n2", self.old)
+        expect(self.cluster.processes.pop("n2").wait(60) == UNKNOWN_FORMAT, f"{RELEASED} opens an upgraded directory")
+        self.start(self.new, "n2")
+        self.check("the cluster version is raised")
+
+    def restart(self) -> None:
+        self.cluster.kill(*NAMES)
+        self.start(self.new, *NAMES)
+        self.check("all nodes were killed and started again")
+
+    def replace_member(self) -> None:
+        lost = self.hosts("orders")[0]
+        self.cluster.kill(lost)
+        self.cluster.wipe(lost)
+        eventually(lambda: self.cluster.run("user", "list"))
+        self.cluster.run("member", "replace", lost)
+        self.cluster.launch(lost, self.new, EXISTING)
+        self.cluster.await_ready(lost)
+        self.check(f"{lost} has lost its disk and is replaced")
+
+    def restore_key_space(self) -> None:
+        self.cluster.run("backup", "create", "backups")
+        self.cluster.is_refused("backup", "restore", "backups", "--keyspace=billing")
+        self.cluster.run("keyspace", "delete", "billing")
+        self.cluster.run("backup", "restore", "backups", "--keyspace=billing")
+        self.check("a deleted key space is restored")
+
+    def restore_cluster(self) -> None:
+        elsewhere = min(set(NAMES) - set(self.hosts("orders")))
+        self.cluster.run("backup", "create", "backups", at=elsewhere)
+        self.cluster.run("backup", "remove", "backups", "--keep=1")
+        self.cluster.run("backup", "verify", "backups")
+        self.cluster.kill(*NAMES)
+        self.cluster.wipe(*NAMES)
+        self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
+                         f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
+        self.start(self.new, "n1")
+        self.check("all disks are lost, and the backup is restored")
+        self.add_members(*NAMES[1:])
+        self.cluster.run("cluster", "apply")
+        eventually(lambda: expect(not self.cluster.read("cluster", "plan")["moves"], "key spaces still move"))
+        self.check("the restored cluster has five members")
+
+    def recover(self) -> None:
+        """Loses three nodes. One survivor lacks `orders`; it is continued, and the other one saves what it lacks."""
+        hosts = {name: set(self.hosts(name)) for name in ("orders", "billing")}
+        pairs = [(one, other) for one in NAMES for other in NAMES if one not in hosts["orders"]
+                 and all({one, other} & it for it in hosts.values())]
+        survivor, helper = pairs[0]
+        # Every replica has every write once each node has read it.
+        self.check("nothing is in flight", writes=False)
+        self.cluster.kill(*NAMES)
+        self.cluster.wipe(*(set(NAMES) - {survivor, helper}))
+        absent = [name for name, members in hosts.items() if survivor not in members]
+        recover = ("recover", f"--data-dir={survivor}")
+        expect("key space orders is stored on" in self.cluster.run(*recover), "the survey does not name the key space")
+        expect(self.cluster.attempt(*recover, "--confirm").returncode == CANNOT_START, "a key space is dropped unasked")
+        for name in absent:
+            self.cluster.run("backup", "create", "saved", f"--data-dir={helper}", f"--keyspace={name}")
+        self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}")
+        self.start(self.new, survivor)
+        for name in absent:
+            self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
+        self.check(f"the majority is lost, and {survivor} continues with key spaces from {helper}")
+        self.cluster.wipe(helper)
+        self.add_members(*(name for name in NAMES if name != survivor))
+        self.check("the recovered cluster has five members")
+        self.check("it has what was written last", writes=False)
+
+    def hosts(self, key_space: str) -> list[str]:
+        listed = {it["name"]: it for it in self.cluster.read("keyspace", "list")}
+        return [replica["member"] for replica in listed[key_space]["replicas"]]
+
+
+def check(consensus: str, synod: str, released: str) -> None:
+    print(consensus, flush=True)
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = SecureCluster(pathlib.Path(directory), synod, consensus)
+        life = Lifecycle(cluster, released)
+        try:
+            for step in (life.begin, life.upgrade, life.restart, life.replace_member, life.restore_key_space,
+                         life.restore_cluster, life.recover):
+                step()
+        except (Failed, SystemExit) as failure:
+            cluster.print_logs()
+            raise SystemExit(f"failed: {failure}") from failure
+        finally:
+            cluster.kill(*cluster.running())
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--consensus", choices=("raft", "paxos"), help="consensus protocol; default: both")
+    parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary; default: %(default)s")
+    parser.add_argument("--released", help=f"the binary of {RELEASED}; default: built from the history")
+    arguments = parser.parse_args()
+    environment = python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt").parent
+    site.addsitedir(str(next(environment.glob("lib/python*/site-packages"))))
+    synod, released = map(os.path.abspath, (arguments.synod, arguments.released or release(RELEASED, TARGET)))
+    for consensus in [arguments.consensus] if arguments.consensus else ["raft", "paxos"]:
+        check(consensus, synod, released)
+    print("nothing was lost, and every client without rights was refused")
+
+
+if __name__ == "__main__":
+    main()

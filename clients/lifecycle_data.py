@@ -1,0 +1,227 @@
+"""The kinds of data that `lifecycle.py` follows. A feature that stores data or opens a port adds a class to `KINDS`."""
+
+import abc
+import contextlib
+import importlib
+import logging
+import socket
+import ssl
+from collections.abc import Iterator
+from typing import Any
+
+from secure_cluster import (
+    CLIENT_PORT,
+    PEER_PORT,
+    ROOT_USER,
+    ZOOKEEPER_PORT,
+    Failed,
+    SecureCluster,
+    User,
+    eventually,
+    expect,
+)
+
+# May read and write `app/`.
+APP = ("app", "password of app")
+# Can log in, and has no rights.
+GUEST = ("guest", "password of guest")
+TEAM_ROOT = ("root", "password of the team's root")
+# Longer than the check, in seconds.
+LEASE_TTL = "36000"
+
+
+class Kind(abc.ABC):
+    """One kind of data, with what the cluster has acknowledged of it."""
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        self.cluster = cluster
+
+    @abc.abstractmethod
+    def write(self, step: int) -> None:
+        """Adds data and changes some; step 0 creates what is needed."""
+
+    @abc.abstractmethod
+    def compare(self, node: str) -> None:
+        """Checks that a node serves all that was written, and nothing else."""
+
+    @abc.abstractmethod
+    def check_refusals(self, node: str) -> None:
+        """Checks that a node refuses clients without the right."""
+
+
+def add_user(cluster: SecureCluster, user: tuple[str, str], /, **options: Any) -> None:
+    (cluster.directory / "new-password").write_text(user[1])
+    cluster.run("user", "add", user[0], "--new-password-file=new-password", **options)
+
+
+class Users(Kind):
+    """The cluster's users and roles, and what only its administrator may do."""
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.names = {"root", APP[0], GUEST[0]}
+            add_user(self.cluster, APP)
+            add_user(self.cluster, GUEST)
+            self.cluster.run("role", "add", "app")
+            self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", "app/")
+            self.cluster.run("user", "grant-role", "app", "app")
+        add_user(self.cluster, (f"user-{step}", "password"))
+        self.names.add(f"user-{step}")
+
+    def compare(self, node: str) -> None:
+        names = {line.split("\t")[0] for line in self.cluster.run("user", "list", at=node).splitlines()}
+        expect(names == self.names, f"{node} has the users {names}")
+
+    def check_refusals(self, node: str) -> None:
+        for words in ("user list", "backup create stolen", "keyspace delete orders", "member remove n1"):
+            self.cluster.is_refused(*words.split(), at=node, user=APP)
+
+
+class Keys(Kind):
+    """Keys with their versions and leases, on the cluster's port."""
+
+    port = CLIENT_PORT
+    user: User = APP
+    strangers: tuple[User, ...] = (None, GUEST, TEAM_ROOT)
+
+    def run(self, *words: str) -> str:
+        return self.cluster.run(*words, port=self.port, user=self.user)
+
+    def put(self, key: str, value: str, *flags: str) -> None:
+        self.run("put", key, value, *flags)
+        self.keys[key] = (value, self.keys.get(key, ("", 0))[1] + 1)
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.keys: dict[str, tuple[str, int]] = {}
+            self.lease = eventually(lambda: self.run("lease", "grant", LEASE_TTL)).split()[0]
+            self.put("app/leased", "lives", "--lease", self.lease)
+            self.put("app/large", "0123456789" * 10_000)
+        self.put("app/step", str(step))
+        self.put(f"app/{step}/zürich", f"{self.port} <&\"'> 値")
+        self.put(f"app/{step}/gone", "soon")
+        self.run("del", f"app/{step}/gone")
+        del self.keys[f"app/{step}/gone"]
+
+    def compare(self, node: str) -> None:
+        found = self.cluster.read("get", "--prefix", "app/", at=node, port=self.port, user=self.user)["keys"]
+        keys = {it["key"]: (it["value"], it["version"]) for it in found}
+        differing = [key for key in {*keys, *self.keys} if keys.get(key) != self.keys.get(key)]
+        expect(not differing, f"{node}, port {self.port}: these keys differ: {differing}")
+        lease = self.cluster.run("lease", "ttl", self.lease, "--keys", at=node, port=self.port, user=self.user)
+        expect("app/leased" in lease, f"{node}, port {self.port}: the lease has lost its key: {lease}")
+
+    def check_refusals(self, node: str) -> None:
+        for user in self.strangers:
+            self.cluster.is_refused("get", "app/step", at=node, port=self.port, user=user)
+            self.cluster.is_refused("put", "app/step", "stolen", at=node, port=self.port, user=user)
+
+
+class KeySpace(Keys):
+    """The same in a team's key space, which has its own port, quota and users."""
+
+    user = TEAM_ROOT
+    strangers = (None, ROOT_USER, APP)
+    name = ""
+    quota = 1 << 30
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.cluster.run("keyspace", "create", self.name, f"--port={self.port}", f"--quota={self.quota}")
+            add_user(self.cluster, TEAM_ROOT, port=self.port, user=None)
+            for words in ("user grant-role root root", "auth enable"):
+                self.cluster.run(*words.split(), port=self.port, user=None)
+        super().write(step)
+
+    def compare(self, node: str) -> None:
+        super().compare(node)
+        listed = [it for it in self.cluster.read("keyspace", "list", at=node) if it["name"] == self.name]
+        expect([it["quota_bytes"] for it in listed] == [self.quota], f"{node} lists {self.name} as {listed}")
+
+
+class Orders(KeySpace):
+    name, port = "orders", 24001
+
+
+class Billing(KeySpace):
+    name, port, quota = "billing", 24002, 2 << 30
+
+
+class Znodes(Kind):
+    """ZooKeeper's tree with versions, ACLs and the counters of sequential znodes, through kazoo."""
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        self.kazoo = importlib.import_module("kazoo.client")
+        self.errors = importlib.import_module("kazoo.exceptions")
+        self.security = importlib.import_module("kazoo.security")
+        logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+
+    @contextlib.contextmanager
+    def session(self, node: str, user: User) -> Iterator[Any]:
+        files = self.cluster.directory
+        client = self.kazoo.KazooClient(
+            hosts=f"{self.cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30, use_ssl=True, ca=files / "ca.pem",
+            certfile=files / "me.pem", keyfile=files / "me.key", auth_data=[("digest", ":".join(user))] if user else [])
+        try:
+            client.start(timeout=60)
+            yield client
+        except self.errors.KazooException as error:
+            raise Failed(f"ZooKeeper's port of {node}: {error!r}") from error
+        finally:
+            client.stop()
+            client.close()
+
+    def write(self, step: int) -> None:
+        with self.session(self.cluster.running()[-1], ROOT_USER) as client:
+            if step == 0:
+                self.acl = [self.security.make_digest_acl(*ROOT_USER, all=True)]
+                self.children: dict[str, bytes] = {}
+                client.create("/jobs", acl=self.acl)
+            self.data = bytes([0, 255, step])
+            self.version = client.set("/jobs", self.data).version
+            path = client.create("/jobs/job-", self.data, sequence=True)
+            expect(path == f"/jobs/job-{len(self.children):010}", f"the next sequential znode is {path}")
+            self.children[path] = self.data
+
+    def compare(self, node: str) -> None:
+        with self.session(node, ROOT_USER) as client:
+            client.sync("/")
+            data, stat = client.get("/jobs")
+            children = {f"/jobs/{name}": client.get(f"/jobs/{name}")[0] for name in client.get_children("/jobs")}
+            found = (data, stat.version, client.get_acls("/jobs")[0], children)
+        expect(found == (self.data, self.version, self.acl, self.children), f"{node} has the znodes {found}")
+
+    def check_refusals(self, node: str) -> None:
+        for user in (None, GUEST):
+            with self.session(node, user) as client, contextlib.suppress(self.errors.NoAuthError):
+                client.get(min(self.children))
+                raise Failed(f"{user} reads a znode at {node}")
+
+
+class Members(Kind):
+    """The member list, which the steps change, and the peer port, which takes no client's certificate."""
+
+    def write(self, step: int) -> None:
+        pass
+
+    def compare(self, node: str) -> None:
+        members = self.cluster.read("member", "list", at=node)["members"]
+        found = {it["name"]: (it["peer_urls"], it["learner"]) for it in members}
+        wanted = {name: ([self.cluster.peer_url(name)], False) for name in self.cluster.running()}
+        expect(found == wanted and len(members) == len(wanted), f"{node} lists the members {members}")
+
+    def check_refusals(self, node: str) -> None:
+        files, host = self.cluster.directory, self.cluster.host(node)
+        context = ssl.create_default_context(cafile=files / "peer-ca.pem")
+        context.load_cert_chain(files / "me.pem", files / "me.key")
+        with socket.create_connection((host, PEER_PORT), timeout=60) as plain:
+            try:
+                context.wrap_socket(plain, server_hostname=host).recv(1)
+            except ssl.SSLError as error:
+                expect("ALERT" in str(error), f"the peer port of {node}: {error}")
+                return
+        raise Failed(f"the peer port of {node} takes a client's certificate")
+
+
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members)
