@@ -27,10 +27,15 @@ pub(crate) const BACKUP: Target = Target {
         fs::create_dir(directory.path().join("chunks")).unwrap();
         fs::write(directory.path().join(path), chunk).unwrap();
         fs::write(directory.path().join("2026-01-01T00-00-00Z.backup"), manifest).unwrap();
-        let Ok(backup) = BackupDirectory::at(directory.path()).open(None) else { return false };
-        let _ = (backup.accounts(), backup.manifest().bytes());
-        backup
-            .records()
+        let Ok(backup) = BackupDirectory::at(directory.path()).newest_cluster() else {
+            return false;
+        };
+        let _ = (backup.fingerprint(), backup.manifest().bytes());
+        for part in &backup.manifest().parts {
+            let _ = backup.accounts(part);
+        }
+        let mut records = backup.records(backup.manifest().first());
+        records
             .all(|record| record.map(|(key, value)| SnapshotState::of_record(&key, value)).is_ok())
     },
     seeds: || goldens().iter().flat_map(|directory| seeds_of(directory)).collect(),
@@ -45,9 +50,11 @@ pub(crate) const ACCOUNTS: Target = Target {
         Accounts::default().apply(&key, Some(value)) == Ok(true)
     },
     seeds: || {
-        let backups =
-            goldens().into_iter().filter_map(|path| BackupDirectory::at(path).open(None).ok());
-        let records = backups.flat_map(|backup| backup.accounts().unwrap());
+        let backups = goldens()
+            .into_iter()
+            .filter_map(|path| BackupDirectory::at(path).newest_cluster().ok());
+        let records =
+            backups.flat_map(|backup| backup.accounts(backup.manifest().first()).unwrap());
         records.map(|(key, value)| joined(&[key, value])).collect()
     },
     is_slow: false,
@@ -64,7 +71,7 @@ fn goldens() -> Vec<std::path::PathBuf> {
 
 /// Returns the newest manifest of a directory with each of its chunks.
 fn seeds_of(directory: &Path) -> Vec<Vec<u8>> {
-    let name = BackupDirectory::at(directory).open(None).unwrap().name().to_owned();
+    let name = BackupDirectory::at(directory).newest_cluster().unwrap().name().to_owned();
     let text = fs::read_to_string(directory.join(name).with_extension("backup")).unwrap();
     let lines = text.split_inclusive('\n').filter(|line| !line.starts_with(LAST_LINE));
     let general: String =

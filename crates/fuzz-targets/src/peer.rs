@@ -61,13 +61,15 @@ pub(crate) const SERVICES: Target = Target {
     is_slow: false,
 };
 
-const SERVICE_DECODERS: [fn(&[u8]) -> bool; 6] = [
+const SERVICE_DECODERS: [fn(&[u8]) -> bool; 8] = [
     |input| Effect::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
     |input| Answer::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
     |input| round_trip(input, ProxyReport::decode, ProxyReport::encode),
     fuzzing::decodes_joining,
     fuzzing::decodes_member,
     fuzzing::decodes_events,
+    fuzzing::decodes_introduction,
+    fuzzing::decodes_replicas,
 ];
 
 /// The start of an identity file, up to its version, and its body.

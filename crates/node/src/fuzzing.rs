@@ -27,3 +27,15 @@ pub fn decodes_member(input: &[u8]) -> bool {
 pub fn decodes_events(input: &[u8]) -> bool {
     crate::events::decode(Bytes::copy_from_slice(input)).is_ok()
 }
+
+/// Decodes the introduction of a relayed client.
+#[must_use]
+pub fn decodes_introduction(input: &[u8]) -> bool {
+    crate::Introduction::decode(Bytes::copy_from_slice(input)).is_ok()
+}
+
+/// Decodes a question about replicas, and a report on them.
+#[must_use]
+pub fn decodes_replicas(input: &[u8]) -> bool {
+    crate::key_spaces::decodes(&Bytes::copy_from_slice(input))
+}

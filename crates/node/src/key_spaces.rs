@@ -34,6 +34,12 @@ const META: Context = Context::new(GroupId::META);
 /// that of their client URLs.
 const HOST_PREFIX: &str = "keyspace-host/";
 
+/// See [`crate::fuzzing::decodes_replicas`].
+pub(crate) fn decodes(input: &Bytes) -> bool {
+    questions::Question::decode(input.clone()).is_ok()
+        | health::Report::decode(input.clone()).is_ok()
+}
+
 fn refused(reason: KeySpaceRefusal) -> Failure {
     Failure::Refused(Refused::KeySpaces(reason))
 }

@@ -59,7 +59,7 @@ impl Report {
     }
 
     /// Ignores fields that later releases append.
-    fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let (mut fields, mut report) = (Reader::new(bytes), Self::default());
         // Deleted groups stay for a moment.
         for _ in 0..fields.count_up_to("replicas", 2 * GROUPS_MAX)? {

@@ -38,7 +38,7 @@ impl Question {
         out.into_bytes()
     }
 
-    fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut fields = Reader::new(bytes);
         match fields.u8()? {
             1 => Ok(Self::Report),

@@ -175,7 +175,7 @@ impl Introduction {
         [&length.to_le_bytes()[..], &body].concat().into()
     }
 
-    fn decode(body: Bytes) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(body: Bytes) -> Result<Self, DecodeError> {
         let mut fields = Fields::new(body);
         match fields.u8()? {
             VERSION => {}
