@@ -119,7 +119,19 @@ impl Client {
     /// token has expired. A cluster that needs no logins ignores both.
     #[must_use]
     pub fn with_user(self, name: impl Into<String>, password: impl Into<String>) -> Self {
-        let login = Login::new(name.into(), password.into());
+        self.with_user_and_passwords(name, password, None)
+    }
+
+    /// Like [`Client::with_user`], and tries `fallback` if the cluster refuses `password`: for example while a password is
+    /// being changed.
+    #[must_use]
+    pub fn with_user_and_passwords(
+        self,
+        name: impl Into<String>,
+        password: impl Into<String>,
+        fallback: Option<String>,
+    ) -> Self {
+        let login = Login::new(name.into(), password.into(), fallback);
         Self { login: Some(Arc::new(login)), ..self }
     }
 

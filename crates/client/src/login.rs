@@ -24,6 +24,8 @@ const NO_TOKEN: &str = "etcdserver: user name is empty";
 pub(crate) struct Login {
     name: String,
     password: String,
+    /// Tried if `password` is refused.
+    fallback: Option<String>,
     token: Mutex<Option<Token>>,
 }
 
@@ -34,8 +36,8 @@ impl fmt::Debug for Login {
 }
 
 impl Login {
-    pub(crate) fn new(name: String, password: String) -> Self {
-        Self { name, password, token: Mutex::default() }
+    pub(crate) fn new(name: String, password: String, fallback: Option<String>) -> Self {
+        Self { name, password, fallback, token: Mutex::default() }
     }
 
     /// Returns the token, or logs in. `None` if the cluster needs no login, as with etcd's clients.
@@ -48,10 +50,20 @@ impl Login {
         if known.is_some() {
             return Ok(known);
         }
-        let (name, password) = (self.name.clone(), self.password.clone());
-        let mut request = Request::new(AuthenticateRequest { name, password });
-        request.set_timeout(timeout);
-        let token = match AuthClient::new(channel.clone()).authenticate(request).await {
+        let authenticate = |password: &String| {
+            let (name, password) = (self.name.clone(), password.clone());
+            let mut request = Request::new(AuthenticateRequest { name, password });
+            request.set_timeout(timeout);
+            let mut client = AuthClient::new(channel.clone());
+            async move { client.authenticate(request).await }
+        };
+        let answer = match (authenticate(&self.password).await, &self.fallback) {
+            (Err(status), Some(fallback)) if status.code() == Code::InvalidArgument => {
+                authenticate(fallback).await
+            }
+            (answer, _) => answer,
+        };
+        let token = match answer {
             Ok(answer) => MetadataValue::try_from(answer.into_inner().token).ok(),
             Err(status) if status.message() == "etcdserver: authentication is not enabled" => None,
             Err(status) => {

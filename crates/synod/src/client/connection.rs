@@ -54,7 +54,9 @@ fn client(
     let settings = SettingsByAddress(settings.iter().cloned().collect());
     let client = Client::connect_with(addresses, options, settings)?;
     Ok(match user {
-        Some((name, password)) => client.with_user(name, password),
+        Some((name, password)) => {
+            client.with_user_and_passwords(name, password, global.user.literal_password(password))
+        }
         None => client,
     })
 }
