@@ -10,6 +10,7 @@ import os
 import pathlib
 import re
 import shlex
+import signal
 import site
 import tempfile
 import time
@@ -196,6 +197,8 @@ def main() -> None:
     parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary; default: %(default)s")
     parser.add_argument("--released", help=f"the binary of {RELEASED}; default: built from the history")
     arguments = parser.parse_args()
+    # So that the nodes end with the check.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     environment = python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt").parent
     site.addsitedir(str(next(environment.glob("lib/python*/site-packages"))))
     synod, released = map(os.path.abspath, (arguments.synod, arguments.released or release(RELEASED, TARGET)))
