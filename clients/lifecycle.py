@@ -73,13 +73,18 @@ class Lifecycle:
             self.start(binary, name)
             eventually(self.is_healthy)
 
+    def add_member(self, name: str) -> str:
+        """Returns the list of members that the command prints for the new node."""
+        printed = self.cluster.attempt("member", "add", name, self.cluster.peer_url(name)).stderr
+        listed = re.search(r"--initial-cluster[ =](\S+)", printed)
+        if listed is None:
+            raise Failed(f"`member add` prints no --initial-cluster: {printed}")
+        return shlex.split(listed[1])[0]
+
     def add_members(self, *names: str) -> None:
         for name in names:
-            printed = eventually(lambda: self.cluster.run("member", "add", name, self.cluster.peer_url(name)))
-            listed = re.search(r"--initial-cluster[ =](\S+)", printed)
-            if listed is None:
-                raise Failed(f"`member add` prints no --initial-cluster: {printed}")
-            self.cluster.launch(name, self.new, EXISTING, f"--initial-cluster={shlex.split(listed[1])[0]}")
+            listed = eventually(lambda: self.add_member(name))
+            self.cluster.launch(name, self.new, EXISTING, f"--initial-cluster={listed}")
             self.cluster.await_ready(name)
             eventually(self.is_healthy)
 
