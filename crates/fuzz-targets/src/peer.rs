@@ -61,7 +61,7 @@ pub(crate) const SERVICES: Target = Target {
     is_slow: false,
 };
 
-const SERVICE_DECODERS: [fn(&[u8]) -> bool; 8] = [
+const SERVICE_DECODERS: [fn(&[u8]) -> bool; 9] = [
     |input| Effect::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
     |input| Answer::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
     |input| round_trip(input, ProxyReport::decode, ProxyReport::encode),
@@ -70,6 +70,7 @@ const SERVICE_DECODERS: [fn(&[u8]) -> bool; 8] = [
     fuzzing::decodes_events,
     fuzzing::decodes_introduction,
     fuzzing::decodes_replicas,
+    fuzzing::decodes_broadcast,
 ];
 
 /// The start of an identity file, up to its version, and its body.

@@ -10,6 +10,7 @@ use synod_zookeeper::wire::{
     Event, Field, Malformed, MultiRequest, MultiResponse, Operation, Request, RequestHead,
     ResponseHead, SetData, frame, read_all,
 };
+use synod_zookeeper_server::ZookeeperPorts;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Requests of clients, and the responses that `synod import zookeeper` reads.
@@ -41,7 +42,7 @@ pub(crate) const PORT: Target = Target {
         let server = async |listener: tokio::net::TcpListener| {
             let access = AccessControl::from(backend().await);
             let (context, never) = (MemoryBackend::CONTEXT, std::future::pending());
-            synod_zookeeper_server::serve(listener.into(), access, context, never).await.unwrap();
+            ZookeeperPorts::from(listener).open().serve(access, context, never).await.unwrap();
         };
         exchange(server, async |mut socket| {
             socket.write_all(&sent).await.ok()?;

@@ -39,3 +39,9 @@ pub fn decodes_introduction(input: &[u8]) -> bool {
 pub fn decodes_replicas(input: &[u8]) -> bool {
     crate::key_spaces::decodes(&Bytes::copy_from_slice(input))
 }
+
+/// Decodes a client's message to all members.
+#[must_use]
+pub fn decodes_broadcast(input: &[u8]) -> bool {
+    crate::gossip::decode_broadcast(Bytes::copy_from_slice(input)).is_ok()
+}

@@ -11,7 +11,7 @@ use crate::handle::NodeHandle;
 use crate::limits::GOSSIP_PACKETS_MAX;
 use crate::members::Roster;
 use crate::random;
-pub(crate) use broadcasts::Broadcasts;
+pub(crate) use broadcasts::{Broadcasts, decode as decode_broadcast};
 use bytes::Bytes;
 pub(crate) use facts::NodeFacts;
 use silences::Silences;

@@ -85,7 +85,7 @@ fn encode(message: &BroadcastMessage) -> Bytes {
     out.into_bytes()
 }
 
-fn decode(message: Bytes) -> Result<BroadcastMessage, DecodeError> {
+pub(crate) fn decode(message: Bytes) -> Result<BroadcastMessage, DecodeError> {
     let mut fields = Reader::new(message);
     Ok(BroadcastMessage { topic: fields.string()?, content: fields.rest() })
 }

@@ -189,6 +189,23 @@ mod tests {
         assert!(wrong.iter().all(|text| matches!(operation(text), Err(Problem::Usage(_)))));
     }
 
+    /// Every sequence of up to four of the pieces that the syntax knows.
+    #[test]
+    fn no_text_makes_the_parser_panic() {
+        let pieces =
+            ["put ", "get ", "value(", ")", "\"", "\\", "x", "é", "=", " ", "--lease ", "9"];
+        let mut texts = vec![String::new()];
+        for _ in 0..4 {
+            texts = texts
+                .iter()
+                .flat_map(|text| pieces.map(|piece| format!("{text}{piece}")))
+                .collect();
+            for text in &texts {
+                assert!(condition(text).is_err() || operation(text).is_err(), "{text}");
+            }
+        }
+    }
+
     #[test]
     fn each_sign_stands_for_its_comparison() {
         let result = |sign: &str| condition(&format!("version(a) {sign} 1")).unwrap().result();
