@@ -27,7 +27,7 @@ impl BackupDirectory {
         self.newest(|manifest| manifest.key_space(key_space))?.ok_or_else(none)
     }
 
-    /// The newest backup with a wanted part, if each such part continues the one before it.
+    /// The backup with the newest state of a wanted part, if each such part continues the one before it.
     fn newest(
         &self,
         wanted: impl Fn(&Manifest) -> Option<&Part>,
@@ -49,7 +49,16 @@ impl BackupDirectory {
                 let origins = [describe(older, before), describe(&backup, part)];
                 return Err(BackupError::SeveralOrigins { path: self.path().to_owned(), origins });
             }
-            (newest, unreadable) = (Some(backup), None);
+            // A backup of a stopped member may have an older state than one that was made before it.
+            let is_behind = newest.as_ref().is_some_and(|older| {
+                wanted(&older.manifest).is_some_and(|before| {
+                    older.manifest.origin_of(before) == backup.manifest.origin_of(part)
+                        && before.source.applied > part.source.applied
+                })
+            });
+            if !is_behind {
+                (newest, unreadable) = (Some(backup), None);
+            }
         }
         // It may be the one that is wanted.
         unreadable.map_or(Ok(newest), Err)

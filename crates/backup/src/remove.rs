@@ -19,7 +19,7 @@ pub struct Removed {
     pub backups: Vec<String>,
     /// The length of all chunks that were removed, in bytes.
     pub bytes: u64,
-    /// Older backups that stay, each with what it is the last intact backup of.
+    /// Older backups that stay, each with what it is the last or best backup of.
     pub spared: Vec<(String, String)>,
 }
 
@@ -27,8 +27,10 @@ pub struct Removed {
 struct Retention {
     keep: usize,
     seen: BTreeMap<Origin, usize>,
-    /// The clusters and key spaces of which an intact backup stays.
-    covered: BTreeSet<Origin>,
+    /// For each cluster and key space, the position in its log of the newest intact state that stays.
+    covered: BTreeMap<Origin, u64>,
+    /// The newest backup of each, with a description of the part.
+    newest: BTreeMap<Origin, (String, String)>,
     verifier: Verifier,
 }
 
@@ -39,23 +41,33 @@ impl Retention {
         *seen <= self.keep
     }
 
-    /// Of what this is the newest intact backup. Reads only the parts that no newer backup has intact.
+    /// Of what this backup has the newest intact state. Reads only the parts that could be that.
     fn newly_covers(&mut self, backup: &Backup) -> Vec<String> {
         let mut covers = Vec::new();
         for part in &backup.manifest.parts {
-            let origin = backup.manifest.origin_of(part);
-            if !self.covered.contains(&origin) && self.verifier.verify_part(backup, part).is_empty()
-            {
-                self.covered.insert(origin);
+            let (origin, applied) = (backup.manifest.origin_of(part), part.source.applied);
+            self.newest.entry(origin).or_insert_with(|| (backup.name.clone(), part.to_string()));
+            let is_newer = self.covered.get(&origin).is_none_or(|covered| applied > *covered);
+            if is_newer && self.verifier.verify_part(backup, part).is_empty() {
+                self.covered.insert(origin, applied);
                 covers.push(part.to_string());
             }
         }
         covers
     }
+
+    /// The newest backups of what has no intact one. Backups share chunks, so one damaged file may affect all, and a copy
+    /// of that file repairs them.
+    fn last_damaged(self) -> impl Iterator<Item = (String, String)> {
+        let uncovered =
+            self.newest.into_iter().filter(move |(origin, _)| !self.covered.contains_key(origin));
+        uncovered
+            .map(|(_, (name, part))| (name, format!("{part} (damaged: see `synod backup verify`)")))
+    }
 }
 
 impl BackupDirectory {
-    /// Keeps the newest `keep` backups of each origin, and the last intact one of each cluster and key space. Removes the
+    /// Keeps the newest `keep` backups of each origin, and the newest intact state of each cluster and key space, or else its newest damaged one. Removes the
     /// others. Can be repeated if it was interrupted.
     ///
     /// # Errors
@@ -82,10 +94,11 @@ impl BackupDirectory {
 
     /// The backups to remove, and the files that the others need.
     fn plan_removal(&self, keep: usize) -> Result<(Removed, BTreeSet<PathBuf>), BackupError> {
-        let (seen, covered) = (BTreeMap::new(), BTreeSet::new());
-        let mut retention = Retention { keep, seen, covered, verifier: Verifier::default() };
-        let (mut removed, mut needed) = (Removed::default(), BTreeSet::new());
-        for (newer, name) in self.list()?.into_iter().rev().enumerate() {
+        let (seen, covered, newest) = Default::default();
+        let mut retention =
+            Retention { keep, seen, covered, newest, verifier: Verifier::default() };
+        let (names, mut removed) = (self.list()?, Removed::default());
+        for (newer, name) in names.iter().rev().cloned().enumerate() {
             let backup = match self.open(&name) {
                 // Nothing can be restored from it.
                 Err(BackupError::Damaged { .. }) if newer >= keep => {
@@ -95,17 +108,25 @@ impl BackupDirectory {
                 opened => opened?,
             };
             let covers = retention.newly_covers(&backup);
-            if !retention.is_among_newest(&backup) {
-                if covers.is_empty() {
-                    removed.backups.push(name);
-                    continue;
-                }
-                removed.spared.push((name.clone(), covers.join(", ")));
+            match (retention.is_among_newest(&backup), covers.is_empty()) {
+                (true, _) => {}
+                (false, true) => removed.backups.push(name),
+                (false, false) => removed.spared.push((name, covers.join(", "))),
             }
-            needed.insert(self.whole_manifest_path(&name));
-            needed.extend(backup.manifest.all_chunks().map(|chunk| self.path().join(chunk.path())));
+        }
+        for (name, part) in retention.last_damaged() {
+            if let Some(at) = removed.backups.iter().position(|old| *old == name) {
+                removed.spared.push((removed.backups.remove(at), part));
+            }
         }
         removed.backups.reverse();
+        let mut needed = BTreeSet::new();
+        for name in names.iter().filter(|name| removed.backups.binary_search(name).is_err()) {
+            needed.insert(self.whole_manifest_path(name));
+            needed.extend(
+                self.open(name)?.manifest.all_chunks().map(|it| self.path().join(it.path())),
+            );
+        }
         Ok((removed, needed))
     }
 }

@@ -19,6 +19,11 @@ fn cluster(id: u64) -> Cluster {
 
 /// Writes a backup whose chunks no other has.
 fn write(root: &Path, cluster: Cluster, parts: &[(u64, &str)]) -> Backup {
+    write_at(root, cluster, parts, 7)
+}
+
+/// The same of states up to the entry `applied`.
+fn write_at(root: &Path, cluster: Cluster, parts: &[(u64, &str)], applied: u64) -> Backup {
     let directory = BackupDirectory::at(root);
     let number = directory.list().unwrap().len();
     let mut writer = directory.begin().unwrap();
@@ -27,7 +32,7 @@ fn write(root: &Path, cluster: Cluster, parts: &[(u64, &str)]) -> Backup {
         part.add(Bytes::from_static(b"key"), format!("{name} {number}").as_bytes()).unwrap();
         let key_space =
             (group != 1).then(|| KeySpace { name: name.into(), port: 4001, quota_bytes: 0 });
-        part.finish(Source { group, applied: 7, revision: 6 }, key_space, &users()).unwrap();
+        part.finish(Source { group, applied, revision: 6 }, key_space, &users()).unwrap();
     }
     if parts == [KEYS] {
         writer.lacks(Missing { key_space: "orders".into(), reason: "it is down".into() });
@@ -108,4 +113,26 @@ fn a_backup_that_lost_its_whole_manifest_does_not_pass_for_a_smaller_one() {
     fs::remove_file(&whole).unwrap();
     let opened = BackupDirectory::at(root.path()).newest_cluster();
     assert!(matches!(opened, Err(BackupError::Damaged { path, .. }) if path == whole));
+}
+
+#[test]
+fn a_later_backup_of_an_older_state_does_not_replace_the_newest_state() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, directory) = (root.path(), BackupDirectory::at(root.path()));
+    let newest = write_at(root, cluster(1), &[KEYS, ORDERS], 8);
+    let of_stopped_member = write_at(root, cluster(1), &[KEYS, ORDERS], 7);
+    assert_eq!(directory.newest_cluster().unwrap().name(), newest.name());
+    assert_eq!(directory.newest_with("orders").unwrap().name(), newest.name());
+    assert_eq!(keep_one(root), [newest.name(), of_stopped_member.name()]);
+}
+
+#[test]
+fn a_damaged_backup_stays_if_a_key_space_has_no_other() {
+    let root = tempfile::tempdir().unwrap();
+    let root = root.path();
+    let damaged = write(root, cluster(1), &[KEYS, ORDERS]);
+    fs::write(root.join(damaged.manifest().parts[1].chunks[0].path()), "damage").unwrap();
+    let without = write(root, cluster(1), &[KEYS]);
+    assert_eq!(keep_one(root), [damaged.name(), without.name()]);
+    assert_eq!(Verifier::default().verify(&damaged).len(), 1, "its other chunks stay");
 }

@@ -188,7 +188,7 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
 fn remove(directory: &BackupDirectory, keep: NonZero<usize>) -> Result<Report, Problem> {
     let Removed { backups, bytes, spared } = directory.remove_old(keep).map_err(refused)?;
     for (name, origins) in &spared {
-        eprintln!("{name} stays: it is the last intact backup of {origins}");
+        eprintln!("{name} stays: no later backup can replace it for: {origins}");
     }
     let spared: Vec<&String> = spared.iter().map(|(name, _)| name).collect();
     let row = vec![backups.len().to_string(), bytes.to_string()];
