@@ -104,7 +104,7 @@ pub trait Backend: Send + Sync + 'static {
         Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
     }
 
-    /// Creates a key space from a backup, and completes once it has all its replicas. Fails with
+    /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
     fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
         Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))

@@ -1,5 +1,6 @@
 //! The key spaces that teams have for themselves, and changes of them.
 
+use std::collections::BTreeSet;
 pub use synod_catalog::KeySpaceRefusal;
 use synod_consensus::GroupId;
 
@@ -33,6 +34,8 @@ pub struct KeySpace {
     pub replicas: Vec<KeySpaceReplica>,
     /// Why members cannot open its port.
     pub port_problems: Vec<String>,
+    /// The names of the kinds of alarms that refuse its requests, that of its quota included.
+    pub alarms: BTreeSet<&'static str>,
 }
 
 /// A member that should store a key space.

@@ -60,6 +60,8 @@ pub enum KeySpaceRefusal {
     BadBackup,
     /// The cluster gave the restore up, because it could not reach the node that carried it out.
     RestoreGivenUp,
+    /// This member was to get a replica of the restored key space, and cannot be reached.
+    RestoreLostHost(StoreId),
     /// No replica can confirm that it has every write.
     Unavailable,
     /// The members that store it run a release that cannot send it to another member.
@@ -96,6 +98,11 @@ impl fmt::Display for KeySpaceRefusal {
             Self::RestoreGivenUp => write!(
                 f,
                 "the cluster lost contact with the member and gave the restore up: try again"
+            ),
+            Self::RestoreLostHost(member) => write!(
+                f,
+                "member {:x} failed before it had its replica: try again, and another member gets it",
+                member.0
             ),
             Self::Unavailable => write!(
                 f,

@@ -82,6 +82,7 @@ fn message(key_space: KeySpace) -> pb::KeySpace {
         health: Some(pb::Health {
             is_available: key_space.is_available,
             replicas: key_space.replicas.into_iter().map(replica).collect(),
+            alarms: key_space.alarms.into_iter().map(str::to_owned).collect(),
             port_problems: key_space.port_problems,
         }),
     }

@@ -266,7 +266,12 @@ impl Backend for NodeHandle {
     }
 
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
-        self.explained(in_task(self.clone().carry_out_restore(restore)))
+        let (waiting, caller) = oneshot::channel();
+        let restored = in_task(self.clone().carry_out_restore(restore, caller));
+        self.explained(async move {
+            let _waiting = waiting;
+            restored.await
+        })
     }
 
     fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {

@@ -121,6 +121,10 @@ impl fmt::Display for StartError {
                 "the data directory {directory} has no member of a cluster: there is nothing to \
                  continue or save"
             ),
+            Cause::MajorityAnswers(names) if names.is_empty() => write!(
+                f,
+                "the cluster is not lost: this member is its only voter. Start it without giving the cluster up"
+            ),
             Cause::MajorityAnswers(names) => write!(
                 f,
                 "the cluster is not lost: {} answer, and form a majority with this member. Start it \

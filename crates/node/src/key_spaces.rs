@@ -21,7 +21,7 @@ use crate::groups::CreateGroupError;
 use crate::handle::NodeHandle;
 use crate::members::{store_key, store_of_key, unreadable};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_backend::{Backend, Context, Failure, KeySpaceChange, Refused};
 use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas};
 use synod_consensus::{GroupId, StoreId};
@@ -113,7 +113,7 @@ impl NodeHandle {
                 KeySpaceChange::Create { name, port, quota_bytes } => {
                     spaces.check_free(name, *port).map_err(refused)?;
                     self.check_port_is_free(*port).await?;
-                    let (voting, reachable) = self.voters(Replicas::Few)?;
+                    let (voting, reachable) = self.candidates()?;
                     let settings = (*port, *quota_bytes);
                     let new = spaces.create(name, settings, voting.len(), &reachable);
                     let new = new.map_err(refused)?;
@@ -132,6 +132,15 @@ impl NodeHandle {
             }
             // Another change came first.
         }
+    }
+
+    /// The members that count for a new key space, and those of them that can be reached. A cluster with one voter works
+    /// without its learners, so it does not wait for them.
+    fn candidates(&self) -> Result<(BTreeSet<StoreId>, BTreeSet<StoreId>), Failure> {
+        let (members, reachable) = self.voters(Replicas::Few)?;
+        let (voters, _) = self.voters(Replicas::Everywhere)?;
+        let counting = if voters.len() == 1 { &reachable | &voters } else { members };
+        Ok((counting, reachable))
     }
 
     /// Waits until the group of a new key space runs and has a leader.

@@ -27,6 +27,9 @@ pub struct Health {
     /// Why members cannot open its port.
     #[prost(string, repeated, tag = "3")]
     pub port_problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The kinds of alarms that refuse requests: NOSPACE, also beyond the quota, and CORRUPT.
+    #[prost(string, repeated, tag = "4")]
+    pub alarms: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Replica {

@@ -36,6 +36,7 @@ pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
         | KeySpaceRefusal::OldClusterForRestore
         | KeySpaceRefusal::TooManyRestores
         | KeySpaceRefusal::RestoreGivenUp
+        | KeySpaceRefusal::RestoreLostHost(_)
         | KeySpaceRefusal::Unavailable
         | KeySpaceRefusal::OldHosts
         | KeySpaceRefusal::OldCluster => Code::FailedPrecondition,

@@ -117,6 +117,8 @@ fn write_key_spaces(text: &mut Text, key_spaces: &[KeySpace]) {
     gauge("synod_keyspace_replicas_up", help, |it| {
         it.replicas.iter().filter(|it| it.is_up).count() as u64
     });
+    let help = "Kinds of alarms that refuse requests to the key space, that of its quota included.";
+    gauge("synod_keyspace_alarms", help, |it| it.alarms.len() as u64);
     let help = "Members that cannot open the port of the key space.";
     gauge("synod_keyspace_closed_ports", help, |it| it.port_problems.len() as u64);
     gauge("synod_keyspace_size_bytes", "Size of one replica of the key space.", |it| it.used_bytes);

@@ -77,7 +77,8 @@ impl fmt::Display for IdentityError {
             ),
             Self::DataWithoutIdentity => write!(
                 f,
-                "there is a log but no {IDENTITY_FILE}: the directory is incomplete. Restore the \
+                "there is a log but no {IDENTITY_FILE}: the directory is incomplete. If `synod backup \
+                 restore` was interrupted, empty the directory and repeat it. Otherwise restore the \
                  file, or choose another --data-dir"
             ),
             Self::OtherName { was, now } => write!(

@@ -2,6 +2,7 @@
 //! through each of them.
 
 use super::questions::Question;
+use crate::alarms::read_alarms;
 use crate::handle::NodeHandle;
 use crate::limits::{REPORT_TIMEOUT, REPORTS_VALID_FOR};
 use crate::members::unreadable;
@@ -9,7 +10,8 @@ use crate::shared_status::SharedGroup;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use synod_backend::{Failure, KeySpace, KeySpaceReplica};
+use synod_auth::Realm;
+use synod_backend::{AlarmKind, Failure, KeySpace, KeySpaceReplica};
 use synod_catalog::{GROUPS_MAX, KeySpaceRecord, ReplicaState, group_size, is_available};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{GroupId, StoreId};
@@ -119,7 +121,14 @@ impl NodeHandle {
         });
         let sized = replica(&self.store()).or_else(|| reports.keys().find_map(replica));
         let noted = || group_size(&self.shared.status.meta().reader(), group).unwrap_or_default();
+        let raised = read_alarms(Realm::KeySpace(group), &self.shared.status.meta().reader())
+            .map_err(unreadable)?;
+        let quota = quota_bytes.or(self.shared.quota_bytes).unwrap_or(u64::MAX);
+        let is_full = reports.keys().filter_map(replica).any(|replica| replica.bytes > quota);
+        let alarms =
+            raised.into_iter().map(|alarm| alarm.kind).chain(is_full.then_some(AlarmKind::NoSpace));
         Ok(KeySpace {
+            alarms: alarms.map(AlarmKind::name).collect(),
             name: name.to_owned(),
             client_urls: self.urls_on(port)?.into_iter().map(|(_, url)| url).collect(),
             quota_bytes,

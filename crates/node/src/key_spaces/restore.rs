@@ -11,13 +11,15 @@
 use super::{META, refused};
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
-use crate::limits::RESTORES_MAX;
+use crate::limits::{FOUNDING_TIMEOUT, MEMBERS_CHECK_INTERVAL, RESTORES_MAX};
 use crate::restore::{RestoreError, account_commands, import_state};
 use std::convert::Infallible;
 use synod_auth::Realm;
 use synod_backend::{Backend, Failure, KeySpaceRestore, Refused};
-use synod_catalog::{GroupRecord, GroupState, Holding, KeySpaceRecord, KeySpaceRefusal, Replicas};
-use synod_consensus::{GroupId, LogIndex, SnapshotMeta};
+use synod_catalog::{GroupRecord, GroupState, Holding, KeySpaceRecord, KeySpaceRefusal};
+use synod_consensus::{GroupId, LogIndex, SnapshotMeta, StoreId};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 /// Marks a group as being filled by this process, until it is dropped.
@@ -33,8 +35,12 @@ impl Drop for Restoring {
 }
 
 impl NodeHandle {
-    /// See [`Backend::restore_key_space`].
-    pub(crate) async fn carry_out_restore(self, restore: KeySpaceRestore) -> Result<(), Failure> {
+    /// See [`Backend::restore_key_space`]. Gives the restore up once the sender of `caller` is dropped.
+    pub(crate) async fn carry_out_restore(
+        self,
+        restore: KeySpaceRestore,
+        mut caller: oneshot::Receiver<()>,
+    ) -> Result<(), Failure> {
         if self.cluster_version() < ClusterVersion::V3 {
             return Err(refused(KeySpaceRefusal::OldClusterForRestore));
         }
@@ -49,7 +55,13 @@ impl NodeHandle {
         let founding = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::RestoreGivenUp))?;
         let hosted = self.host(group, SnapshotMeta { index, ..founding.first() }).await;
         hosted.map_err(|cause| self.give_up(cause))?;
-        self.name_restored(&name, &record).await?;
+        // The steps before are not interrupted: they end by themselves when the records do.
+        tokio::select! {
+            biased;
+            _ = &mut caller => return Err(refused(KeySpaceRefusal::RestoreGivenUp)),
+            named = self.name_restored(&name, &record) => named?,
+            lost = self.lost_host(group) => return Err(refused(KeySpaceRefusal::RestoreLostHost(lost))),
+        }
         info!(key_space = name, %group, "a key space was restored from a backup");
         Ok(())
     }
@@ -58,7 +70,7 @@ impl NodeHandle {
         loop {
             self.linearize(&META).await?;
             let spaces = self.read_key_spaces()?;
-            let (voting, reachable) = self.voters(Replicas::Few)?;
+            let (voting, reachable) = self.candidates()?;
             let new = spaces.begin_restore((name, port), self.store(), voting.len(), &reachable);
             let new = new.map_err(refused)?;
             self.check_port_is_free(port).await?;
@@ -119,6 +131,21 @@ impl NodeHandle {
             tokio::select! {
                 _ = changed.changed() => {}
                 _ = self.stopped() => return Err(Failure::Refused(Refused::Stopped)),
+            }
+        }
+    }
+
+    /// Completes with a host of a group that is still moving to its hosts, once that one was unreachable for a while.
+    async fn lost_host(&self, group: GroupId) -> StoreId {
+        let mut all_reached_at = Instant::now();
+        loop {
+            sleep(MEMBERS_CHECK_INTERVAL).await;
+            let record = self.group_record(group).ok().flatten().filter(GroupRecord::is_moving);
+            let hosts = record.and_then(|record| record.hosts).unwrap_or_default();
+            match hosts.into_iter().find(|host| !self.reaches(*host)) {
+                Some(lost) if all_reached_at.elapsed() >= FOUNDING_TIMEOUT => return lost,
+                Some(_) => {}
+                None => all_reached_at = Instant::now(),
             }
         }
     }

@@ -7,9 +7,12 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 use synod_auth::Accounts;
-use synod_backend::{Answer, Backend, Context, KeySpaceRestore, MemberChange};
+use synod_backend::{
+    Answer, Backend, Context, Failure, KeySpaceRefusal, KeySpaceRestore, MemberChange, Refused,
+};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{
     CHUNK_BYTES_MAX, Command, Delete, KeyRange, LeaseId, Put, RevisionPolicy, SnapshotChunk,
@@ -185,6 +188,16 @@ async fn a_restore_changes_no_data_and_leaves_none_after_an_error() {
     );
 }
 
+/// Waits until a data directory has the engines of so many created groups.
+async fn until_groups(data: PathBuf, count: usize) {
+    with_timeout(async {
+        while fs::read_dir(data.join("groups")).map_or(0, Iterator::count) != count {
+            sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
+
 /// Begins to restore a state as the key space `orders`. Its records are for the caller to send.
 fn begin_restore(
     node: &Node,
@@ -210,14 +223,7 @@ async fn an_interrupted_restore_of_a_key_space_leaves_nothing_and_can_be_repeate
     let (before, applied) = state_of_another_cluster(&env).await;
     let all: Vec<_> = before.into_iter().collect();
     let mut node = env.start_with(alone(&env, "new")).await.unwrap();
-    let groups = || fs::read_dir(env.data("new").join("groups")).map_or(0, Iterator::count);
-    let until_groups = |count| {
-        with_timeout(async move {
-            while groups() != count {
-                sleep(Duration::from_millis(10)).await;
-            }
-        })
-    };
+    let until_groups = |count| until_groups(env.data("new"), count);
     // That of files.
     until_groups(1).await;
     for node_stops in [false, true] {
@@ -246,4 +252,43 @@ async fn an_interrupted_restore_of_a_key_space_leaves_nothing_and_can_be_repeate
     with_timeout(restored).await.unwrap();
     assert_eq!(node.handle().key_spaces().await.unwrap()[0].name, "orders");
     node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_ends_if_its_caller_leaves_or_a_host_fails() {
+    let old = TestEnv::new(&["old"], Protocol::Raft);
+    let (before, applied) = state_of_another_cluster(&old).await;
+    let all: Vec<_> = before.into_iter().collect();
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let mut nodes = env.start_all(|_| {}).await;
+    let failing = nodes.remove("c").unwrap();
+    let until_groups = |count| until_groups(env.data("a"), count);
+    // That of files.
+    until_groups(1).await;
+    // A new group needs all three.
+    until_done(|| async {
+        let versions = nodes["a"].handle().cluster_versions(&CONTEXT).await?;
+        let is_connected = versions.members.iter().all(|member| member.supported.is_some());
+        is_connected.then_some(()).ok_or(Failure::Refused(Refused::NoLeader))
+    })
+    .await;
+
+    let (batches, restored) = begin_restore(&nodes["a"], applied);
+    until_groups(2).await;
+    drop(restored);
+    batches.send(all.clone()).await.unwrap();
+    drop(batches);
+    until_groups(1).await;
+    assert_eq!(nodes["a"].handle().key_spaces().await.unwrap(), []);
+
+    let (batches, restored) = begin_restore(&nodes["a"], applied);
+    until_groups(2).await;
+    let lost = KeySpaceRefusal::RestoreLostHost(failing.handle().store());
+    failing.stop().await;
+    batches.send(all).await.unwrap();
+    drop(batches);
+    assert_eq!(with_timeout(restored).await, Err(Failure::Refused(Refused::KeySpaces(lost))));
+    for node in nodes.into_values() {
+        node.stop().await;
+    }
 }

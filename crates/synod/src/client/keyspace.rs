@@ -12,6 +12,7 @@ use synod_api::synod::keyspace::v1::{
 };
 use synod_client::Kind;
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 const CREATE_HELP: &str = "\
@@ -120,8 +121,9 @@ pub(super) fn outage(health: &Health) -> Option<String> {
         (false, true) => Some("unavailable: no leader".to_owned()),
         (false, false) => Some(format!("unavailable: no majority without {}", down.join(", "))),
     };
+    let alarms = health.alarms.iter().map(|kind| format!("alarm {kind}"));
     let problems: Vec<String> =
-        unavailable.into_iter().chain(health.port_problems.clone()).collect();
+        unavailable.into_iter().chain(alarms).chain(health.port_problems.clone()).collect();
     (!problems.is_empty()).then(|| problems.join("; "))
 }
 
@@ -202,13 +204,18 @@ async fn create(
 /// Waits until the members listen on the port of a new key space, and names those that do not.
 pub(super) async fn await_ports(urls: &[String]) {
     let deadline = Instant::now() + LISTEN_TIMEOUT;
+    let mut waiting = JoinSet::new();
     for url in urls {
-        if timeout_at(deadline, until_listening(url)).await.is_err() {
-            eprintln!(
-                "{url} does not accept connections yet: if that member runs, its log says why"
-            );
-        }
+        let url = url.clone();
+        waiting.spawn(async move {
+            if timeout_at(deadline, until_listening(&url)).await.is_err() {
+                eprintln!(
+                    "{url} does not accept connections yet: if that member runs, its log says why"
+                );
+            }
+        });
     }
+    waiting.join_all().await;
 }
 
 /// Waits until a server accepts connections at a URL.

@@ -21,8 +21,8 @@ use tonic::{Code, Response};
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 Each endpoint reports its own state and answers a linearizable read, which needs a majority of the
-members. Its health is `ok` only if that read succeeds, every key space is available, and all endpoints
-belong to one cluster.
+members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is usable,
+and all endpoints belong to one cluster.
 
 Exit code 3: an endpoint cannot be reached, or its health is not `ok`.";
 
@@ -74,17 +74,14 @@ async fn ask(channel: UserChannel) -> Result<Response<Health>, tonic::Status> {
     let read = RangeRequest { key: b"health".as_slice().into(), ..RangeRequest::default() };
     let read = KvClient::new(channel).range(read).await;
     let consensus = status.metadata().get(CONSENSUS_KEY).and_then(|name| name.to_str().ok());
-    Ok(Response::new(Health {
-        consensus: consensus.map(str::to_owned),
-        status: status.into_inner(),
-        problems: match read {
-            // A member that knows who may not read is as healthy as one that reads.
-            Err(status) if status.code() != Code::PermissionDenied => {
-                vec![status.message().to_owned()]
-            }
-            Ok(_) | Err(_) => Vec::new(),
-        },
-    }))
+    let consensus = consensus.map(str::to_owned);
+    let mut status = status.into_inner();
+    // A member that knows who may not read is as healthy as one that reads.
+    let failed = read.err().filter(|error| error.code() != Code::PermissionDenied);
+    let mut problems: Vec<String> =
+        status.errors.extract_if(.., |it| it.contains("alarm:")).collect();
+    problems.extend(failed.map(|error| error.message().to_owned()));
+    Ok(Response::new(Health { consensus, status, problems }))
 }
 
 /// Adds the key spaces that each endpoint reports as unusable.

@@ -70,3 +70,21 @@ fn a_port_that_is_in_use_on_any_member_is_refused_or_reported() {
     drop(program);
     orders.hosts(&cluster, 0, 3);
 }
+
+#[test]
+fn a_key_space_beyond_its_quota_is_not_called_healthy() {
+    let mut cluster = Cluster::plan("raft", &["n1"]);
+    cluster.start_all();
+    let orders = Team::create(&cluster, "orders", &[]);
+    assert_ends(&at(&cluster, 0, &["status"]), 0, "");
+    json(&at(&cluster, 0, &["keyspace", "update", "orders", "--quota", "1"]));
+    assert_eq!(orders.listed(&cluster, 0)["health"], "alarm NOSPACE");
+    assert_ends(&at(&cluster, 0, &["status"]), 3, "key space orders: alarm NOSPACE");
+    assert!(cluster.metrics(0).contains("synod_keyspace_alarms{keyspace=\"orders\"} 1"));
+    let own = || orders.at(&cluster, 0, &["status"]);
+    assert_ends(
+        &until_some("the quota", || Some(own()).filter(|it| !it.status.success())),
+        3,
+        "NOSPACE",
+    );
+}

@@ -53,6 +53,10 @@ continue their watches with --bump-revision 0:
 /// More revisions than a cluster uses between two backups: 11 days at 1,000 writes per second.
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
+/// The flags that have no meaning for one key space.
+const OF_NEW_CLUSTER: [&str; 5] =
+    ["name", "data_dir", "initial_advertise_peer_urls", "consensus", "skip_keyspaces"];
+
 /// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Restore {
@@ -63,14 +67,14 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
     /// Restore only this key space, into the running cluster
-    #[arg(long, value_name = "NAME")]
-    #[arg(conflicts_with_all = ["name", "data_dir", "initial_advertise_peer_urls", "consensus", "skip_keyspaces"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER)]
     keyspace: Option<String>,
     /// Name of the restored key space [default: the one that it had]
-    #[arg(long = "as", value_name = "NAME", requires = "keyspace")]
+    #[arg(long = "as", value_name = "NAME", requires = "keyspace", conflicts_with_all = OF_NEW_CLUSTER)]
     new_name: Option<String>,
     /// Port of the restored key space [default: the one that it had]
     #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(conflicts_with_all = OF_NEW_CLUSTER)]
     port: Option<u16>,
     /// Key spaces to leave out of the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]

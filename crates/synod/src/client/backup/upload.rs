@@ -3,19 +3,29 @@
 use super::refused;
 use crate::client::connection::Cluster;
 use crate::client::problem::Problem;
+use std::time::Duration;
+use synod_api::etcdserverpb::StatusRequest;
+use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::synod::backup::v1::backup_client::BackupClient;
 use synod_api::synod::backup::v1::{
     AccountsRecord, RecordPiece, RestoreKeySpaceRequest as Request, RestoreStart,
 };
 use synod_backup::{Backup, BackupError, Part, Record, Records};
-use synod_client::Fate;
+use synod_client::{Fate, UserChannel};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 /// A request has about so many bytes, at most twice as many: less than any member accepts.
 const REQUEST_BYTES: usize = 128 << 10;
+
+/// How often the member is asked whether it still runs.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long it may take to answer that, also behind the data on a slow link.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// What the encoding adds to a record, in bytes.
 const OVERHEAD_BYTES: usize = 16;
@@ -28,7 +38,8 @@ pub(super) async fn upload(
     start: RestoreStart,
 ) -> Result<(), Problem> {
     let (accounts, records) = (backup.accounts(part).map_err(refused)?, backup.records(part));
-    let mut client = BackupClient::new(cluster.working_channel().await?);
+    let channel = cluster.working_channel().await?;
+    let mut client = BackupClient::new(channel.clone());
     let (requests, stream) = mpsc::channel(1);
     let mut batch =
         Batch { requests, next: Request { start: Some(start), ..Request::default() }, bytes: 0 };
@@ -39,10 +50,25 @@ pub(super) async fn upload(
             let _ = damage.send(error);
         }
     });
-    match client.restore_key_space(ReceiverStream::new(stream)).await {
+    let restored = tokio::select! {
+        restored = client.restore_key_space(ReceiverStream::new(stream)) => restored,
+        () = until_silent(channel) => Err(Status::deadline_exceeded("the member no longer answers")),
+    };
+    match restored {
         Ok(_) => Ok(()),
         // A damaged file ends the stream early, which the member refuses.
         Err(status) => Err(found.try_recv().map_or_else(|_| problem(&status), refused)),
+    }
+}
+
+/// Completes once a member that keeps its connection open no longer answers on it.
+async fn until_silent(channel: UserChannel) {
+    let mut member = MaintenanceClient::new(channel);
+    loop {
+        sleep(PROBE_INTERVAL).await;
+        if timeout(SILENCE_MAX, member.status(StatusRequest {})).await.is_err() {
+            return;
+        }
     }
 }
 

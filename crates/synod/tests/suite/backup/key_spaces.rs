@@ -114,6 +114,7 @@ fn a_restore_from_a_damaged_part_leaves_nothing_behind() {
     let new = Cluster::plan("raft", &["n1"]);
     let all = ["backup", "restore", &backups, "--data-dir", new.nodes[0].data.to_str().unwrap()];
     assert_ends(&synod(&[], &all), 5, chunk.to_str().unwrap());
+    assert_ends(&synod(&[], &[&all[..], &["--as", "copy"]].concat()), 2, "--as");
     restore(&new, &backups, &["--skip-keyspaces", "orders"]);
 }
 

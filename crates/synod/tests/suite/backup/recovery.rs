@@ -1,6 +1,7 @@
 //! Restores and recoveries give one cluster, and lose nothing unannounced.
 
 use super::key_spaces::started;
+use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
@@ -102,10 +103,18 @@ fn a_key_space_works_without_a_learner_and_is_recovered_from_it() {
     assert_eq!(orders.owner(&cluster, learner, &[]), "orders");
     cluster.nodes[learner].kill();
     json(&orders.at(&cluster, 0, &["put", "owner", "written alone"]));
+    let port = address::free().port().to_string();
+    let create =
+        || at(&cluster, 0, &["keyspace", "create", "later", "--port", &port]).status.success();
+    until_some("a key space without the learner", || create().then_some(()));
     cluster.nodes[0].kill();
 
     let data = cluster.nodes[learner].data.to_str().unwrap();
-    assert_ends(&synod(&[], &["recover", "--data-dir", data, "--confirm"]), 0, "only member");
+    assert_ends(
+        &synod(&[], &["recover", "--data-dir", data, "--confirm", "--drop-keyspaces", "later"]),
+        0,
+        "only member",
+    );
     cluster.restart(learner);
     assert_eq!(only_member(&cluster, learner)["learner"], false);
     assert_eq!(orders.owner(&cluster, learner, &[]), "orders");

@@ -24,8 +24,17 @@ pub(super) async fn save(
 ) -> Result<Written, Problem> {
     let cluster = Cluster::new(global)?;
     let (own, sender) = export_port(&cluster, global).await?;
+    if let (Some(name), Some(own)) = (only, &own.key_space)
+        && own.name != name
+    {
+        let text = format!(
+            "this is the port of the key space {}: use that of {name}, or of the cluster",
+            own.name
+        );
+        return Err(Problem::Refused(text));
+    }
     let (first, only) = match only {
-        Some(name) if own.key_space.as_ref().is_none_or(|own| own.name != name) => {
+        Some(name) if own.key_space.is_none() => {
             // Only its first response was needed.
             drop(own);
             let export = export_key_space(&cluster, global, name).await.map_err(without_origin)?;
