@@ -79,8 +79,8 @@ pub struct AbsentKeySpace {
 
 impl fmt::Display for AbsentKeySpace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let place = if self.was_moving { "was moving to" } else { "is stored on" };
-        write!(f, "key space {} {place} {}", self.name, self.hosts.join(", "))
+        write!(f, "key space {} is stored on {}", self.name, self.hosts.join(", "))?;
+        f.write_str(if self.was_moving { " (or on others: it was still moving there)" } else { "" })
     }
 }
 
