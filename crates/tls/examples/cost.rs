@@ -48,7 +48,9 @@ fn peer_tls() -> PeerTls {
     let authority = Authority::new(directory.path(), "ca");
     let pair = authority.issue(directory.path(), "node");
     let identity = Identity { certificate: pair.certificate, key: pair.key };
-    PeerTls::load(PeerFiles::Signed { identity, authorities: authority.file }).unwrap()
+    let authorities = authority.file;
+    let files = PeerFiles::Signed { identity, dialling: None, authorities, allowed: None };
+    PeerTls::load(files).unwrap()
 }
 
 async fn pair(listener: &TcpListener, tls: Option<&PeerTls>) -> (Stream, Stream) {
