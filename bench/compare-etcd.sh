@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares Synod with etcd: throughput, latency and processor time of three members on this machine. All sync
-# every acknowledged write on a quorum. Prints each run, then a table of medians (docs/performance.md has one).
+# every acknowledged write on a quorum. Prints each run, then a table of medians (docs/reference/performance.md has one).
 #
 #   bench/compare-etcd.sh [ROUNDS] [SECONDS] [DIRECTORY] [WORKLOAD:CLIENTS...]
 #

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Shows how a closed loop and an open loop measure a server that is stopped for 1.4 s (SIGSTOP) during a run of 10 s
-# (docs/bench.md has the results). The server answers every call with an empty message, so nothing else slows it down.
+# (docs/guides/bench.md has the results). The server answers every call with an empty message, so nothing else slows it down.
 #
 #   bench/stall.sh
 set -euo pipefail

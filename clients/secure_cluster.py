@@ -61,7 +61,7 @@ class SecureCluster:
         return f"https://{self.host(name)}:{PEER_PORT}"
 
     def create_certificates(self) -> None:
-        """As in docs/tls.md: one CA for clients, and one for peers."""
+        """As in docs/guides/tls.md: one CA for clients, and one for peers."""
         def openssl(words: str) -> None:
             subprocess.run(["openssl", *words.split()], cwd=self.directory, check=True, capture_output=True)
 

@@ -3,7 +3,7 @@
 //! [`durable`] is the durable-write contract, [`raft`] joint memberships that take effect when
 //! appended, and [`paxos`] phase 1 in chunks that follows the newest membership, merged logs
 //! instead of independent positions, and flexible quorums. The models follow the papers and
-//! `docs/consensus.md`. Each step is a function with its guard. Each rule can be disabled; then
+//! `docs/internals/consensus.md`. Each step is a function with its guard. Each rule can be disabled; then
 //! [`checker::search`] shows, step by step, what goes wrong. [`scopes`] defines the searched
 //! configurations.
 //!

@@ -1,6 +1,6 @@
 //! Multi-Paxos with phase 1 in chunks, merged logs instead of independent positions, and
 //! memberships that take effect when appended (Lamport, "Paxos Made Simple", 2001, section 3;
-//! memberships as in `docs/consensus.md`).
+//! memberships as in `docs/internals/consensus.md`).
 //!
 //! Messages are never removed: a leader's log only grows under a ballot, so a late message is a
 //! prefix of its final log. [`Paxos`] delivers any prefix at any time, even after the sender has
@@ -26,7 +26,7 @@ use crate::fingerprint::fingerprint;
 use crate::membership::{Memberships, QuorumRules, StableMembership};
 use std::fmt;
 
-/// A rule of `docs/consensus.md` that a model can violate.
+/// A rule of `docs/internals/consensus.md` that a model can violate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rule {
     /// Phase 1 needs a quorum of the newest membership found, not of the candidate's own.

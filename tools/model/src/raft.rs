@@ -21,7 +21,7 @@ use crate::fingerprint::fingerprint;
 use crate::membership::{Memberships, QuorumRules, StableMembership};
 use std::fmt;
 
-/// A rule of `docs/consensus.md` or of the Raft paper that a model can violate.
+/// A rule of `docs/internals/consensus.md` or of the Raft paper that a model can violate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rule {
     /// A store votes only for candidates whose log is at least as up-to-date.
