@@ -25,16 +25,16 @@ Examples:
 
 With --rate, each operation has an intended time, and its latency counts from then: a stall of the
 server delays every operation that was due meanwhile. With --clients, a client sends nothing while
-it waits, so a stall hardly shows. docs/bench.md compares both.
+it waits, so a stall hardly shows (coordinated omission). docs/guides/bench.md compares both.
 
 The benchmark writes keys below `synod-bench/` and deletes them at the end. --timeout limits each
-operation; one without an answer by then counts with that latency.
+operation; one that times out counts with that latency.
 
 Exit codes:
   0  the measurement is valid
   1  the measurement is INVALID: the load generator was too slow, or no operation succeeded
   2  the command line or the workload file is wrong
-  3  the cluster cannot be reached, or does not accept writes";
+  3  the cluster is unreachable, or does not accept writes";
 
 /// An error that prevents a result, with its exit code.
 struct Failed {

@@ -70,8 +70,8 @@ pub(crate) struct Global {
     #[arg(short, long, global = true, value_enum, default_value_t = Format::Plain)]
     pub(crate) output: Format,
 
-    /// Time limit in seconds, including connecting. A write without an answer by then may or may
-    /// not have been done: exit code 4.
+    /// Time limit in seconds, including connecting. A write that times out may or may not have been
+    /// done: exit code 4.
     #[arg(long, global = true, default_value = "5", value_name = "SECONDS", value_parser = seconds)]
     pub(crate) timeout: Duration,
 
@@ -119,7 +119,7 @@ pub(crate) enum Command {
     /// List, add, remove and replace the members of the cluster, or transfer leadership
     #[command(subcommand)]
     Member(member::Member),
-    /// Show the cluster's version, or raise it after an upgrade of all members
+    /// Show the cluster's nodes and events, rebalance key spaces, or raise the cluster version
     #[command(subcommand)]
     Cluster(cluster::Cluster),
     /// Give teams key spaces of their own, each on its port
@@ -128,10 +128,10 @@ pub(crate) enum Command {
     /// Send small messages to listeners on all members
     #[command(subcommand)]
     Broadcast(broadcast::Broadcast),
-    /// Make servers known by the name of their service
+    /// Service discovery: register and list the servers of a service
     #[command(subcommand)]
     Service(service::Service),
-    /// Balance load: pass HTTP or TCP on to the servers of a service
+    /// Run an HTTP or TCP load balancer for the servers of a service
     #[command(after_help = proxy::HELP)]
     Proxy(proxy::Proxy),
     /// Add, change and delete users
@@ -140,7 +140,7 @@ pub(crate) enum Command {
     /// Add, change and delete roles, which give users their rights
     #[command(subcommand)]
     Role(role::Role),
-    /// Show whether requests need a user, or change it
+    /// Enable, disable or show authentication, or reset the root password
     #[command(subcommand)]
     Auth(auth::Auth),
     /// Back up the data of the cluster, and create a new cluster from a backup
@@ -163,8 +163,8 @@ Exit codes of the client commands:
   0  done
   1  done, and the answer is no: no such key or lease, nothing deleted, the conditions did not hold
   2  the command line is wrong
-  3  no member could answer; nothing was written
-  4  the outcome is not known: the write may or may not have been done. Look before trying again
+  3  no member was available; nothing was written
+  4  the outcome is unknown: the write may or may not have been done. Check before you retry
   5  refused: nothing was written; the message says why";
 
 /// Runs a client command and prints its result or error.

@@ -32,7 +32,7 @@ const ETCD_NAME: &str = "etcd";
 
 const HELP: &str = client::EXIT_CODES;
 
-/// Replicated key-value store with etcd's v3 API: nodes, client commands and tools in one binary
+/// Replicated key-value store for clients of etcd and ZooKeeper: nodes, client commands and tools
 #[derive(Parser, Debug)]
 #[command(name = "synod", version, max_term_width = 100, after_long_help = HELP)]
 struct CommandLine {
@@ -66,7 +66,7 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Continue a cluster that has lost its majority for good, from a surviving member
+    /// Recover a cluster from a surviving member after permanent loss of quorum
     #[command(after_long_help = recover::HELP)]
     Recover(recover::RecoverFlags),
     /// Compare ways to distribute data over nodes

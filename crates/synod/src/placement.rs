@@ -10,9 +10,9 @@ use synod_placement::{
 };
 
 pub(crate) const HELP: &str = "\
-All nodes are equal. HIGHEST and LOWEST are the keys of the nodes with the most and the fewest, as a share
-of the average. ADDED and REMOVED are the keys that move when a node comes, or one goes, as a multiple of
-the fewest that could. LOOKUP is the time to find the node of a key.
+All nodes are equal. HIGHEST and LOWEST are the keys of the nodes with the most and the fewest, as a
+share of the average. ADDED and REMOVED are the keys that move when a node comes, or one goes, as a
+multiple of the fewest that could. LOOKUP is the time to find the node of a key.
 
   ring        128 points for each node
   bounded     the same, but no node gets more than 1.25 times the average

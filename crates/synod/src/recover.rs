@@ -10,23 +10,23 @@ use synod_node::recovery::{StoppedMember, Survivor, continue_alone, continue_key
 use synod_node::{StartError, StartErrorCause};
 
 pub(crate) const HELP: &str = "\
-Stop the member's node first. Without --confirm, the command only shows what the member has. Run it on
-every survivor, and continue from the one with the highest LAST TERM, then the highest LAST INDEX, in
-the groups whose data matters most. Writes that only lost members had are gone.
+Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
+on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
+INDEX, in the groups whose data matters most. Writes that only lost members had are gone.
 
-With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start its
-node, and add new members with `synod member add`. Empty the data directories of the other old members:
-they can neither join with them nor return to their cluster.
+With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
+its node, and add new members with `synod member add`. Empty the data directories of the other old
+members: they can neither join with them nor return to their cluster.
 
-A member may have no replica of some key spaces. The command names them and the members that have them,
-and continues only if --drop-keyspaces names them all. Save them first, and empty no directory before
-they are restored:
+A member may have no replica of some key spaces. The command names them and the members that have
+them, and continues only if --drop-keyspaces names them all. Save them first, and empty no directory
+before they are restored:
   synod backup create /mnt/backups --data-dir OTHER_SURVIVOR --keyspace orders
   synod backup restore /mnt/backups --keyspace orders      # once the new cluster runs
 
-A key space has replicas on three members, and can lose two of them while the cluster still works. Remove
-the lost members with `synod member remove`. Then stop the third member, run the command there with
---keyspace and --confirm, and start it again.";
+A key space has replicas on three members, and can lose two of them while the cluster still works.
+Remove the lost members with `synod member remove`. Then stop the third member, run the command
+there with --keyspace and --confirm, and start it again.";
 
 /// Flags of `synod recover`.
 #[derive(Args, Clone, Debug)]
@@ -35,15 +35,15 @@ pub(crate) struct RecoverFlags {
     #[arg(long, value_name = "DIRECTORY")]
     data_dir: PathBuf,
 
-    /// Continue only the key space NAME; the rest of the cluster goes on
+    /// Recover only the key space NAME; the rest of the cluster keeps running
     #[arg(long, value_name = "NAME", requires = "confirm")]
     keyspace: Option<String>,
 
-    /// Continue the cluster, or the key space, from this member
+    /// Recover the cluster, or the key space, from this member
     #[arg(long)]
     confirm: bool,
 
-    /// Continue although these key spaces are lost by it, because this member has no replica of them
+    /// Accept the loss of these key spaces, of which this member has no replica
     #[arg(
         long,
         value_name = "NAMES",

@@ -42,7 +42,7 @@ pub(crate) struct SimFlags {
     /// Number of nodes at the start of each run, 1 to 7 [default: 3 to 7, drawn by the seed]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=7))]
     stores: Option<u64>,
-    /// Give clients wrong answers, which every run must report as a violation
+    /// Give clients wrong responses, which every run must report as a violation
     #[arg(long)]
     canary: bool,
     /// Let clients also commit transactions over two groups

@@ -22,7 +22,7 @@ pub(super) enum BenchCommand {
     /// Measure two clusters in turn and test whether they differ
     #[command(after_help = COMPARE_HELP)]
     Compare(CompareFlags),
-    /// Run a server that answers every call with an empty message, to measure the client's limit
+    /// Run a server that returns an empty response to every call, to measure the client's limit
     #[command(after_help = NULL_HELP)]
     Null(NullFlags),
 }
@@ -54,7 +54,7 @@ pub(super) struct ClusterFlags {
     /// Do not delete the workload's keys at the end
     #[arg(long)]
     pub(super) keep_keys: bool,
-    /// Process ids of the members, to measure processor time and memory [default: found by port]
+    /// Process ids of the members, to measure CPU time and memory [default: found by port]
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]
     pub(super) pids: Vec<u32>,
 }
@@ -88,13 +88,14 @@ pub(super) struct LoadFlags {
     /// ycsb-a to ycsb-f) or a TOML file
     #[arg(long, default_value = "mixed", value_name = "NAME|FILE")]
     pub(super) workload: String,
-    /// Operations per second; each is sent at its intended time, however slow the cluster is
+    /// Open loop: operations per second; each is sent at its intended time, however slow the
+    /// cluster is
     #[arg(long, value_name = "PER_SECOND", value_parser = rate, conflicts_with = "clients")]
     rate: Option<f64>,
     /// With --rate: send at random times, like many independent clients (a Poisson process)
     #[arg(long, requires = "rate")]
     poisson: bool,
-    /// Number of clients; each sends its next operation when the last one was answered
+    /// Closed loop: number of clients; each sends its next operation after the last response
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     clients: Option<u32>,
     /// Duration of each run in seconds, after one second of warm-up [default: 10; 4 without --rate
@@ -107,7 +108,8 @@ pub(super) struct LoadFlags {
     /// Number of connections to each endpoint
     #[arg(long, default_value_t = 2, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) connections: u16,
-    /// What clients speak. With `zookeeper`, endpoints are the addresses for ZooKeeper's clients, and a key is a znode
+    /// Client protocol. With `zookeeper`, endpoints are the addresses for ZooKeeper's clients, and
+    /// a key is a znode
     #[arg(long, default_value = "etcd", value_name = "PROTOCOL")]
     pub(super) protocol: ProtocolFlag,
 }

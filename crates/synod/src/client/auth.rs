@@ -13,8 +13,7 @@ use synod_client::Kind;
 
 /// Notes for the help of `synod auth enable`.
 const ENABLE_HELP: &str = "\
-From then on, every request needs a user with the right to it, on every protocol. It needs a user `root` with
-the role `root`:
+Authentication applies to every protocol. Enabling it requires a user `root` with the role `root`:
 
   synod user add root
   synod user grant-role root root
@@ -24,12 +23,12 @@ the role `root`:
 /// Subcommands of `synod auth`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Auth {
-    /// Let only users with the right to it do something
+    /// Require a login and the necessary rights for every request
     #[command(after_help = ENABLE_HELP)]
     Enable,
-    /// Let whoever reaches a client port do everything
+    /// Give full access to every client that reaches a client port
     Disable,
-    /// Show whether requests need a user; exit code 1 if not
+    /// Show whether authentication is enabled; exit code 1 if not
     Status,
     /// Set a new password for `root` without the old one, through the data directory of a running node
     #[command(after_help = reset::HELP)]

@@ -18,8 +18,8 @@ use synod_backup::{BackupDirectory, BackupError, Manifest, Part, Removed, Verifi
 
 /// Notes for the help of `synod backup remove`.
 const REMOVE_HELP: &str = "\
-Counts the backups of each cluster and of each single key space apart. An older backup stays, too, if it
-is the last intact one of a cluster or key space; to give that up, delete its .backup file.
+Backups of each cluster and of each single key space are counted separately. The last intact backup
+of a cluster or key space always stays; to remove it, delete its .backup file.
 
 Example:
   synod backup remove /mnt/backups --keep 30";
@@ -27,8 +27,8 @@ Example:
 /// Notes for the help of `synod backup verify`.
 const VERIFY_HELP: &str = "\
 Exit code 1 if anything is damaged or missing, also a key space that was down during a backup. Without
-Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use NAME.manifest
-where there is one.";
+Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use
+NAME.manifest where there is one.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
@@ -55,7 +55,7 @@ pub(crate) enum Backup {
     Remove {
         /// The directory of `synod backup create`
         directory: PathBuf,
-        /// How many of the newest backups of each origin stay
+        /// Number of backups to keep of each origin, newest first
         #[arg(long, value_name = "COUNT")]
         keep: NonZero<usize>,
     },

@@ -11,20 +11,21 @@ use synod_client::{Error, Route};
 use synod_gossip::{Cost, cost};
 
 const SEND_HELP: &str = "\
-Everybody who listens gets the message at least once, at whatever member. Nothing is stored: who begins to
-listen later does not get it.
+Every listener, on any member, gets the message at least once. Nothing is stored: a listener that
+starts later does not get it.
 
 Examples:
   synod broadcast send deploys 'web 2.1 is out'
   synod broadcast send --via star alarms fire";
 
 const LISTEN_HELP: &str = "\
-Prints one message per line until interrupted. If the member is lost, this goes on at the next one, and says
-on stderr that messages may have been missed. It says the same after a long partition between members.";
+Prints one message per line until interrupted. If the member fails, the command continues at the
+next endpoint, and warns on stderr that messages may have been missed. It also warns after a long
+partition between members.";
 
 const COMPARE_HELP: &str = "\
-Simulates a network in which a packet takes a millisecond, without a cluster. The last column is the time if
-one node has just failed, and the others have not noticed it yet.";
+Simulates a network in which a packet takes a millisecond, without a cluster. The last column is the
+time if one node has just failed, and the others have not noticed it yet.";
 
 /// The pause before the next member is asked.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -55,7 +56,7 @@ impl From<Via> for Route {
 /// Subcommands of `synod broadcast`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Broadcast {
-    /// Send a small message to everybody who listens to a topic
+    /// Send a small message to all listeners of a topic
     #[command(after_help = SEND_HELP)]
     Send {
         /// A name that sender and listeners agree on
@@ -75,7 +76,7 @@ pub(crate) enum Broadcast {
         #[arg(long, value_name = "COUNT")]
         messages: Option<u64>,
     },
-    /// Show what a message costs, by the way in which it travels
+    /// Compare the cost of a broadcast by gossip, ring and star
     #[command(after_help = COMPARE_HELP)]
     Compare {
         /// Number of nodes

@@ -24,25 +24,25 @@ const UPGRADE_HELP: &str = "\
 Run it once every member runs the new release, and you no longer want to go back. Older releases can
 then neither open the members' data directories nor take part in the cluster.
 
-Refused, with exit code 5, while a member is of an older release or cannot be reached. Repeating it
-does no harm.";
+Refused, with exit code 5, while a member runs an older release or is unreachable. The command is
+idempotent.";
 
 /// Notes for the help of `synod cluster plan`.
 const PLAN_HELP: &str = "\
-Nothing moves before `synod cluster apply`. While a plan is carried out, this shows what is left of it.
-Members with a higher --capacity get more, and copies are in different zones (--zone), if there are
-enough.";
+Nothing moves before `synod cluster apply`. During a rebalance, this shows the remaining moves.
+Members with a higher --capacity get more replicas, and the replicas of a key space are in different
+zones (--zone), if there are enough.";
 
 /// Notes for the help of `synod cluster apply`.
 const APPLY_HELP: &str = "\
-Run it after members were added, or are to be emptied (`synod member drain`). Key spaces move two at a
-time while clients use them, and no copy is given up before there is another one. The command does not
-wait for that: `synod cluster plan` shows what is left. Running it again makes a new plan.";
+Run it after `synod member add` or `synod member drain`. Key spaces move two at a time while clients
+use them, and no replica is removed before its replacement exists. The command does not wait for the
+moves: `synod cluster plan` shows what is left. Running it again makes a new plan.";
 
 /// Notes for the help of `synod cluster token`.
 const TOKEN_HELP: &str = "\
-Run it on the machine of a member, as a user who may write to its data directory. The token is valid at
-that member. Copy it to the new machine, and start the node there:
+Run it on the machine of a member, as a user who may write to its data directory. The token is valid
+at that member. Copy it to the new machine, and start the node there:
 
   synod start --name n4 --join MEMBER:2380 --token-file FILE ...
 
@@ -51,9 +51,9 @@ Example:
 
 /// Notes for the help of `synod cluster bootstrap`.
 const BOOTSTRAP_HELP: &str = "\
-A new cluster begins once all nodes of --initial-cluster have met. If one of them is lost before that, run
-this on the machine of a waiting node, as a user who may write to its data directory. The others must be a
-majority, and connected. Add the absent node later with `synod member add`.
+A new cluster begins once all nodes of --initial-cluster have met. If one of them is lost before
+that, run this on the machine of a waiting node, as a user who may write to its data directory. The
+others must be a majority, and connected. Add the absent node later with `synod member add`.
 
 If the absent nodes have data, they are a cluster already: start them instead.
 
@@ -71,19 +71,19 @@ pub(crate) enum Cluster {
     /// Raise the cluster's version to the newest one, after all members were upgraded
     #[command(after_help = UPGRADE_HELP)]
     Upgrade,
-    /// Show which key spaces have to move so that every member has its share
+    /// Show which key spaces a rebalance would move
     #[command(after_help = PLAN_HELP)]
     Plan,
-    /// Move key spaces so that every member has its share
+    /// Rebalance: move key spaces so that every member has its share of replicas
     #[command(after_help = APPLY_HELP)]
     Apply,
-    /// Show what members have noticed: who failed, who leads, what followed
+    /// Show recent events: member failures, leader changes and repairs
     #[command(after_help = events::EVENTS_HELP)]
     Events(events::Events),
-    /// Show which members are alive, how busy they are, and whom they do not reach
+    /// Show each member's liveness, load and unreachable peers
     #[command(after_help = events::NODES_HELP)]
     Nodes,
-    /// Create a new cluster without nodes that are absent
+    /// Bootstrap a new cluster although some of its nodes are absent
     #[command(after_help = BOOTSTRAP_HELP)]
     Bootstrap(Bootstrap),
     /// Print a token with which new nodes can join through a member on this machine
@@ -114,7 +114,7 @@ pub(crate) struct Token {
     #[arg(long, default_value = "1h", value_parser = parse_duration, value_name = "DURATION")]
     expires: Duration,
 
-    /// Let nodes with this token follow without a vote
+    /// Nodes with this token join as learners, which do not vote
     #[arg(long)]
     learner: bool,
 }

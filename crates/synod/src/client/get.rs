@@ -48,8 +48,7 @@ pub(crate) struct Get {
     /// Print only the number of keys
     #[arg(long)]
     count: bool,
-    /// Read from one member without asking a majority: works without a leader, but may return old
-    /// data
+    /// Serializable read from one member: works without a leader, but may return stale data
     #[arg(long)]
     stale: bool,
 }

@@ -43,8 +43,8 @@ pub(crate) enum Keyspace {
         /// Port on which every member will serve it
         #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
         port: u16,
-        /// Refuse writes that add data once it takes so many bytes on a member, such as 2GiB [default: the quota of the
-        /// members]
+        /// Size of a replica above which writes that add data are refused, such as 2GiB [default:
+        /// the quota of the members]
         #[arg(long, value_name = "BYTES", value_parser = bytes)]
         quota: Option<u64>,
     },

@@ -21,8 +21,8 @@ Examples:
   synod lock --check \"$SYNOD_SEQUENCER\"       check whether this grant is still valid
 
 The command's environment has SYNOD_SEQUENCER, SYNOD_LOCK_NAME, SYNOD_LOCK_KEY and
-SYNOD_LOCK_GENERATION. Pass the sequencer to the resource that the lock guards, and check it there:
-a command that was paused does not know that it has lost the lock.
+SYNOD_LOCK_GENERATION. Pass the sequencer, a fencing token, to the resource that the lock guards,
+and check it there: a command that was paused does not know that it has lost the lock.
 
 The command is paused (SIGSTOP) while it is unknown whether the lock is still held. When the lock is
 lost, the command gets SIGTERM and, after --kill-after seconds, its process group gets SIGKILL.
@@ -30,7 +30,7 @@ lost, the command gets SIGTERM and, after --kill-after seconds, its process grou
 Exit codes with a command:
   122    the lock was lost
   123    the lock was not granted in time
-  125    the cluster did not answer, or refused
+  125    the cluster was unavailable, or refused
   126    the command cannot be run
   127    the command does not exist
   128+N  signal N ended the command

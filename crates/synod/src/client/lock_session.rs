@@ -31,7 +31,7 @@ use synod_client::{Error, Guard, Hold, Session, SessionOptions};
 const EXIT_LOST: u8 = 122;
 /// Exit code: the lock was not granted in time.
 const EXIT_NOT_GRANTED: u8 = 123;
-/// Exit code with a command: the cluster did not answer, or refused.
+/// Exit code with a command: the cluster was unavailable, or refused.
 const EXIT_NOT_ASKED: u8 = 125;
 
 /// Flags of the session and its command.

@@ -26,8 +26,8 @@ Example:
 
 /// Notes for the help of `synod member replace`.
 const REPLACE_HELP: &str = "\
-Removes the member for good, and adds one with the same name and peer URLs. Then start the node with
-an empty data directory and --initial-cluster-state existing.
+Removes the member permanently, and adds one with the same name and peer URLs. Then start the node
+with an empty data directory and --initial-cluster-state existing.
 
 Example:
   synod member replace n2";
@@ -48,16 +48,16 @@ pub(crate) enum Member {
         /// URLs where the other nodes will reach it
         #[arg(value_delimiter = ',', required = true, value_name = "PEER_URLS")]
         peer_urls: Vec<String>,
-        /// Let it follow and serve reads without a vote, until it is promoted
+        /// Add it as a learner, which serves reads but does not vote until it is promoted
         #[arg(long)]
         learner: bool,
     },
-    /// Give a learner a vote, once it has caught up
+    /// Promote a learner to a voter, once it has caught up
     Promote {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,
     },
-    /// Remove a member for good; its node stops
+    /// Remove a member permanently; its node stops
     Remove {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,
@@ -71,7 +71,7 @@ pub(crate) enum Member {
         #[arg(long, value_delimiter = ',', value_name = "URLS")]
         peer_urls: Vec<String>,
     },
-    /// Change the URLs where the other nodes reach a member, until it announces other ones
+    /// Change a member's peer URLs, until it advertises other ones
     Update {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,
@@ -79,12 +79,13 @@ pub(crate) enum Member {
         #[arg(value_delimiter = ',', required = true, value_name = "PEER_URLS")]
         peer_urls: Vec<String>,
     },
-    /// Let `synod cluster apply` take all key spaces from a member, before you remove it or repair its machine
+    /// Mark a member so that `synod cluster apply` moves its replicas away, before removal or
+    /// maintenance
     #[command(after_help = "Example:\n  synod member drain n2\n  synod cluster apply")]
     Drain {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,
-        /// Use the member again
+        /// Allow replicas on the member again
         #[arg(long)]
         cancel: bool,
     },

@@ -23,19 +23,19 @@ use tracing::{info, warn};
 
 /// Notes for the help of `synod proxy`.
 pub(super) const HELP: &str = "\
-Passes each request on to the server that will probably answer first. Servers that fail (5xx, lost connections)
-or are slow are ejected for a while. A request that a server may have seen is retried only if that does no
-harm: GET, HEAD, OPTIONS, TRACE, PUT and DELETE without a body.
+Forwards each request to the upstream server with the lowest expected latency. Servers that fail
+(5xx, lost connections) or are slow are ejected for a while. A request that a server may have seen
+is retried only if it is idempotent and has no body: GET, HEAD, OPTIONS, TRACE, PUT and DELETE.
 
 Policies:
-  two-choices     of two random servers, the one that answers sooner and has less to do
+  two-choices     of two random servers, the one with lower latency and load
   least-requests  the one with the fewest requests in progress
   round-robin     one after the other
   random          any
   key             the same server for the same --key-from
 
 Examples:
-  synod proxy web                                         servers registered with `synod service register`
+  synod proxy web                                         the servers registered as `web`
   synod proxy --servers 10.0.0.5:80,10.0.0.6:80           these servers; needs no cluster
   synod proxy db --tcp --listen 127.0.0.1:5432            any protocol over TCP
   synod proxy cache --policy key --key-from header:x-user each user on one server";
@@ -53,10 +53,10 @@ pub(crate) struct Proxy {
     /// Name of the service whose servers get the requests
     #[arg(required_unless_present = "servers", conflicts_with = "servers")]
     service: Option<String>,
-    /// The servers, separated by commas, instead of a service
+    /// Upstream servers, separated by commas, instead of a service
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
     servers: Vec<String>,
-    /// Where clients connect to
+    /// Address to listen on for clients
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "HOST:PORT")]
     listen: String,
     /// Certificate for clients, in PEM, followed by its intermediate certificates. Then clients use HTTPS
@@ -65,23 +65,24 @@ pub(crate) struct Proxy {
     /// Its private key, in PEM
     #[arg(long, value_name = "FILE", requires = "listen_cert")]
     listen_key: Option<PathBuf>,
-    /// Pass on the bytes of connections, of any protocol, instead of HTTP requests
+    /// Forward TCP connections, of any protocol, instead of HTTP requests
     #[arg(long)]
     tcp: bool,
-    /// How to choose a server
+    /// Load balancing policy
     #[arg(long, default_value_t = Policy::default())]
     policy: Policy,
     /// With the policy `key`: `path`, `client` (its IP address) or `header:NAME`
     #[arg(long, default_value = "path", value_name = "SOURCE")]
     key_from: KeySource,
-    /// How long an answer may take to begin, after the request was sent. If the servers get so much to do that answers would come
-    /// later, some requests are refused at once
+    /// Time limit from sending a request to the start of its response. If overloaded servers would
+    /// miss it, load shedding refuses some requests at once
     #[arg(long, default_value = "30s", value_parser = deadline, value_name = "DURATION")]
     deadline: Duration,
-    /// If the answer to a GET, HEAD or OPTIONS takes longer than 95% of the others, ask a second server
+    /// Hedge requests: if a GET, HEAD or OPTIONS exceeds the p95 latency, also send it to a second
+    /// server
     #[arg(long, conflicts_with = "tcp")]
     hedge: bool,
-    /// Number of threads [default: one for each processor]
+    /// Number of threads [default: one per CPU]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 }

@@ -21,16 +21,16 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 const REGISTER_HELP: &str = "\
-Runs COMMAND, and registers ADDRESS once it accepts connections there. `synod proxy` and gRPC clients with
-etcd's resolver find it by the name of the service. On SIGTERM or SIGINT, this first removes the server
-from the service, so that no new requests come. It passes the signal on after --drain seconds, in which the
-server can answer those that it has. A second such signal is passed on at once.
+Runs COMMAND, and registers HOST:PORT once it accepts connections there. `synod proxy` and gRPC
+clients with etcd's resolver find it by the name of the service. On SIGTERM or SIGINT, the command
+first deregisters the server, so that it gets no new requests. It passes the signal on after --drain
+seconds, in which the server can finish its requests. A second such signal is passed on at once.
 
-SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 go to COMMAND at once, and it stays registered for as long as it runs.
-Without a terminal, so do SIGWINCH, SIGTTIN and SIGTTOU.
+SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 go to COMMAND at once, and it stays registered for as long as
+it runs. Without a terminal, so do SIGWINCH, SIGTTIN and SIGTTOU.
 
-If this process is killed, the cluster removes the server after --ttl seconds. If no member can be reached
-for that long, COMMAND goes on, and is registered again as soon as possible.
+If this process is killed, the cluster removes the server after --ttl seconds. If the cluster is
+unreachable for that long, COMMAND keeps running, and is registered again as soon as possible.
 
 Examples:
   synod service register web 10.0.0.5:80 -- ./server --port 80
@@ -66,7 +66,7 @@ pub(crate) struct Register {
     /// Where clients reach the server
     #[arg(value_name = "HOST:PORT", value_parser = address)]
     address: String,
-    /// How many requests it should get, compared with others; 0 for none while others work
+    /// Share of requests, relative to other servers; 0 makes it a standby
     #[arg(long, default_value_t = 1)]
     weight: u32,
     /// Seconds after which the cluster removes the server if this process does not renew it
@@ -75,7 +75,7 @@ pub(crate) struct Register {
     /// Register it before it accepts connections
     #[arg(long)]
     at_once: bool,
-    /// Seconds between the server's removal from the service and its end, when this is asked to stop
+    /// On SIGTERM or SIGINT: seconds between deregistering the server and passing the signal on
     #[arg(long, default_value = "5", value_name = "SECONDS", value_parser = seconds_or_zero)]
     drain: Duration,
     /// If this process is killed: seconds between SIGTERM and SIGKILL to the command

@@ -20,11 +20,11 @@ use tonic::{Code, Response};
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
-Each endpoint reports its own state and answers a linearizable read, which needs a majority of the
-members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is usable,
-and all endpoints belong to one cluster.
+Each endpoint reports its own state and serves a linearizable read, which needs a majority of the
+members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
+usable, and all endpoints belong to one cluster.
 
-Exit code 3: an endpoint cannot be reached, or its health is not `ok`.";
+Exit code 3: an endpoint is unreachable, or its health is not `ok`.";
 
 /// How long a key space whose replicas are up may take to elect a leader, before that counts as an outage.
 const ELECTION_PATIENCE: Duration = Duration::from_secs(2);

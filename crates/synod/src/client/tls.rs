@@ -18,7 +18,7 @@ use tonic::transport::{Channel, Endpoint, Error, Uri};
 /// TLS flags, with etcdctl's names.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct TlsFlags {
-    /// Use TLS, and trust members whose certificate one of these authorities signed (PEM).
+    /// Use TLS, and trust members whose certificate one of these CAs signed (PEM).
     #[arg(long, global = true, env = "SYNOD_CACERT", value_name = "FILE")]
     cacert: Option<PathBuf>,
 

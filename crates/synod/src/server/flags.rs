@@ -56,8 +56,8 @@ pub(crate) struct StartFlags {
     )]
     pub(crate) listen_client_urls: Vec<String>,
 
-    /// URLs to also serve clients on, but not to advertise. For probes that expect HTTP apart from
-    /// gRPC; every client port has both
+    /// Additional client URLs that are not advertised, for probes that expect a separate HTTP port.
+    /// Every client port serves both HTTP and gRPC
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) listen_client_http_urls: Vec<String>,
 
@@ -87,22 +87,23 @@ pub(crate) struct StartFlags {
     #[arg(long, value_name = "HOST")]
     pub(crate) keyspace_host: Option<String>,
 
-    /// What can fail together with this node: a rack, a room, a data centre. Copies of a key space are in different zones, if
-    /// there are enough
+    /// Failure domain of this node, such as a rack or a data centre. Replicas of a key space are
+    /// placed in different zones, if there are enough
     #[arg(long, default_value = "", value_name = "NAME", hide_default_value = true, value_parser = zone)]
     pub(crate) zone: String,
 
-    /// How much of the key spaces this node gets, compared with the others
+    /// Weight of this node in the placement of replicas, relative to the other nodes
     #[arg(long, default_value_t = 1, value_name = "NUMBER",
           value_parser = clap::value_parser!(u32).range(0..=i64::from(CAPACITY_MAX)))]
     pub(crate) capacity: u32,
 
-    /// Recreate the copies of key spaces elsewhere if a member was away for so long. The same on every node
+    /// Recreate a member's replicas of key spaces elsewhere once it has been unreachable this long.
+    /// The same on every node
     #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) repair_after: Duration,
 
-    /// How clients of key spaces that this node does not store are spread over the members that do: two-choices, least-requests,
-    /// round-robin, random or key
+    /// Load balancing policy for relaying clients of key spaces that have no replica on this node:
+    /// two-choices, least-requests, round-robin, random or key
     #[arg(long, default_value_t = Policy::default(), value_name = "POLICY")]
     pub(crate) relay_policy: Policy,
 
@@ -132,8 +133,8 @@ pub(crate) struct StartFlags {
     #[arg(long, value_enum, default_value_t = ClusterState::New)]
     pub(crate) initial_cluster_state: ClusterState,
 
-    /// Continue a cluster that has lost its majority for good, with this node as its only member. Acts
-    /// once, and is refused while a majority answers; see `synod recover`
+    /// Recover from permanent loss of quorum, with this node as the only member. Acts once, and is
+    /// refused while a majority is reachable; see `synod recover`
     #[arg(long)]
     pub(crate) force_new_cluster: bool,
 
@@ -160,7 +161,8 @@ pub(crate) struct StartFlags {
     #[arg(value_name = "BYTES")]
     pub(crate) quota_backend_bytes: u64,
 
-    /// What --auto-compaction-retention is: periodic (a duration) or revision (a number of revisions)
+    /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
+    /// revisions)
     #[arg(long, default_value = "periodic", value_name = "MODE")]
     pub(crate) auto_compaction_mode: String,
 
@@ -177,17 +179,16 @@ pub(crate) struct StartFlags {
     #[arg(long, default_value_t = TXN_OPERATIONS_MAX, value_name = "COUNT")]
     pub(crate) max_txn_ops: usize,
 
-    /// How often a watch that asked for progress notifications gets one while nothing happens, such
-    /// as 30s
+    /// Interval of progress notifications for idle watches that request them, such as 30s
     #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) watch_progress_notify_interval: Duration,
 
-    /// How often a leader tells the other nodes that it is alive, in milliseconds [default: 100]
+    /// Interval between the leader's heartbeats, in milliseconds [default: 100]
     #[arg(long, value_name = "MILLISECONDS")]
     pub(crate) heartbeat_interval: Option<String>,
 
-    /// How long a node hears from no leader before it may start an election, in milliseconds: at
-    /// least five heartbeat intervals [default: 500, or five heartbeat intervals]
+    /// Time without a heartbeat after which a node may start an election, in milliseconds: at least
+    /// five heartbeat intervals [default: 500, or five heartbeat intervals]
     #[arg(long, value_name = "MILLISECONDS")]
     pub(crate) election_timeout: Option<String>,
 

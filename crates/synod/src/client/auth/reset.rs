@@ -18,9 +18,9 @@ use tokio::time::{sleep, timeout};
 
 pub(super) const HELP: &str = "\
 Run it on the machine of any one member, as the user of its node or as the superuser. The node and a
-majority of the members must be running. The command needs no login: it leaves its request in the data
-directory. The new password holds on all members, older logins of `root` end, and the node's audit log
-gets a line. Nothing else changes.";
+majority of the members must be running. The command needs no login: it leaves its request in the
+data directory. The new password holds on all members, older logins of `root` end, and the node's
+audit log gets a line. Nothing else changes.";
 
 /// How often the command looks for the outcome.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

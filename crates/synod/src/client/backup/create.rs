@@ -16,10 +16,10 @@ use synod_node::ClusterVersion;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
-The backup has the cluster's keys and the key spaces of all teams, with every write that was acknowledged
-before the command, and with revisions, history, leases and users. On the port of a key space, it has that
-key space. One directory holds many backups; what an earlier one has is not stored again. Every byte is
-read back before the backup counts.
+The backup has the cluster's keys and the key spaces of all teams, with every write that was
+acknowledged before the command, and with revisions, history, leases and users. On the port of a key
+space, it has that key space. One directory holds many backups; what an earlier one has is not
+stored again. Every byte is read back before the backup counts.
 
 Prints the backup's name, its revision, its size, and how many bytes were new.
 

@@ -26,26 +26,27 @@ use synod_node::{
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 Works offline. The new cluster has this one member, and a new id; `synod member add` adds others. It
-has the keys, versions and leases of the backup, the users with their passwords and roles, and the key
-spaces with their ports, quotas and users. Leases start with their whole time to live. Restore on one
-node only: every restore is a cluster of its own.
+has the keys, versions and leases of the backup, the users with their passwords and roles, and the
+key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
+on one node only: every restore is a cluster of its own.
 
-Writes after the backup are lost, but clients may have seen their revisions. So the new cluster leaves
-out 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from before
-is told to start over. If no such client is left, --bump-revision 0 keeps revisions and history.
+Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
+skips 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from
+before is told to start over. If no such client is left, --bump-revision 0 keeps revisions and
+history.
 
 Example:
   synod backup restore /mnt/backups --name n1 --data-dir /var/lib/synod \\
       --initial-advertise-peer-urls http://10.0.0.1:2380
 
-With --keyspace, one key space is created in the running cluster of --endpoints instead. An existing one
-is never changed: delete it first, or choose another name and port.
+With --keyspace, one key space is created in the running cluster of --endpoints instead. An existing
+one is never changed: delete it first, or choose another name and port.
   synod backup restore /mnt/backups --keyspace orders
   synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
 
-The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after a
-crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards, clients can
-continue their watches with --bump-revision 0:
+The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after
+a crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards,
+clients can continue their watches with --bump-revision 0:
   etcdctl --endpoints old:2379 snapshot save etcd.db
   synod backup restore etcd.db --name n1 --bump-revision 0
   synod backup restore /var/lib/etcd --name n1 --bump-revision 0";
@@ -76,7 +77,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
     #[arg(conflicts_with_all = OF_NEW_CLUSTER)]
     port: Option<u16>,
-    /// Key spaces to leave out of the new cluster, such as damaged ones
+    /// Key spaces to omit from the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     skip_keyspaces: Vec<String>,
     /// Name of the node
@@ -96,7 +97,7 @@ pub(crate) struct Restore {
     /// Consensus protocol of the new cluster, raft or paxos [default: that of the backup, or raft]
     #[arg(long, value_name = "PROTOCOL")]
     consensus: Option<Protocol>,
-    /// How many revisions to leave out after that of the backup
+    /// Number of revisions to skip after that of the backup
     #[arg(long, default_value_t = BUMP_DEFAULT, value_name = "COUNT")]
     bump_revision: u64,
     /// Whether to compact all history [default: true, unless --bump-revision is 0]

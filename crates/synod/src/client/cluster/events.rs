@@ -16,23 +16,23 @@ use crate::server::parse_duration;
 
 /// Notes for the help of `synod cluster events`.
 pub(super) const EVENTS_HELP: &str = "\
-Every member remembers what it has noticed since it started: who did not answer, who is dead or alive, who
-leads what, and whose copies were created elsewhere. The member that is asked collects this from all that it
-reaches. Times are UTC, by the clock of each member.
+Every member keeps its recent events until it stops: members that became unreachable, dead or alive,
+leader changes, and replicas that were recreated elsewhere. The contacted member collects the events
+of all reachable members. Times are UTC, by the clock of each member.
 
 Example, after a member was killed:
   synod cluster events --since 1m -o table";
 
 /// Notes for the help of `synod cluster nodes`.
 pub(super) const NODES_HELP: &str = "\
-Shows the members and the proxies of services as the asked member sees them, also if there is no majority and
-no leader. `unreached` names the members to which a member has no connection, and the servers that a proxy
-leaves out, as they say themselves.";
+Shows the members and the proxies of services as the contacted member sees them, even without a
+quorum. `unreached` lists the peers that a member reports as unreachable, or the upstream servers
+that a proxy has ejected.";
 
 /// `synod cluster events`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Events {
-    /// Only those of the last so long, such as 10m
+    /// Only events within this period, such as 10m
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     since: Option<Duration>,
 }

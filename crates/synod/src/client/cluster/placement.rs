@@ -11,8 +11,8 @@ use synod_api::synod::cluster::v1::{
 };
 use synod_client::Kind;
 
-/// How fast copies are made, in bytes per second: less than half of what docs/performance.md measures, because disks and networks
-/// also serve clients.
+/// How fast replicas are copied, in bytes per second: less than half of the rate in
+/// `docs/reference/performance.md`, because disks and networks also serve clients.
 const COPIED_PER_SECOND: u64 = 64 << 20;
 
 pub(super) async fn plan(endpoints: &Endpoints) -> Result<Report, Problem> {

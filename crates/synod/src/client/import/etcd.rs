@@ -31,8 +31,7 @@ Kept:      the newest value of each key, the leases, and which key is attached t
 Not kept:  revisions, versions, history, users and roles (`synod backup restore` keeps them)
 
 Clients that remember a revision must read again. Each lease starts with its whole time to live.
-Keys are sent again if it is not known whether they were written, so nothing else should write to
-the cluster meanwhile.
+Writes with an unknown outcome are retried, so nothing else should write to the cluster meanwhile.
 
 Examples:
   synod import etcd http://old:2379 --endpoints new:2379

@@ -19,13 +19,14 @@ use tokio::sync::oneshot;
 
 /// Notes for the help of `synod import zookeeper`.
 pub(super) const HELP: &str = "\
-Kept:      data, access lists, versions, times, and the numbers of sequential znodes
+Kept:      data, ACLs, versions, times, and the numbers of sequential znodes
 Not kept:  ephemeral znodes, whose clients create them again; containers and times to live, which
            become ordinary znodes, because ZooKeeper does not tell clients what they are;
            zxids, which become revisions of the cluster
 
-The command reads the whole tree before it writes, and names what will not work afterwards: ACLs with
-`sasl`, znodes above the limit for requests, quotas, and zxids that go back. --dry-run ends there.
+The command reads the whole tree before it writes, and names what will not work afterwards: ACLs
+with `sasl`, znodes above the limit for requests, quotas, and zxids that go back. --dry-run stops
+after this check.
 
 The command follows the ensemble until you switch over:
   1. Stop the programs that use ZooKeeper.
@@ -36,8 +37,9 @@ Examples:
   synod import zookeeper zk1:2181,zk2:2181,zk3:2181 --endpoints new:2379
   synod import zookeeper zk1:2181 --switch-over      no client is left: copy everything and end
 
-Name every server of the ensemble, since each knows only its own clients. If the command was interrupted, repeat it with
---delete-others: znodes that were deleted meanwhile are still in the cluster.";
+Name every server of the ensemble, since each knows only its own clients. If the command was
+interrupted, repeat it with --delete-others: znodes that were deleted meanwhile are still in the
+cluster.";
 
 /// The flags of `synod import zookeeper`.
 #[derive(Args, Clone, Debug)]
@@ -54,8 +56,8 @@ pub(crate) struct Flags {
     /// Delete znodes of the cluster that the ensemble does not have
     #[arg(long)]
     delete_others: bool,
-    /// A file with USER:PASSWORD of a client that may read all znodes and their access lists, such as ZooKeeper's super
-    /// user
+    /// A file with USER:PASSWORD of a client that may read all znodes and their ACLs, such as
+    /// ZooKeeper's super user
     #[arg(long, value_name = "FILE")]
     digest_file: Option<PathBuf>,
 }
