@@ -29,7 +29,7 @@ CANNOT_START, UNKNOWN_FORMAT = 6, 8
 
 
 class Lifecycle:
-    """The steps, which follow docs/guides/operating.md."""
+    """The steps, which follow the procedures in docs/guides/."""
 
     def __init__(self, cluster: SecureCluster, released: str) -> None:
         self.cluster, self.old, self.new = cluster, released, cluster.synod

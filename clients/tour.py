@@ -57,18 +57,27 @@ def script(tour: list[tuple[str, list[str]]]) -> str:
     return "\n".join(lines)
 
 
+def run_isolated(text: str, directory: pathlib.Path) -> str:
+    """Runs a bash script in a network and a process namespace of its own, and returns its stdout."""
+    (directory / "script").write_text(text)
+    # Every process of the namespace ends with its shell.
+    isolated = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "script"]
+    return subprocess.run(isolated, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+                          timeout=TIMEOUT_SECONDS).stdout
+
+
+def binary() -> pathlib.Path:
+    """The binary that the command line names, or that of the release build."""
+    return pathlib.Path(sys.argv[1] if sys.argv[1:] else TARGET / "release" / "synod").resolve()
+
+
 def main() -> None:
     tour = commands()
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
         (directory / "target" / "release").mkdir(parents=True)
-        binary = pathlib.Path(sys.argv[1] if sys.argv[1:] else TARGET / "release" / "synod")
-        (directory / "target" / "release" / "synod").symlink_to(binary.resolve())
-        (directory / "tour").write_text(script(tour))
-        # Every process of the namespace ends with its shell.
-        isolated = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "tour"]
-        printed = subprocess.run(isolated, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                                 timeout=TIMEOUT_SECONDS).stdout
+        (directory / "target" / "release" / "synod").symlink_to(binary())
+        printed = run_isolated(script(tour), directory)
         results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
         if len(results) != len(tour):
             raise SystemExit(f"the tour ends early:\n{printed}\n{(directory / 'dev.log').read_text()}")
