@@ -9,6 +9,7 @@
 
 mod decode;
 mod encode;
+#[path = "transactions/codec.rs"]
 mod transaction;
 mod tree;
 

@@ -8,6 +8,7 @@
 //! It keeps everything, and merely refuses what a compacted key space refuses. Its cost grows with
 //! its history: it is not a store.
 
+#[path = "leases/reference_model.rs"]
 mod lease;
 mod query;
 mod transaction;
