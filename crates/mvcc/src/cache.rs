@@ -8,7 +8,6 @@
 use crate::KeyValue;
 use bytes::Bytes;
 use std::hash::{DefaultHasher, Hasher};
-use synod_tree::{AclEntry, Znode};
 
 /// The memory of an entry besides its key and what its value refers to, in bytes: its structure, and
 /// its place in a table that is at most half full.
@@ -35,13 +34,6 @@ impl<V: Cached> Cached for Option<V> {
 impl Cached for KeyValue {
     fn referred_bytes(&self) -> usize {
         self.value.len()
-    }
-}
-
-impl Cached for Znode {
-    fn referred_bytes(&self) -> usize {
-        let entry = |entry: &AclEntry| size_of::<AclEntry>() + entry.scheme.len() + entry.id.len();
-        self.acl.iter().map(entry).sum()
     }
 }
 

@@ -9,20 +9,16 @@
 
 mod decode;
 mod encode;
-#[path = "transactions/codec.rs"]
-mod transaction;
-mod tree;
 
-pub(crate) use transaction::{
-    read_group, read_groups, read_id, read_keys, read_timestamp, write_groups, write_id, write_keys,
-};
+pub(crate) use decode::{read_all, read_lease};
+pub(crate) use encode::write_all;
 
 /// The first byte of a command that was not checked against rights.
 pub(crate) const COMMAND_VERSION: u8 = 1;
 /// The first byte of a command that was checked, and says how. Cluster version 1 does not have it.
 pub(crate) const CHECKED_COMMAND_VERSION: u8 = 2;
 
-/// Which command: the second byte.
+/// Which command: the second byte. All services share this table, so that no tag is used twice.
 pub(crate) mod command_tag {
     pub(crate) const PUT: u8 = 1;
     pub(crate) const DELETE: u8 = 2;
@@ -43,49 +39,6 @@ pub(crate) mod command_tag {
     pub(crate) const TREE: u8 = 17;
     pub(crate) const SWEEP_TREE: u8 = 18;
     pub(crate) const IMPORT_TREE: u8 = 19;
-}
-
-/// What a connection does with a session.
-pub(crate) mod attach_tag {
-    pub(crate) const BEGIN: u8 = 1;
-    pub(crate) const TAKE_OVER: u8 = 2;
-}
-
-/// Who a client of the tree is.
-pub(crate) mod identity_tag {
-    pub(crate) const V4: u8 = 1;
-    pub(crate) const V6: u8 = 2;
-    pub(crate) const DIGEST: u8 = 3;
-    pub(crate) const CERTIFICATE: u8 = 4;
-    pub(crate) const SUPER: u8 = 5;
-}
-
-/// The requests of a client of the tree.
-pub(crate) mod request_tag {
-    pub(crate) const ONE: u8 = 1;
-    pub(crate) const ALL: u8 = 2;
-}
-
-/// The changes of the tree.
-pub(crate) mod change_tag {
-    pub(crate) const CREATE: u8 = 1;
-    pub(crate) const DELETE: u8 = 2;
-    pub(crate) const SET_DATA: u8 = 3;
-    pub(crate) const SET_ACL: u8 = 4;
-    pub(crate) const CHECK: u8 = 5;
-}
-
-/// The decision on a cross-group transaction.
-pub(crate) mod fate_tag {
-    pub(crate) const COMMITTED: u8 = 1;
-    pub(crate) const ABORTED: u8 = 2;
-}
-
-/// What an intent does to its key, in commands and in records.
-pub(crate) mod write_tag {
-    pub(crate) const PUT: u8 = 1;
-    pub(crate) const DELETE: u8 = 2;
-    pub(crate) const GUARD: u8 = 3;
 }
 
 /// The kinds of operations in a transaction.

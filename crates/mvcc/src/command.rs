@@ -2,7 +2,7 @@
 
 use crate::{
     Fate, KeyRange, LeaseId, Prepare, Revision, SessionAttach, SweptZnode, Timestamp,
-    TransactionId, TreeBatch,
+    TransactionId, TreeBatch, leases, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_consensus::{GroupId, Origin};
@@ -124,27 +124,16 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether it may write keys of the tree.
-    #[must_use]
-    pub(crate) const fn is_of_tree(&self) -> bool {
-        matches!(self, Self::Tree(_) | Self::SweepTree(_) | Self::ImportTree(_))
-    }
-
     /// Whether clients propose such commands, and not only nodes. They need a check of rights.
     #[must_use]
     pub const fn is_of_clients(&self) -> bool {
-        matches!(
-            self,
-            Self::Put(_)
-                | Self::Delete(_)
-                | Self::Txn(_)
-                | Self::Compact { .. }
-                | Self::LeaseGrant { .. }
-                | Self::LeaseRevoke { .. }
-                | Self::Prepare(_)
-                | Self::Tree(_)
-                | Self::ImportTree(_)
-        )
+        match self {
+            Self::Put(_) | Self::Delete(_) | Self::Txn(_) | Self::Compact { .. } => true,
+            Self::RequireRights { .. } | Self::ReserveTimestamps { .. } => false,
+            leases::commands!() => leases::is_of_clients(self),
+            transactions::commands!() => transactions::is_of_clients(self),
+            znodes::commands!() => znodes::is_of_clients(self),
+        }
     }
 }
 

@@ -6,15 +6,14 @@
 //! # Invariants
 //! At most one command of the keeper is in flight.
 
-mod lease;
 mod question;
-mod timestamp;
 
-pub use lease::LeaseKeeper;
 pub use question::{LeaseQuestion, LeaseTime, RenewAll, Renewals, TimestampQuestion};
-pub use timestamp::{TIMESTAMP_WINDOW_MS, TimestampOracle};
 
-use crate::{Applied, Command, Fatal, IntentOwner, KeySpaceFault, LeaseEnd, Reader, Reply};
+use crate::{
+    Applied, Command, Fatal, IntentOwner, KeySpaceFault, LeaseEnd, LeaseKeeper, Reader, Reply,
+    TimestampOracle,
+};
 use bytes::Bytes;
 use synod_consensus::{Ballot, Instant, StoreId};
 

@@ -1,10 +1,8 @@
 //! Which keys a command uses, and how. Whoever decides on rights needs nothing else of it.
 
 use crate::{
-    Command, Delete, IntentWrite, KeyRange, LeaseId, Put, Range, RangeEnd, TREE_PREFIX, TreeBatch,
-    TreeRequest, Txn, TxnOperation,
+    Command, Delete, KeyRange, LeaseId, Put, Range, Txn, TxnOperation, leases, transactions, znodes,
 };
-use synod_tree::{Change, Create};
 
 /// One use of keys by a command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,7 +20,7 @@ pub enum KeyUse<'a> {
 }
 
 /// Decides on a use. An error ends the walk.
-type Visit<'v, E> = &'v mut dyn FnMut(KeyUse<'_>) -> Result<(), E>;
+pub(crate) type Visit<'v, E> = &'v mut dyn FnMut(KeyUse<'_>) -> Result<(), E>;
 
 impl Command {
     /// Passes every use of keys to `visit`, those of branches that are not taken included.
@@ -35,32 +33,10 @@ impl Command {
             Self::Delete(delete) => delete.each_use(visit),
             Self::Txn(txn) => txn.each_use(visit),
             Self::Compact { .. } => visit(KeyUse::Compact),
-            Self::LeaseRevoke { lease } => visit(KeyUse::End(*lease)),
-            Self::Prepare(prepare) => {
-                for read in &prepare.reads {
-                    visit(KeyUse::Read(&KeyRange::single(read.key.clone())))?;
-                }
-                for (key, write) in &prepare.writes {
-                    visit(KeyUse::Write(&KeyRange::single(key.clone())))?;
-                    if let IntentWrite::Put { lease, .. } = write {
-                        attach(*lease, visit)?;
-                    }
-                }
-                Ok(())
-            }
-            // A new lease has no keys, and the others are commands of nodes.
-            Self::LeaseGrant { .. }
-            | Self::LeaseExpire { .. }
-            | Self::LessorEpoch { .. }
-            | Self::Decide { .. }
-            | Self::Resolve { .. }
-            | Self::Forget { .. }
-            | Self::ReserveTimestamps { .. }
-            | Self::RequireRights { .. } => Ok(()),
-            Self::Tree(batch) => batch.each_use(visit),
-            Self::FoundTree { .. } | Self::AttachSessions(_) | Self::SweepTree(_) => Ok(()),
-            // Only administrators may do it.
-            Self::ImportTree(_) => visit(KeyUse::Write(&KeyRange::all())),
+            Self::RequireRights { .. } | Self::ReserveTimestamps { .. } => Ok(()),
+            leases::commands!() => leases::each_use(self, visit),
+            transactions::commands!() => transactions::each_use(self, visit),
+            znodes::commands!() => znodes::each_use(self, visit),
         }
     }
 }
@@ -86,38 +62,6 @@ impl Txn {
     }
 }
 
-impl TreeBatch {
-    /// The access lists of the tree decide on their own, too.
-    fn each_use<E>(&self, visit: Visit<'_, E>) -> Result<(), E> {
-        for request in &self.requests {
-            let changes = match request {
-                TreeRequest::One(change) => std::slice::from_ref(change),
-                TreeRequest::All(changes) => changes,
-            };
-            for change in changes {
-                let key = [TREE_PREFIX, change.path()].concat();
-                let key = match change {
-                    Change::Create(Create { is_sequential: true, .. }) => numbered(&key),
-                    _ => KeyRange::single(key.into()),
-                };
-                match change {
-                    Change::Check { .. } => visit(KeyUse::Read(&key))?,
-                    _ => visit(KeyUse::Write(&key))?,
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The keys that a sequential znode may get: numbers begin with a digit or a minus.
-fn numbered(key: &[u8]) -> KeyRange {
-    KeyRange {
-        start: [key, b"-"].concat().into(),
-        end: RangeEnd::Before([key, b":"].concat().into()),
-    }
-}
-
 impl Put {
     fn each_use<E>(&self, visit: Visit<'_, E>) -> Result<(), E> {
         let key = KeyRange::single(self.key.clone());
@@ -134,7 +78,7 @@ impl Delete {
     }
 }
 
-fn attach<E>(lease: LeaseId, visit: Visit<'_, E>) -> Result<(), E> {
+pub(crate) fn attach<E>(lease: LeaseId, visit: Visit<'_, E>) -> Result<(), E> {
     if lease == LeaseId::NONE { Ok(()) } else { visit(KeyUse::Attach(lease)) }
 }
 
@@ -190,29 +134,6 @@ mod tests {
         let all =
             ["read a", "write b", "attach 7", "read b", "read c", "read d", "write e", "read e"];
         assert_eq!(uses(&Command::Txn(txn)), all);
-    }
-
-    #[test]
-    fn a_sequential_znode_may_get_any_number() {
-        let create = Create { path: "/a/n".into(), is_sequential: true, ..Create::default() };
-        let requests = vec![TreeRequest::One(Change::Create(create))];
-        let batch = TreeBatch {
-            session: LeaseId(1),
-            attachment: 1,
-            number: 1,
-            time_ms: 0,
-            identities: Vec::new(),
-            requests,
-        };
-        let mut used = Vec::new();
-        let visited: Result<(), ()> = Command::Tree(batch).each_use(&mut |it| {
-            let KeyUse::Write(range) = it else { return Err(()) };
-            let keys =
-                ["zk:/a/n0000000000", "zk:/a/n-2147483648", "zk:/a/n", "zk:/a/n/", "zk:/a/nx"];
-            used.extend(keys.map(|key| range.contains(key.as_bytes())));
-            Ok(())
-        });
-        assert_eq!((visited, used), (Ok(()), vec![true, true, false, true, false]));
     }
 
     #[test]

@@ -12,24 +12,22 @@ mod changed_keys;
 mod count;
 mod draft;
 mod garbage;
-mod intents;
-mod lease;
 mod put;
-mod transaction;
-mod tree;
 mod txn;
 
+pub(crate) use apply::{Outcome, ServiceChanges};
 pub use count::KeyCounting;
+pub(crate) use draft::Draft;
 pub use garbage::GarbageCollection;
-pub(crate) use tree::{key_of, tree_keys};
 
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
-use crate::layout::{Kind, Layout, LeaseRecord, SessionRecord, State};
+use crate::layout::{Layout, State};
+use crate::leases::{LeaseRecord, read_leases};
 use crate::newest_cache::NewestCache;
-use crate::read::{Cursor, Remembered, read_tree_totals};
+use crate::read::{Cursor, Remembered};
 use crate::ring::EventRing;
-use crate::tree_clients::TreeClients;
+use crate::znodes::Tree;
 use crate::{
     Applied, Command, Fatal, KeySpaceFault, KeySpaceOptions, KeyValue, LeaseId, Reader, Revision,
     RevisionPolicy, SnapshotState,
@@ -40,7 +38,6 @@ use std::fmt;
 use std::sync::Arc;
 use synod_consensus::{Entry, EntryKind, GroupId, LogIndex};
 use synod_storage::{Engine, Generation, View, WriteBatch};
-use synod_tree::{Totals, Znode};
 
 /// A versioned key space on an engine. It has one owner, which applies entries and collects
 /// garbage; any thread may read through a [`Reader`].
@@ -48,14 +45,9 @@ pub struct KeySpace {
     engine: Arc<dyn Engine>,
     layout: Layout,
     state: State,
-    leases: BTreeMap<LeaseId, LeaseRecord>,
-    sessions: BTreeMap<LeaseId, SessionRecord>,
-    /// How large the tree is. Without a root, it is empty.
-    tree_totals: Totals,
-    tree_clients: Arc<TreeClients>,
+    pub(crate) leases: BTreeMap<LeaseId, LeaseRecord>,
+    pub(crate) tree: Tree,
     value_cache: Arc<NewestCache<KeyValue>>,
-    /// The records of znodes, by their paths.
-    znode_cache: Arc<NewestCache<Znode>>,
     recent: Arc<EventRing>,
     /// The next event that [`KeySpace::collect_garbage`] looks at.
     garbage_cursor: Cursor,
@@ -111,32 +103,20 @@ impl KeySpace {
             state.intents = 0;
         }
         let leases = read_leases(&*view, &layout)?;
-        let sessions = read_sessions(&*view, &layout)?;
-        let tree_totals = read_tree_totals(&*view, &layout)?;
+        let tree = Tree::open(&*view, &layout, state.revision, &options)?;
         drop(view);
         let key_filter = match options.injected_fault {
             Some(KeySpaceFault::ForgetKeysOnRestart) => KeyFilter::of_nothing(),
             _ => key_filter,
         };
         let recent = Arc::new(EventRing::new(state.revision, options.recent_events_bytes_max));
-        let known_after = match options.injected_fault {
-            Some(KeySpaceFault::HideLostChanges) => Revision(0),
-            _ => state.revision,
-        };
-        let tree_clients = Arc::new(TreeClients::new(
-            known_after,
-            sessions.iter().map(|(id, session)| (*id, session.attachment)).collect(),
-        ));
         Ok(Self {
             engine,
             layout,
             state,
             leases,
-            sessions,
-            tree_totals,
-            tree_clients,
+            tree,
             value_cache: Arc::new(NewestCache::new(options.value_cache_bytes_max)),
-            znode_cache: Arc::new(NewestCache::new(options.znode_cache_bytes_max)),
             recent,
             garbage_cursor: Cursor::at(Revision(0)),
             counts: Arc::new(counts),
@@ -160,9 +140,8 @@ impl KeySpace {
         let remembered = Remembered {
             recent: Arc::clone(&self.recent),
             value_cache: Arc::clone(&self.value_cache),
-            znode_cache: Arc::clone(&self.znode_cache),
             counts: Arc::clone(&self.counts),
-            tree_clients: Arc::clone(&self.tree_clients),
+            tree: self.tree.remembered(),
         };
         Reader::new(view, self.layout.clone(), self.state, remembered, looks)
     }
@@ -199,7 +178,7 @@ impl KeySpace {
         Ok(self.state.applied)
     }
 
-    fn has_fault(&self, fault: KeySpaceFault) -> bool {
+    pub(crate) fn has_fault(&self, fault: KeySpaceFault) -> bool {
         self.options.injected_fault == Some(fault)
     }
 }
@@ -225,25 +204,4 @@ fn create(
     batch.put(layout.state(), State::NEW.encode());
     engine.write(batch)?;
     Ok(State::NEW)
-}
-
-fn read_leases(view: &dyn View, layout: &Layout) -> Result<BTreeMap<LeaseId, LeaseRecord>, Fatal> {
-    let scan = view.scan(layout.all_of(Kind::Lease));
-    scan.map(|found| {
-        let (key, value) = found?;
-        Ok((Layout::split_lease(&key)?.0, LeaseRecord::decode(value)?))
-    })
-    .collect()
-}
-
-fn read_sessions(
-    view: &dyn View,
-    layout: &Layout,
-) -> Result<BTreeMap<LeaseId, SessionRecord>, Fatal> {
-    let scan = view.scan(layout.all_of(Kind::Session));
-    scan.map(|found| {
-        let (key, value) = found?;
-        Ok((Layout::split_lease(&key)?.0, SessionRecord::decode(value)?))
-    })
-    .collect()
 }

@@ -1,17 +1,11 @@
-//! The layout of a key space in the engine: its keys and records.
+//! The layout of a key space in the engine: its keys and records. Each service adds its own in its
+//! `layout.rs`.
 
 mod escape;
-mod intent;
 mod keys;
 mod records;
-mod session;
-mod transaction;
 
-pub use intent::Intent;
-pub(crate) use keys::{Kind, Layout, PREFIX_BYTES, last_of_stem};
+pub(crate) use keys::{Kind, Layout, PREFIX_BYTES, behind_prefix, last_of_stem, ordered};
 pub(crate) use records::{
-    EventKind, EventRecord, LeaseRecord, State, VersionRecord, put_record, tombstone_record,
+    EventKind, EventRecord, State, VersionRecord, check_form, put_record, tombstone_record,
 };
-pub use session::SessionPassword;
-pub(crate) use session::SessionRecord;
-pub(crate) use transaction::{encode_timestamps, read_timestamps};

@@ -14,6 +14,40 @@
 //! time. The API layer above has the texts and codes of protocols, the limits of a node, and
 //! permissions.
 //!
+//! # Layout
+//! The top level has the keys: `command.rs` and `reply.rs` list what a key space does, `codec/`
+//! encodes it, `layout/` stores it, `keyspace/` applies it, and `read/`, `watch/` and `snapshot/`
+//! read the result. Each service on top of the keys has a folder:
+//!
+//! | Folder | Service |
+//! |---|---|
+//! | `leases/` | leases, and the lessor that expires them |
+//! | `transactions/` | cross-group transactions and their intents |
+//! | `timestamps/` | reservations of timestamps, and the oracle |
+//! | `znodes/` | ZooKeeper's tree and sessions |
+//! | `queue/` | queues of locks and elections; only reads, so it has no commands |
+//!
+//! The folders use the same names for the files that they need: `command.rs`, `codec.rs`,
+//! `layout.rs`, `apply.rs`, `read.rs` and `reference_model.rs`. `timestamps/` is the smallest
+//! example, and `znodes/` one with state in memory.
+//!
+//! # Adding a service
+//! A new service is such a folder, its exports here, and a line in each of these places:
+//!
+//! | File | Line |
+//! |---|---|
+//! | `command.rs` | one variant of [`Command`] that holds the service's own enum; its arm in [`Command::is_of_clients`] |
+//! | `reply.rs` | one variant of [`Reply`], and of [`Refusal`] if it has refusals of its own |
+//! | `codec.rs`, `codec/encode.rs`, `codec/decode.rs` | its tag, and an arm each |
+//! | `key_use.rs`, `keyspace/apply.rs` | an arm each |
+//! | `reference_model.rs` | an arm, and a field for its state |
+//! | `layout/keys.rs`, `read/hash.rs` | its kinds of records, if it stores more than keys |
+//! | `keyspace.rs`, `keyspace/apply.rs` | a field of [`KeySpace`] and of `ServiceChanges`, and a call in `commit`, if it keeps state in memory |
+//!
+//! Leases, transactions and znodes have several variants of [`Command`] each. Their macro
+//! `commands!()` is a pattern for all of them, so that each shared `match` has one arm per service
+//! and stays exhaustive.
+//!
 //! # Invariants
 //! - Applying a command is a pure function of the state and the command. Equal logs give equal
 //!   visible states, whatever each replica has flushed, cached, replayed or removed as garbage.
@@ -26,7 +60,6 @@
 
 mod auto_compaction;
 mod cache;
-mod child_names;
 mod codec;
 mod command;
 mod fatal;
@@ -36,7 +69,7 @@ mod key_filter;
 mod key_use;
 mod keyspace;
 mod layout;
-mod lessor;
+mod leases;
 mod limits;
 mod newest_cache;
 mod options;
@@ -48,24 +81,21 @@ mod rights;
 mod ring;
 mod rules;
 mod snapshot;
-mod timestamp;
-mod transaction;
-mod tree;
-mod tree_clients;
+mod timestamps;
+mod transactions;
 mod types;
 mod watch;
+mod znodes;
 
 pub use auto_compaction::{AutoCompactor, Retention};
 pub use command::*;
 pub use fatal::Fatal;
-pub use keeper::{
-    Keeper, LeaseKeeper, LeaseQuestion, LeaseTime, RenewAll, Renewals, TIMESTAMP_WINDOW_MS,
-    TimestampOracle, TimestampQuestion,
-};
+pub use keeper::{Keeper, LeaseQuestion, LeaseTime, RenewAll, Renewals, TimestampQuestion};
 pub use key_use::KeyUse;
 pub use keyspace::{GarbageCollection, KeyCounting, KeySpace};
-pub use layout::{Intent, SessionPassword};
-pub use lessor::{EXPIRE_BATCH_MAX, Lessor, Remaining, Renewal, TAKE_OVER_MAX};
+pub use leases::{
+    EXPIRE_BATCH_MAX, LeaseEnd, LeaseInfo, LeaseKeeper, Lessor, Remaining, Renewal, TAKE_OVER_MAX,
+};
 pub use limits::{
     EXPIRE_KEYS_MAX, KEY_BYTES_MAX, LEASE_LINGER_SECONDS_MAX, LEASE_TTL_SECONDS_MAX,
     LEASE_TTL_SECONDS_MIN, TXN_DEPTH_MAX,
@@ -75,24 +105,24 @@ pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
     Sequencer, SequencerError, SequencerStanding, Standing, Waiter, standing,
 };
-pub use read::{EventAndPrevious, LeaseInfo, ReadError, Reader, StateHash};
+pub use read::{EventAndPrevious, ReadError, Reader, StateHash};
 pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{
     CHUNK_BYTES_MAX, Dropped, Exported, HistoryError, HistoryWriter, ImportError, Importer,
     KeySpaceStore, Removal, RevisionPolicy, SnapshotChunk, SnapshotState,
 };
-pub use timestamp::Timestamp;
-pub use transaction::{
-    Fate, IntentOwner, IntentWrite, Prepare, ReadCheck, TransactionId, TransactionRecord,
+pub use timestamps::{TIMESTAMP_WINDOW_MS, Timestamp, TimestampOracle};
+pub use transactions::{
+    Fate, Intent, IntentOwner, IntentWrite, Prepare, ReadCheck, TransactionId, TransactionRecord,
     TransactionState,
 };
-pub use tree::{
-    AttachKind, Attached, SessionAttach, SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch,
-    TreeRefusal, TreeRequest,
-};
-pub use tree_clients::{BatchNumber, BatchOutcome, Marked, TreeChange, TreeClients, TreeMark};
 pub use types::{Event, KeyRange, KeyValue, LeaseId, RangeEnd, Revision};
 pub use watch::{
     CancelReason, RejectReason, WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream,
+};
+pub use znodes::{
+    AttachKind, Attached, BatchNumber, BatchOutcome, Marked, SessionAttach, SessionPassword,
+    SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch, TreeChange, TreeClients, TreeMark, TreeRefusal,
+    TreeRequest,
 };

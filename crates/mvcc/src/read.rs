@@ -3,40 +3,29 @@
 mod compare;
 mod events;
 mod hash;
-mod intents;
-mod lease;
 mod live;
 mod past;
 mod select;
-mod tree;
 mod txn;
 
 pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches};
 pub use events::EventAndPrevious;
 pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
 pub use hash::StateHash;
-pub(crate) use intents::{
-    Access, IntentSource, all_intents, check_txn_intents, first_intent_owner, intent_on,
-    reserved_ms, transaction_record,
-};
-pub use lease::LeaseInfo;
-pub(crate) use lease::attached_keys;
 pub(crate) use live::newest_at;
 pub(crate) use select::{Selection, select};
-pub(crate) use tree::{read_tree_totals, read_znode};
 pub(crate) use txn::check_ranges;
 
 use crate::key_counts::KeyCounts;
 use crate::layout::{Layout, State};
 use crate::newest_cache::NewestCache;
 use crate::ring::EventRing;
-use crate::tree_clients::TreeClients;
+use crate::znodes::RememberedTree;
 use crate::{Fatal, KeyRange, KeySet, KeyValue, Range, RangeEnd, RangeReply, Refusal, Revision};
 use std::fmt;
 use std::sync::Arc;
-use synod_consensus::{LogIndex, Origin};
+use synod_consensus::LogIndex;
 use synod_storage::View;
-use synod_tree::Znode;
 
 /// Why a read failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,10 +73,9 @@ pub struct Reader {
 pub(crate) struct Remembered {
     pub(crate) recent: Arc<EventRing>,
     pub(crate) value_cache: Arc<NewestCache<KeyValue>>,
-    pub(crate) znode_cache: Arc<NewestCache<Znode>>,
     /// The number of keys in the reader's state.
     pub(crate) counts: Arc<KeyCounts>,
-    pub(crate) tree_clients: Arc<TreeClients>,
+    pub(crate) tree: RememberedTree,
 }
 
 struct Inner {
@@ -178,24 +166,6 @@ impl Reader {
         self.inner.state.compact_revision
     }
 
-    /// The number of the lessor's current epoch; 0 before the first.
-    #[must_use]
-    pub fn lessor_epoch(&self) -> u64 {
-        self.inner.state.lessor_epoch
-    }
-
-    /// The owner of the lessor's epoch; all zero before the first.
-    #[must_use]
-    pub fn lessor_claimant(&self) -> Origin {
-        self.inner.state.lessor_claimant
-    }
-
-    /// The number of leases that were ever granted, which is the number of the last grant.
-    #[must_use]
-    pub fn grants(&self) -> u64 {
-        self.inner.state.grants
-    }
-
     /// Reads keys, at the newest revision or at an older one that is not compacted.
     ///
     /// At the newest revision the read is refused with [`Refusal::BlockedByIntent`] if a key has an
@@ -267,15 +237,13 @@ impl Reader {
         &self.inner.state
     }
 
-    /// The record of a znode, if it was written recently; `Some(None)` if there is none.
-    pub(crate) fn known_znode(&self, path: &str) -> Option<Option<Znode>> {
-        self.inner.remembered.znode_cache.get_at(path.as_bytes(), self.applied())
+    pub(crate) fn remembered(&self) -> &Remembered {
+        &self.inner.remembered
     }
 
-    /// What the node keeps for its clients of the tree.
-    #[must_use]
-    pub fn tree_clients(&self) -> &TreeClients {
-        &self.inner.remembered.tree_clients
+    /// Whether linearizable reads must look for intents.
+    pub(crate) fn looks_for_intents(&self) -> bool {
+        self.inner.looks_for_intents
     }
 
     pub(crate) fn recent(&self) -> &EventRing {

@@ -7,47 +7,38 @@
 //!
 //! It keeps everything, and merely refuses what a compacted key space refuses. Its cost grows with
 //! its history: it is not a store.
+//!
+//! This module models keys. Each service has its part in the `reference_model.rs` of its folder.
 
-#[path = "leases/reference_model.rs"]
-mod lease;
 mod query;
-mod transaction;
-mod tree;
 mod txn;
 
+use crate::leases::{self, LeaseModel};
+use crate::transactions::{self, TransactionModel};
+use crate::znodes::{self, TreeModel};
 use crate::{
-    Applied, Command, Delete, DeleteReply, Event, IntentOwner, IntentWrite, KEY_BYTES_MAX,
-    KeyRange, KeyValue, LeaseEnd, LeaseId, LeaseInfo, Put, PutReply, Refusal, Reply, Revision,
-    TransactionId, TransactionRecord,
+    Applied, Command, Delete, DeleteReply, Event, KEY_BYTES_MAX, KeyRange, KeyValue, Put, PutReply,
+    Refusal, Reply, Revision,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use synod_consensus::Origin;
 
 /// A sequential model of a key space. Equal models give equal answers to equal commands.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ReferenceModel {
-    revision: Revision,
+    pub(crate) revision: Revision,
     compact_revision: Revision,
-    live: BTreeMap<Bytes, KeyValue>,
+    pub(crate) live: BTreeMap<Bytes, KeyValue>,
     /// All events, in order.
-    history: Vec<Event>,
-    leases: BTreeMap<LeaseId, LeaseInfo>,
-    grants: u64,
-    lessor_epoch: u64,
-    lessor_claimant: Origin,
-    /// Intents and guards, by key.
-    intents: BTreeMap<Bytes, (IntentOwner, IntentWrite)>,
-    transactions: BTreeMap<TransactionId, TransactionRecord>,
+    pub(crate) history: Vec<Event>,
+    pub(crate) leases: LeaseModel,
+    pub(crate) transactions: TransactionModel,
     /// The last millisecond whose timestamps are reserved.
-    reserved_ms: u64,
+    pub(crate) reserved_ms: u64,
     /// The version of the rights that clients' commands must have been checked with.
     required_rights: u64,
-    tree: tree::Tree,
-    /// What happened to znodes, in order.
-    tree_changes: Vec<(Revision, String, synod_tree::Happened)>,
-    sessions: BTreeMap<LeaseId, tree::Session>,
+    pub(crate) znodes: TreeModel,
 }
 
 impl Default for ReferenceModel {
@@ -65,17 +56,11 @@ impl ReferenceModel {
             compact_revision: Revision(-1),
             live: BTreeMap::new(),
             history: Vec::new(),
-            leases: BTreeMap::new(),
-            grants: 0,
-            lessor_epoch: 0,
-            lessor_claimant: Origin::default(),
-            intents: BTreeMap::new(),
-            transactions: BTreeMap::new(),
+            leases: LeaseModel::default(),
+            transactions: TransactionModel::default(),
             reserved_ms: 0,
             required_rights: 0,
-            tree: tree::Tree::new(),
-            tree_changes: Vec::new(),
-            sessions: BTreeMap::new(),
+            znodes: TreeModel::default(),
         }
     }
 
@@ -91,35 +76,10 @@ impl ReferenceModel {
         self.compact_revision
     }
 
-    /// The lessor's epoch.
-    #[must_use]
-    pub fn lessor_epoch(&self) -> u64 {
-        self.lessor_epoch
-    }
-
-    /// The owner of the lessor's epoch.
-    #[must_use]
-    pub fn lessor_claimant(&self) -> Origin {
-        self.lessor_claimant
-    }
-
     /// The version of the rights that clients' commands must have been checked with.
     #[must_use]
     pub fn required_rights(&self) -> u64 {
         self.required_rights
-    }
-
-    /// All leases, by id.
-    #[must_use]
-    pub fn leases(&self) -> Vec<LeaseInfo> {
-        self.leases.values().copied().collect()
-    }
-
-    /// The keys attached to a lease, in order.
-    #[must_use]
-    pub fn lease_keys(&self, lease: LeaseId) -> Vec<Bytes> {
-        let attached = self.live.values().filter(|kv| lease.0 != 0 && kv.lease == lease);
-        attached.map(|kv| kv.key.clone()).collect()
     }
 
     /// A hash of the whole state: equal for equal models, and almost never for different ones.
@@ -170,52 +130,19 @@ impl ReferenceModel {
                 Ok(self.in_one_revision(|model| Reply::Txn(model.run(txn, &before))))
             }
             Command::Compact { revision } => self.compact(*revision),
-            Command::LeaseGrant { lease, ttl_seconds, linger_seconds } => {
-                self.grant(*lease, *ttl_seconds, *linger_seconds)
-            }
-            Command::LeaseRevoke { lease } => {
-                if !self.leases.contains_key(lease) {
-                    return Err(Refusal::LeaseNotFound);
-                }
-                if let Some(owner) = self.blocking_intent(*lease) {
-                    return Err(Refusal::BlockedByIntent(owner));
-                }
-                self.end_lease(*lease);
-                Ok(Reply::LeaseEnd(LeaseEnd { ended: vec![*lease], ..LeaseEnd::default() }))
-            }
-            Command::LeaseExpire { epoch, granted_through, leases, lingered } => {
-                self.expire((*epoch, *granted_through), leases, lingered)
-            }
-            Command::LessorEpoch { claimant } => {
-                self.lessor_epoch += 1;
-                self.lessor_claimant = *claimant;
-                Ok(Reply::LessorEpoch { epoch: self.lessor_epoch })
-            }
-            Command::Prepare(prepare) => self.prepare(prepare),
-            Command::Decide { transaction, fate, primary, participants, expires } => {
-                self.decide(*transaction, *fate, (*primary, participants, *expires))
-            }
-            Command::Resolve { transaction, fate } => Ok(self.resolve(*transaction, *fate)),
-            Command::Forget { transaction } => self.forget(*transaction),
-            Command::ReserveTimestamps { through_ms } => {
-                let from_ms = self.reserved_ms;
-                self.reserved_ms = from_ms.max(*through_ms);
-                Ok(Reply::TimestampsReserved { from_ms, through_ms: self.reserved_ms })
-            }
             Command::RequireRights { version } => {
                 self.required_rights = self.required_rights.max(*version);
                 Ok(Reply::RightsRequired { version: self.required_rights })
             }
-            Command::FoundTree { time_ms } => self.found_tree(*time_ms),
-            Command::AttachSessions(attaches) => Ok(self.attach_sessions(attaches)),
-            Command::Tree(batch) => self.change_tree(batch),
-            Command::ImportTree(imports) => Ok(self.import_tree(imports)),
-            Command::SweepTree(found) => Ok(self.sweep_tree(found)),
+            leases::commands!() => self.carry_out_lease(command),
+            transactions::commands!() => self.carry_out_transaction(command),
+            Command::ReserveTimestamps { through_ms } => Ok(self.reserve_timestamps(*through_ms)),
+            znodes::commands!() => self.carry_out_tree(command),
         }
     }
 
     /// Runs `change` in the next revision, which counts only if there was an event.
-    fn in_one_revision<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
+    pub(crate) fn in_one_revision<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
         let count = self.history.len();
         self.revision = Revision(self.revision.0 + 1);
         let result = change(self);
@@ -259,12 +186,12 @@ impl ReferenceModel {
         DeleteReply { deleted, previous: if delete.want_previous { gone } else { Vec::new() } }
     }
 
-    fn delete_key(&mut self, key: &Bytes) {
+    pub(crate) fn delete_key(&mut self, key: &Bytes) {
         self.live.remove(key);
         self.record_event(Event::Delete { key: key.clone(), revision: self.revision });
     }
 
-    fn record_event(&mut self, event: Event) {
+    pub(crate) fn record_event(&mut self, event: Event) {
         let twice = self
             .history
             .iter()
@@ -275,7 +202,7 @@ impl ReferenceModel {
         self.history.push(event);
     }
 
-    fn keys_within(&self, range: &KeyRange) -> Vec<KeyValue> {
+    pub(crate) fn keys_within(&self, range: &KeyRange) -> Vec<KeyValue> {
         self.live.values().filter(|kv| range.contains(&kv.key)).cloned().collect()
     }
 

@@ -1,6 +1,6 @@
 //! The replies and refusals of a key space.
 
-use crate::{Attached, Fate, IntentOwner, KeyValue, LeaseId, Revision, TreeAnswer};
+use crate::{Attached, Fate, IntentOwner, KeyValue, LeaseEnd, LeaseId, Revision, TreeAnswer};
 
 /// The result of a command. The same on every replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -75,21 +75,6 @@ pub enum Reply {
     Tree(Vec<TreeAnswer>),
     /// So many znodes were deleted.
     TreeSwept(u64),
-}
-
-/// The result of a revocation or an expiry. Leases that an expiry skipped are not listed.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct LeaseEnd {
-    /// The leases that ended, together with their keys.
-    pub ended: Vec<LeaseId>,
-    /// The leases that linger from now on.
-    pub lingering: Vec<LeaseId>,
-    /// The owners of the intents that kept an expiry from ending other leases, each once, in the
-    /// order of the leases. Resolve these intents, and the next expiry ends the leases.
-    pub blocked: Vec<IntentOwner>,
-    /// The expiry reached [`crate::EXPIRE_KEYS_MAX`] deleted keys, and left the remaining leases to
-    /// the next one.
-    pub postponed: bool,
 }
 
 /// The reply to a put.

@@ -1,21 +1,16 @@
 //! Decodes commands, field by field. Keys and values share the entry's buffer.
 
-use super::transaction::{
-    read_fate, read_group, read_groups, read_id, read_prepare, read_timestamp,
-};
-use super::tree::{read_attach, read_batch, read_import, read_swept};
 use super::{
     CHECKED_COMMAND_VERSION, COMMAND_VERSION, command_tag, flag, operation_tag, operator_tag,
     range_end_tag, sort_tag, target_tag,
 };
 use crate::{
     Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Put, Range,
-    RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Timestamp, Txn,
-    TxnOperation,
+    RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation,
+    leases, timestamps, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader};
-use synod_consensus::{Origin, StoreId};
 
 impl Command {
     /// Decodes a log entry's payload.
@@ -56,45 +51,24 @@ fn read_command(reader: &mut Reader) -> Result<Command, DecodeError> {
         command_tag::DELETE => Command::Delete(read_delete(reader)?),
         command_tag::TXN => Command::Txn(read_txn(reader, 1)?),
         command_tag::COMPACT => Command::Compact { revision: Revision(reader.signed()?) },
-        command_tag::LEASE_GRANT => read_grant(reader)?,
-        command_tag::LEASE_REVOKE => Command::LeaseRevoke { lease: read_lease(reader)? },
-        command_tag::LEASE_EXPIRE => Command::LeaseExpire {
-            epoch: reader.varint()?,
-            granted_through: reader.varint()?,
-            leases: read_all(reader, "leases", read_lease)?,
-            lingered: read_all(reader, "leases that lingered", read_lease)?,
-        },
-        command_tag::LESSOR_EPOCH => Command::LessorEpoch { claimant: read_origin(reader)? },
-        command_tag::PREPARE => Command::Prepare(read_prepare(reader)?),
-        command_tag::DECIDE => Command::Decide {
-            transaction: read_id(reader)?,
-            fate: read_fate(reader)?,
-            primary: read_group(reader)?,
-            participants: read_groups(reader)?,
-            expires: read_timestamp(reader)?,
-        },
-        command_tag::RESOLVE => {
-            Command::Resolve { transaction: read_id(reader)?, fate: read_fate(reader)? }
-        }
-        command_tag::FORGET => Command::Forget { transaction: read_id(reader)? },
-        command_tag::RESERVE_TIMESTAMPS => {
-            Command::ReserveTimestamps { through_ms: read_millis(reader)? }
-        }
         command_tag::REQUIRE_RIGHTS => Command::RequireRights { version: reader.varint()? },
-        command_tag::FOUND_TREE => Command::FoundTree { time_ms: reader.signed()? },
-        command_tag::ATTACH_SESSIONS => {
-            Command::AttachSessions(read_all(reader, "sessions", read_attach)?)
+        tag @ command_tag::LEASE_GRANT..=command_tag::LESSOR_EPOCH => {
+            leases::read_command(tag, reader)?
         }
-        command_tag::IMPORT_TREE => Command::ImportTree(read_all(reader, "znodes", read_import)?),
-        command_tag::SWEEP_TREE => Command::SweepTree(read_all(reader, "znodes", read_swept)?),
-        command_tag::TREE => Command::Tree(read_batch(reader)?),
+        tag @ command_tag::PREPARE..=command_tag::FORGET => {
+            transactions::read_command(tag, reader)?
+        }
+        command_tag::RESERVE_TIMESTAMPS => timestamps::read_command(reader)?,
+        tag @ command_tag::FOUND_TREE..=command_tag::IMPORT_TREE => {
+            znodes::read_command(tag, reader)?
+        }
         other => return Err(DecodeError::UnknownTag("command", other.into())),
     })
 }
 
 /// Reads a count and as many items. Reserves no memory in advance, since an item is larger in
 /// memory than the single byte that it may take in the input.
-pub(super) fn read_all<T>(
+pub(crate) fn read_all<T>(
     reader: &mut Reader,
     field: &'static str,
     mut read: impl FnMut(&mut Reader) -> Result<T, DecodeError>,
@@ -116,36 +90,8 @@ fn read_flags(reader: &mut Reader, all: u8) -> Result<u8, DecodeError> {
     Ok(flags)
 }
 
-fn read_lease(reader: &mut Reader) -> Result<LeaseId, DecodeError> {
+pub(crate) fn read_lease(reader: &mut Reader) -> Result<LeaseId, DecodeError> {
     reader.signed().map(LeaseId)
-}
-
-fn read_grant(reader: &mut Reader) -> Result<Command, DecodeError> {
-    let lease = read_lease(reader)?;
-    if lease == LeaseId::NONE {
-        return Err(DecodeError::Invalid("a grant of lease 0, which means no lease"));
-    }
-    let (ttl_seconds, linger) = (reader.signed()?, reader.varint()?);
-    let linger_seconds = u32::try_from(linger)
-        .map_err(|_| DecodeError::OverLimit("seconds that a lease lingers", linger))?;
-    Ok(Command::LeaseGrant { lease, ttl_seconds, linger_seconds })
-}
-
-/// Reads milliseconds, up to the largest that a timestamp can hold: a reservation beyond it could
-/// never be used up.
-fn read_millis(reader: &mut Reader) -> Result<u64, DecodeError> {
-    match reader.varint()? {
-        ms if ms <= Timestamp::MILLIS_MAX => Ok(ms),
-        _ => Err(DecodeError::Invalid("milliseconds beyond the last timestamp")),
-    }
-}
-
-fn read_origin(reader: &mut Reader) -> Result<Origin, DecodeError> {
-    Ok(Origin {
-        store: StoreId(reader.u64()?),
-        incarnation: reader.varint()?,
-        sequence: reader.varint()?,
-    })
 }
 
 fn read_put(reader: &mut Reader) -> Result<Put, DecodeError> {

@@ -1,19 +1,16 @@
 //! Encodes commands, field by field.
 
-use super::transaction::{write_fate, write_groups, write_id, write_prepare};
-use super::tree::{write_attaches, write_batch, write_imports, write_swept};
 use super::{
     CHECKED_COMMAND_VERSION, COMMAND_VERSION, command_tag, flag, operation_tag, operator_tag,
     range_end_tag, sort_tag, target_tag,
 };
 use crate::{
-    Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Put, Range,
-    RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Timestamp, Txn,
-    TxnOperation,
+    Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, Put, Range, RangeEnd,
+    Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation, leases,
+    timestamps, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::Writer;
-use synod_consensus::Origin;
 
 /// Room for all fields of a put but its key and value, in bytes.
 const PUT_OVERHEAD_BYTES: usize = 32;
@@ -23,8 +20,9 @@ impl Command {
     ///
     /// # Panics
     /// If the command is one that the API layer must refuse: a grant of lease 0, a transaction
-    /// nested deeper than [`TXN_DEPTH_MAX`], or timestamps beyond [`Timestamp::MILLIS_MAX`]. Such a
-    /// command must never enter a log, since every replica would stop at it.
+    /// nested deeper than [`TXN_DEPTH_MAX`], or timestamps beyond
+    /// [`Timestamp::MILLIS_MAX`](crate::Timestamp::MILLIS_MAX). Such a command must never enter a
+    /// log, since every replica would stop at it.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         self.encode_checked(RightsCheck::NONE)
@@ -67,68 +65,22 @@ fn write_command(writer: &mut Writer, command: &Command) {
         Command::Compact { revision } => {
             writer.u8(command_tag::COMPACT).signed(revision.0);
         }
-        Command::LeaseGrant { lease, ttl_seconds, linger_seconds } => {
-            assert!(*lease != LeaseId::NONE, "lease 0 means no lease and cannot be granted");
-            writer.u8(command_tag::LEASE_GRANT).signed(lease.0).signed(*ttl_seconds);
-            writer.varint(u64::from(*linger_seconds));
-        }
-        Command::LeaseRevoke { lease } => {
-            writer.u8(command_tag::LEASE_REVOKE).signed(lease.0);
-        }
-        Command::LeaseExpire { epoch, granted_through, leases, lingered } => {
-            writer.u8(command_tag::LEASE_EXPIRE).varint(*epoch).varint(*granted_through);
-            write_leases(writer, leases);
-            write_leases(writer, lingered);
-        }
-        Command::LessorEpoch { claimant } => {
-            let Origin { store, incarnation, sequence } = *claimant;
-            writer.u8(command_tag::LESSOR_EPOCH).u64(store.0).varint(incarnation).varint(sequence);
-        }
-        Command::Prepare(prepare) => write_prepare(writer.u8(command_tag::PREPARE), prepare),
-        Command::Decide { transaction, fate, primary, participants, expires } => {
-            write_id(writer.u8(command_tag::DECIDE), *transaction);
-            write_fate(writer, *fate);
-            write_groups(writer.varint(primary.0), participants);
-            writer.u64(expires.0);
-        }
-        Command::Resolve { transaction, fate } => {
-            write_id(writer.u8(command_tag::RESOLVE), *transaction);
-            write_fate(writer, *fate);
-        }
-        Command::Forget { transaction } => {
-            write_id(writer.u8(command_tag::FORGET), *transaction);
-        }
-        Command::ReserveTimestamps { through_ms } => {
-            assert!(*through_ms <= Timestamp::MILLIS_MAX, "no timestamp has so many milliseconds");
-            writer.u8(command_tag::RESERVE_TIMESTAMPS).varint(*through_ms);
-        }
         Command::RequireRights { version } => {
             writer.u8(command_tag::REQUIRE_RIGHTS).varint(*version);
         }
-        Command::FoundTree { time_ms } => {
-            writer.u8(command_tag::FOUND_TREE).signed(*time_ms);
-        }
-        Command::AttachSessions(attaches) => {
-            write_attaches(writer.u8(command_tag::ATTACH_SESSIONS), attaches);
-        }
-        Command::ImportTree(all) => write_imports(writer.u8(command_tag::IMPORT_TREE), all),
-        Command::SweepTree(found) => write_swept(writer.u8(command_tag::SWEEP_TREE), found),
-        Command::Tree(batch) => write_batch(writer.u8(command_tag::TREE), batch),
+        leases::commands!() => leases::write_command(writer, command),
+        transactions::commands!() => transactions::write_command(writer, command),
+        Command::ReserveTimestamps { through_ms } => timestamps::write_command(writer, *through_ms),
+        znodes::commands!() => znodes::write_command(writer, command),
     }
 }
 
 /// Writes a count and each item.
-fn write_all<T>(writer: &mut Writer, items: &[T], write: impl Fn(&mut Writer, &T)) {
+pub(crate) fn write_all<T>(writer: &mut Writer, items: &[T], write: impl Fn(&mut Writer, &T)) {
     writer.varint(items.len() as u64);
     for item in items {
         write(writer, item);
     }
-}
-
-fn write_leases(writer: &mut Writer, leases: &[LeaseId]) {
-    write_all(writer, leases, |writer, lease| {
-        writer.signed(lease.0);
-    });
 }
 
 /// `bit` if `set`.

@@ -16,7 +16,7 @@ pub enum LeaseQuestion {
 
 impl LeaseQuestion {
     /// The lease that the question is about.
-    pub(super) fn lease(self) -> LeaseId {
+    pub(crate) fn lease(self) -> LeaseId {
         match self {
             Self::Renew(lease) | Self::TimeToLive(lease) => lease,
         }

@@ -2,26 +2,31 @@
 
 use super::KeySpace;
 use super::draft::{Changes, Draft};
-use crate::layout::{LeaseRecord, State};
-use crate::read::{Access, IntentSource, ReadError};
+use crate::leases::{self, LeaseChanges};
+use crate::read::ReadError;
+use crate::transactions::{self, Access, IntentSource};
+use crate::znodes::{self, TreeChanges};
 use crate::{
-    Applied, BatchOutcome, Command, DeleteReply, Fatal, KeySpaceFault, LeaseId, Refusal, Reply,
-    Revision, RightsCheck, TransactionRecord, TransactionState,
+    Applied, Command, DeleteReply, Fatal, KeySpaceFault, Refusal, Reply, Revision, RightsCheck,
+    timestamps,
 };
-use std::collections::BTreeMap;
-use synod_consensus::{LogIndex, Origin};
+use synod_consensus::LogIndex;
 
 /// A refusal found while drafting, or a fatal error. A refused draft is dropped.
-pub(super) type Outcome<T> = Result<T, ReadError>;
+pub(crate) type Outcome<T> = Result<T, ReadError>;
 
-/// The changes of one entry to the leases in memory; `None` removes a lease.
-pub(super) type LeaseChanges = BTreeMap<LeaseId, Option<LeaseRecord>>;
+/// The changes of one entry to what services keep in memory. Creating an empty one does not allocate.
+#[derive(Default)]
+pub(crate) struct ServiceChanges {
+    pub(crate) leases: LeaseChanges,
+    pub(crate) tree: TreeChanges,
+}
 
 impl KeySpace {
     /// Applies an entry without a command, which only moves the applied index.
     pub(super) fn apply_nothing(&mut self, index: LogIndex) -> Result<(), Fatal> {
         let changes = self.draft().finish();
-        self.commit(index, changes, LeaseChanges::new())
+        self.commit(index, changes, ServiceChanges::default())
     }
 
     pub(super) fn apply_command(
@@ -31,22 +36,19 @@ impl KeySpace {
         check: RightsCheck,
     ) -> Result<Applied, Fatal> {
         let mut draft = self.draft();
-        let mut leases = LeaseChanges::new();
-        let result = match self.carry_out(command, check, &mut draft, &mut leases) {
+        let mut services = ServiceChanges::default();
+        let result = match self.carry_out(command, check, &mut draft, &mut services) {
             Ok(reply) => Ok(reply),
             Err(ReadError::Refused(refusal)) => {
-                (draft, leases) = (self.draft(), LeaseChanges::new());
+                (draft, services) = (self.draft(), ServiceChanges::default());
                 Err(refusal)
             }
             Err(ReadError::Fatal(fatal)) => return Err(fatal),
         };
-        let mut changes = draft.finish();
-        let marked = std::mem::take(&mut changes.marked);
-        self.commit(index, changes, leases)?;
-        if let (Command::Tree(batch), Ok(Reply::Tree(answers))) = (command, &result) {
-            let outcome = || BatchOutcome { answers: answers.clone(), marked };
-            self.tree_clients.answer(batch.session, (batch.attachment, batch.number), outcome);
-        }
+        let changes = draft.finish();
+        let marked = services.tree.take_marked();
+        self.commit(index, changes, services)?;
+        self.tree.answer(command, &result, marked);
         Ok(Applied { revision: self.state.revision, result })
     }
 
@@ -59,7 +61,7 @@ impl KeySpace {
         command: &Command,
         check: RightsCheck,
         draft: &mut Draft<'_>,
-        leases: &mut LeaseChanges,
+        services: &mut ServiceChanges,
     ) -> Outcome<Reply> {
         self.check_rights(command, check)?;
         self.check_outside_tree(command)?;
@@ -71,32 +73,15 @@ impl KeySpace {
             }
             Command::Txn(txn) => self.txn(draft, txn).map(Reply::Txn),
             Command::Compact { revision } => self.compact(draft, *revision),
-            Command::LeaseGrant { lease, ttl_seconds, linger_seconds } => {
-                self.grant(draft, leases, *lease, (*ttl_seconds, *linger_seconds))
-            }
-            Command::LeaseRevoke { lease } => {
-                self.check_attached(draft, *lease, check)?;
-                self.revoke(draft, leases, *lease)
-            }
-            Command::LeaseExpire { epoch, granted_through, leases: ran_out, lingered } => {
-                self.expire(draft, leases, (*epoch, *granted_through), (ran_out, lingered))
-            }
-            Command::LessorEpoch { claimant } => Ok(claim_epoch(draft.state_mut(), *claimant)),
             Command::RequireRights { version } => {
                 let state = draft.state_mut();
                 state.rights = state.rights.max(*version);
                 Ok(Reply::RightsRequired { version: state.rights })
             }
-            Command::FoundTree { time_ms } => self.found_tree(draft, *time_ms),
-            Command::AttachSessions(attaches) => self.attach_sessions(draft, leases, attaches),
-            Command::Tree(batch) => self.change_tree(draft, batch),
-            Command::ImportTree(imports) => Self::import_tree(draft, imports),
-            Command::SweepTree(found) => Self::sweep_tree(draft, found),
-            Command::Prepare(_)
-            | Command::Decide { .. }
-            | Command::Resolve { .. }
-            | Command::Forget { .. }
-            | Command::ReserveTimestamps { .. } => self.carry_out_transaction(command, draft),
+            leases::commands!() => self.carry_out_lease(command, check, draft, services),
+            transactions::commands!() => self.carry_out_transaction(command, draft),
+            Command::ReserveTimestamps { through_ms } => timestamps::reserve(draft, *through_ms),
+            znodes::commands!() => self.carry_out_tree(command, draft, services),
         }
     }
 
@@ -108,28 +93,6 @@ impl KeySpace {
             return Err(Refusal::OldRights { required });
         }
         Ok(())
-    }
-
-    fn carry_out_transaction(&self, command: &Command, draft: &mut Draft<'_>) -> Outcome<Reply> {
-        match command {
-            Command::Prepare(prepare) => self.prepare(draft, prepare),
-            Command::Decide { transaction, fate, primary, participants, expires } => {
-                let poison = TransactionRecord {
-                    state: TransactionState::Aborted,
-                    primary: *primary,
-                    participants: participants.clone(),
-                    expires: *expires,
-                    keys: Vec::new(),
-                };
-                Self::decide(draft, *transaction, *fate, &poison)
-            }
-            Command::Resolve { transaction, fate } => Self::resolve(draft, *transaction, *fate),
-            Command::Forget { transaction } => Self::forget(draft, *transaction),
-            Command::ReserveTimestamps { through_ms } => {
-                Self::reserve_timestamps(draft, *through_ms)
-            }
-            _ => unreachable!("the caller passes only commands of cross-group transactions"),
-        }
     }
 
     pub(super) fn delete(
@@ -164,19 +127,9 @@ impl KeySpace {
         &mut self,
         index: LogIndex,
         changes: Changes,
-        leases: LeaseChanges,
+        services: ServiceChanges,
     ) -> Result<(), Fatal> {
-        let Changes {
-            mut state,
-            mut batch,
-            keys,
-            znodes,
-            revisions,
-            sessions,
-            tree_changes,
-            tree_totals,
-            ..
-        } = changes;
+        let Changes { mut state, mut batch, keys, revisions, .. } = changes;
         state.applied = index;
         batch.put_coalesced(self.layout.state(), state.encode());
         self.engine.write(batch)?;
@@ -185,36 +138,13 @@ impl KeySpace {
         }
         self.state = state;
         self.value_cache.set_all(index, keys);
-        self.znode_cache
-            .set_all(index, znodes.into_iter().map(|(path, znode)| (path.into(), znode)));
         for events in revisions {
             self.count_changes(&events);
             self.learn_keys(&events);
             self.recent.push(events);
         }
-        let misses = self.has_fault(KeySpaceFault::MissTreeChange) && index.0.is_multiple_of(8);
-        let busy = self.tree_clients.push(if misses { Vec::new() } else { tree_changes });
-        self.keep_children(busy)?;
-        self.tree_totals = tree_totals.unwrap_or(self.tree_totals);
-        for (lease, session) in sessions {
-            self.tree_clients.session_changed(lease, session.map(|session| session.attachment));
-            match session {
-                Some(session) => self.sessions.insert(lease, session),
-                None => self.sessions.remove(&lease),
-            };
-        }
-        for (lease, record) in leases {
-            match record {
-                Some(record) => self.leases.insert(lease, record),
-                None => self.leases.remove(&lease),
-            };
-        }
+        self.commit_tree(index, services.tree)?;
+        self.commit_leases(services.leases);
         Ok(())
     }
-}
-
-fn claim_epoch(state: &mut State, claimant: Origin) -> Reply {
-    state.lessor_epoch += 1;
-    state.lessor_claimant = claimant;
-    Reply::LessorEpoch { epoch: state.lessor_epoch }
 }

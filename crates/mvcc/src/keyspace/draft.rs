@@ -1,45 +1,39 @@
 //! The changes of one entry, gathered in memory and written in one batch.
 //!
+//! A draft knows keys, revisions and the batch. A service that has more to remember keeps it in
+//! [`ServiceChanges`](super::ServiceChanges).
+//!
 //! # Invariants
 //! - Reads through a draft see the state before the entry, and everything drafted since.
 //! - A draft is invisible to all readers until it is written, and dropping it changes nothing.
 
 use super::KeySpace;
 use super::changed_keys::ChangedKeys;
-use super::key_of;
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
 use crate::layout::{
-    EventKind, EventRecord, Layout, SessionRecord, State, VersionRecord, put_record,
-    tombstone_record,
+    EventKind, EventRecord, Layout, State, VersionRecord, put_record, tombstone_record,
 };
 use crate::newest_cache::NewestCache;
-use crate::read::{
-    CompareSource, GoesOn, Selection, attached_keys, newest_at, read_revision, read_znode, select,
-};
+use crate::read::{CompareSource, GoesOn, Selection, newest_at, read_revision, select};
 use crate::ring::{KnownEvent, RevisionEvents};
 use crate::{
-    Event, Fatal, KeyRange, KeySpaceFault, KeyValue, LeaseId, Marked, Range, RangeEnd, RangeReply,
-    Revision, TreeChange,
+    Event, Fatal, KeyRange, KeySpaceFault, KeyValue, LeaseId, Range, RangeEnd, RangeReply, Revision,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_storage::{Engine, View, WriteBatch};
-use synod_tree::{Totals, Znode};
 
 /// The pending changes of one entry, readable before they are written.
-pub(super) struct Draft<'a> {
+pub(crate) struct Draft<'a> {
     engine: &'a dyn Engine,
     layout: &'a Layout,
     /// The state before the entry.
     before: &'a State,
     value_cache: &'a NewestCache<KeyValue>,
-    znode_cache: &'a NewestCache<Znode>,
     counts: &'a KeyCounts,
     key_filter: &'a KeyFilter,
-    sessions: &'a BTreeMap<LeaseId, SessionRecord>,
-    tree_totals: Totals,
     /// Taken on first use; most puts of cached keys never need it.
     view: Option<Arc<dyn View>>,
     changes: Changes,
@@ -52,16 +46,6 @@ pub(super) struct Changes {
     pub(super) batch: WriteBatch,
     /// The current values of changed keys.
     pub(super) keys: ChangedKeys,
-    /// The records of changed znodes.
-    pub(super) znodes: BTreeMap<String, Option<Znode>>,
-    /// Changed sessions; `None` removes one.
-    pub(super) sessions: BTreeMap<LeaseId, Option<SessionRecord>>,
-    /// How large the tree is now, if that changed.
-    pub(super) tree_totals: Option<Totals>,
-    /// What happened to znodes, in order.
-    pub(super) tree_changes: Vec<TreeChange>,
-    /// What reads between the writes of a batch found.
-    pub(super) marked: Vec<Marked>,
     /// Finished revisions, in order.
     pub(super) revisions: Vec<RevisionEvents>,
     /// Events of the revision being drafted.
@@ -74,11 +58,6 @@ impl<'a> Draft<'a> {
             state: space.state,
             batch: WriteBatch::default(),
             keys: ChangedKeys::default(),
-            znodes: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            tree_totals: None,
-            tree_changes: Vec::new(),
-            marked: Vec::new(),
             revisions: Vec::new(),
             current: Vec::new(),
         };
@@ -87,50 +66,43 @@ impl<'a> Draft<'a> {
             layout: &space.layout,
             before: &space.state,
             value_cache: &space.value_cache,
-            znode_cache: &space.znode_cache,
             counts: &space.counts,
             key_filter: &space.key_filter,
-            sessions: &space.sessions,
-            tree_totals: space.tree_totals,
             view: None,
             changes,
             fault: space.options.injected_fault,
         }
     }
 
-    pub(super) fn has_fault(&self, fault: KeySpaceFault) -> bool {
+    pub(crate) fn has_fault(&self, fault: KeySpaceFault) -> bool {
         self.fault == Some(fault)
     }
 
-    pub(super) fn layout(&self) -> &'a Layout {
+    pub(crate) fn layout(&self) -> &'a Layout {
         self.layout
     }
 
     /// The state before the entry.
-    pub(super) fn before(&self) -> &State {
+    pub(crate) fn before(&self) -> &State {
         self.before
     }
 
     /// The state after the entry.
-    pub(super) fn state_mut(&mut self) -> &mut State {
+    pub(crate) fn state_mut(&mut self) -> &mut State {
         &mut self.changes.state
     }
 
-    pub(super) fn changes_mut(&mut self) -> &mut Changes {
-        &mut self.changes
-    }
-
-    pub(super) fn batch_mut(&mut self) -> &mut WriteBatch {
+    pub(crate) fn batch_mut(&mut self) -> &mut WriteBatch {
         &mut self.changes.batch
     }
 
     /// The revision of the events that are being drafted.
-    pub(super) fn revision(&self) -> Revision {
+    pub(crate) fn revision(&self) -> Revision {
         self.changes.state.revision.next()
     }
 
     /// Ends the revision being drafted. It counts only if it has events.
-    pub(super) fn end_revision(&mut self) {
+    pub(crate) fn end_revision(&mut self) {
         if self.changes.current.is_empty() {
             return;
         }
@@ -146,12 +118,12 @@ impl<'a> Draft<'a> {
         self.changes
     }
 
-    pub(super) fn view(&mut self) -> &dyn View {
+    pub(crate) fn view(&mut self) -> &dyn View {
         &**self.view.get_or_insert_with(|| self.engine.view())
     }
 
     /// The current value of a key, drafted changes included.
-    pub(super) fn current(&mut self, key: &Bytes) -> Result<Option<KeyValue>, Fatal> {
+    pub(crate) fn current(&mut self, key: &Bytes) -> Result<Option<KeyValue>, Fatal> {
         if let Some(known) = self.known(key) {
             return Ok(known);
         }
@@ -164,7 +136,7 @@ impl<'a> Draft<'a> {
 
     /// The current value of a key whose last write before the entry is known. That saves the search for the newest of
     /// its versions.
-    pub(super) fn written_at(
+    pub(crate) fn written_at(
         &mut self,
         key: &Bytes,
         written: Revision,
@@ -176,6 +148,11 @@ impl<'a> Draft<'a> {
         let Some(record) = self.view().get(&version)? else { return Ok(None) };
         let record = VersionRecord::new(record)?;
         record.key_value(key.clone(), written).map(copy_out).map(Some)
+    }
+
+    /// Whether a key certainly did not exist before the entry. Makes no engine call.
+    pub(crate) fn lacks(&self, key: &[u8]) -> bool {
+        self.key_filter.lacks(key)
     }
 
     /// The current value of a key, if it is in memory.
@@ -225,14 +202,8 @@ impl<'a> Draft<'a> {
         Selection { view: self.view(), layout, newest, counts }
     }
 
-    /// The keys attached to a lease before the entry.
-    pub(super) fn attached(&mut self, lease: LeaseId) -> Result<Vec<Bytes>, Fatal> {
-        let layout = self.layout;
-        attached_keys(self.view(), layout, lease)
-    }
-
     /// Writes a key whose current value is `previous`.
-    pub(super) fn write(
+    pub(crate) fn write(
         &mut self,
         key: &Bytes,
         value: Bytes,
@@ -247,7 +218,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Deletes an existing key and creates it again, as one event.
-    pub(super) fn replace(
+    pub(crate) fn replace(
         &mut self,
         key: &Bytes,
         value: Bytes,
@@ -276,62 +247,15 @@ impl<'a> Draft<'a> {
     }
 
     /// Reports that a key was created and deleted again.
-    pub(super) fn pass_by(&mut self, key: &Bytes) {
+    pub(crate) fn pass_by(&mut self, key: &Bytes) {
         let (event, key) = EventRecord::encode(EventKind::Delete, None, key);
         let event_now = Event::Delete { key: key.clone(), revision: self.revision() };
         let happened = KnownEvent { event: event_now, previous: None };
         self.record(key, tombstone_record(), event, happened, None);
     }
 
-    /// The record of a znode, drafted changes included.
-    pub(super) fn znode(&mut self, path: &str) -> Result<Option<Znode>, Fatal> {
-        if let Some(drafted) = self.changes.znodes.get(path) {
-            return Ok(drafted.clone());
-        }
-        if let Some(known) = self.znode_cache.get(path.as_bytes()) {
-            return Ok(known);
-        }
-        // Every znode has a key, and most paths that are looked up here are those of new ones.
-        if self.key_filter.lacks(&key_of(path)) {
-            return Ok(None);
-        }
-        let key = self.layout.znode(path);
-        self.view().get(&key)?.map(read_znode).transpose()
-    }
-
-    /// Writes the record of a znode, or removes it.
-    pub(super) fn set_znode(&mut self, path: &str, znode: Option<&Znode>) {
-        let key = self.layout.znode(path);
-        match znode {
-            Some(znode) => self.changes.batch.put(key, znode.encode()),
-            None => self.changes.batch.remove(key),
-        }
-        self.changes.znodes.insert(path.to_owned(), znode.cloned());
-    }
-
-    /// How large the tree is, drafted changes included.
-    pub(super) fn totals(&self) -> Totals {
-        self.changes.tree_totals.unwrap_or(self.tree_totals)
-    }
-
-    /// A session, drafted changes included.
-    pub(super) fn session(&self, lease: LeaseId) -> Option<SessionRecord> {
-        let drafted = self.changes.sessions.get(&lease).copied();
-        drafted.unwrap_or_else(|| self.sessions.get(&lease).copied())
-    }
-
-    /// Writes a session, or removes it.
-    pub(super) fn set_session(&mut self, lease: LeaseId, session: Option<SessionRecord>) {
-        let key = self.layout.session(lease);
-        match &session {
-            Some(session) => self.changes.batch.put_coalesced(key, session.encode()),
-            None => self.changes.batch.remove(key),
-        }
-        self.changes.sessions.insert(lease, session);
-    }
-
     /// Deletes an existing key.
-    pub(super) fn delete_key(&mut self, previous: KeyValue) {
+    pub(crate) fn delete_key(&mut self, previous: KeyValue) {
         let revision = self.revision();
         let superseded = Some(previous.mod_revision);
         let (event, key) = EventRecord::encode(EventKind::Delete, superseded, &previous.key);
@@ -380,7 +304,7 @@ impl<'a> Draft<'a> {
     }
 
     /// The current values of all keys in a range that is to be deleted.
-    pub(super) fn deletable(&mut self, range: &KeyRange) -> Result<Vec<KeyValue>, Fatal> {
+    pub(crate) fn deletable(&mut self, range: &KeyRange) -> Result<Vec<KeyValue>, Fatal> {
         match range.end {
             RangeEnd::Single => Ok(self.current(&range.start)?.into_iter().collect()),
             _ => Ok(self.current_range(range)?.into_iter().map(copy_out).collect()),

@@ -4,7 +4,8 @@ use super::KeySpace;
 use super::apply::Outcome;
 use super::draft::Draft;
 use super::put::write_checked;
-use crate::read::{TakenBranch, check_ranges, check_txn_intents, choose_branches};
+use crate::read::{TakenBranch, check_ranges, choose_branches};
+use crate::transactions::check_txn_intents;
 use crate::{Fatal, Txn, TxnOperation, TxnOperationReply, TxnReply};
 
 impl KeySpace {

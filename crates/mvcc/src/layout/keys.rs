@@ -5,12 +5,11 @@
 //! - Numbers are big-endian, so that they sort by value.
 
 use super::escape::{escape_into, unescape};
-use crate::{Fatal, KEY_BYTES_MAX, KeyRange, LeaseId, RangeEnd, Revision, TransactionId};
+use crate::{Fatal, KEY_BYTES_MAX, KeyRange, LeaseId, RangeEnd, Revision};
 use bytes::Bytes;
 use std::ops::Bound;
 use synod_consensus::GroupId;
 use synod_storage::{Generation, KeyBounds};
-use synod_tree::path;
 
 /// The length of the prefix, in bytes: group and generation.
 pub(crate) const PREFIX_BYTES: usize = 16;
@@ -19,6 +18,8 @@ const REVISION_BYTES: usize = 8;
 
 /// The kind of a record: the byte after the prefix. The state record sorts last on purpose: a
 /// generation that is copied in order is complete only once it has one.
+///
+/// All services share this table, so that no byte is used twice.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub(crate) enum Kind {
@@ -75,7 +76,7 @@ impl Layout {
     }
 
     /// Starts a key with room for `more` bytes after the kind.
-    fn start(&self, kind: Kind, more: usize) -> Vec<u8> {
+    pub(crate) fn start(&self, kind: Kind, more: usize) -> Vec<u8> {
         let mut key = Vec::with_capacity(PREFIX_BYTES + 1 + more);
         key.extend_from_slice(&self.prefix);
         key.push(kind as u8);
@@ -87,28 +88,13 @@ impl Layout {
         self.state.clone()
     }
 
-    /// The key of a lease's record.
-    pub(crate) fn lease(&self, lease: LeaseId) -> Bytes {
-        let mut key = self.start(Kind::Lease, 8);
-        key.extend_from_slice(&ordered(lease));
-        key.into()
-    }
-
-    /// The key that records that `user_key` is attached to `lease`.
-    pub(crate) fn attachment(&self, lease: LeaseId, user_key: &[u8]) -> Bytes {
-        let mut key = self.start(Kind::Attachment, 8 + user_key.len());
-        key.extend_from_slice(&ordered(lease));
-        key.extend_from_slice(user_key);
-        key.into()
-    }
-
     /// The common start of the keys of all versions of `user_key`: everything but the revision.
     pub(crate) fn stem(&self, user_key: &[u8]) -> Vec<u8> {
         self.stem_of(Kind::Version, user_key)
     }
 
     /// The kind, followed by the escaped `user_key`.
-    fn stem_of(&self, kind: Kind, user_key: &[u8]) -> Vec<u8> {
+    pub(crate) fn stem_of(&self, kind: Kind, user_key: &[u8]) -> Vec<u8> {
         let mut key = self.start(kind, user_key.len() + 2 + REVISION_BYTES);
         escape_into(&mut key, user_key);
         key
@@ -127,76 +113,6 @@ impl Layout {
         key.into()
     }
 
-    /// The key of the intent or guard on `user_key`.
-    pub(crate) fn intent(&self, user_key: &[u8]) -> Bytes {
-        self.stem_of(Kind::Intent, user_key).into()
-    }
-
-    /// The key of a transaction's record.
-    pub(crate) fn transaction(&self, transaction: TransactionId) -> Bytes {
-        let mut key = self.start(Kind::Transaction, transaction.0.len());
-        key.extend_from_slice(&transaction.0);
-        key.into()
-    }
-
-    /// The key of the record of reserved timestamps.
-    pub(crate) fn timestamps(&self) -> Bytes {
-        self.start(Kind::Timestamps, 0).into()
-    }
-
-    /// The key of a znode's record. Siblings are next to each other, and below no other znode.
-    pub(crate) fn znode(&self, path: &str) -> Bytes {
-        let mut key = self.siblings(path::parent(path).unwrap_or_default());
-        key.extend_from_slice(path::name(path).as_bytes());
-        key.into()
-    }
-
-    /// The records of all children of a znode.
-    pub(crate) fn children(&self, path: &str) -> KeyBounds {
-        let first = self.siblings(path);
-        let mut end = first.clone();
-        // An escaped path ends with two zero bytes, and no other one continues with 1 there.
-        *end.last_mut().expect("it has a prefix") += 1;
-        (Bound::Included(first.into()), Bound::Excluded(end.into()))
-    }
-
-    /// What the keys of all children of a znode begin with.
-    fn siblings(&self, parent: &str) -> Vec<u8> {
-        self.stem_of(Kind::Znode, parent.as_bytes())
-    }
-
-    /// The name in the key of a child's record.
-    pub(crate) fn name_of_child(&self, parent: &str, key: &Bytes) -> Result<String, Fatal> {
-        let name = key.slice(self.siblings(parent).len().min(key.len())..);
-        let name = String::from_utf8(name.into());
-        name.map_err(|_| Fatal::corrupt("the name of a znode is not text"))
-    }
-
-    /// The key that makes the sweep look at a znode.
-    pub(crate) fn swept_znode(&self, path: &str) -> Bytes {
-        let mut key = self.start(Kind::SweptZnode, path.len());
-        key.extend_from_slice(path.as_bytes());
-        key.into()
-    }
-
-    /// The path in the key of a [`Kind::SweptZnode`].
-    pub(crate) fn path_of_swept(key: &Bytes) -> Result<String, Fatal> {
-        let path = String::from_utf8(key.slice((PREFIX_BYTES + 1).min(key.len())..).into());
-        path.map_err(|_| Fatal::corrupt("the path of a znode is not text"))
-    }
-
-    /// The key of the size of the tree.
-    pub(crate) fn tree_totals(&self) -> Bytes {
-        self.start(Kind::TreeTotals, 0).into()
-    }
-
-    /// The key of a session's record.
-    pub(crate) fn session(&self, lease: LeaseId) -> Bytes {
-        let mut key = self.start(Kind::Session, 8);
-        key.extend_from_slice(&ordered(lease));
-        key.into()
-    }
-
     /// All keys of the generation.
     pub(crate) fn everything(&self) -> KeyBounds {
         let first = Bytes::copy_from_slice(&self.prefix);
@@ -207,16 +123,6 @@ impl Layout {
     pub(crate) fn all_of(&self, kind: Kind) -> KeyBounds {
         let end = Bytes::from([&self.prefix[..], &[kind as u8 + 1]].concat());
         (Bound::Included(self.start(kind, 0).into()), Bound::Excluded(end))
-    }
-
-    /// All attachments of a lease.
-    pub(crate) fn attachments(&self, lease: LeaseId) -> KeyBounds {
-        let first = self.attachment(lease, &[]);
-        let end = match lease.0.checked_add(1) {
-            Some(next) => Bound::Excluded(self.attachment(LeaseId(next), &[])),
-            None => self.all_of(Kind::Attachment).1,
-        };
-        (Bound::Included(first), end)
     }
 
     /// All versions of a stem from `newest` down to the oldest.
@@ -230,14 +136,9 @@ impl Layout {
         self.keys_of(Kind::Version, range)
     }
 
-    /// The intents on all keys of a range.
-    pub(crate) fn intents_of(&self, range: &KeyRange) -> KeyBounds {
-        self.keys_of(Kind::Intent, range)
-    }
-
     /// All keys of a kind that start with the escaped keys of a range. Bounds longer than any key
     /// are truncated, so that the engine never gets a key that is too long for it.
-    fn keys_of(&self, kind: Kind, range: &KeyRange) -> KeyBounds {
+    pub(crate) fn keys_of(&self, kind: Kind, range: &KeyRange) -> KeyBounds {
         let start = self.starting_at(kind, &range.start);
         match &range.end {
             RangeEnd::Single => {
@@ -299,14 +200,6 @@ impl Layout {
         Ok((signed(revision), sub_revision))
     }
 
-    /// Decodes the transaction in the key of its record.
-    pub(crate) fn split_transaction(key: &Bytes) -> Result<TransactionId, Fatal> {
-        let raw = behind_prefix(key)?;
-        let id = raw.as_ref().try_into();
-        id.map(TransactionId)
-            .map_err(|_| Fatal::corrupt("the key of a transaction has the wrong length"))
-    }
-
     /// Decodes the lease in the key of a lease or an attachment, and returns what follows it.
     pub(crate) fn split_lease(key: &Bytes) -> Result<(LeaseId, Bytes), Fatal> {
         let rest = behind_prefix(key)?;
@@ -319,7 +212,8 @@ impl Layout {
 /// Maps signed numbers to unsigned ones of the same order.
 const SIGN: u64 = 1 << 63;
 
-fn ordered(lease: LeaseId) -> [u8; 8] {
+/// A lease's id as a part of a key.
+pub(crate) fn ordered(lease: LeaseId) -> [u8; 8] {
     ((lease.0 as u64) ^ SIGN).to_be_bytes()
 }
 
@@ -332,7 +226,8 @@ fn signed(revision: u64) -> Revision {
     Revision(i64::try_from(revision).unwrap_or(i64::MAX))
 }
 
-fn behind_prefix(key: &Bytes) -> Result<Bytes, Fatal> {
+/// The rest of a key after its prefix and its kind.
+pub(crate) fn behind_prefix(key: &Bytes) -> Result<Bytes, Fatal> {
     if key.len() <= PREFIX_BYTES {
         return Err(Fatal::corrupt("a key is shorter than its prefix"));
     }
@@ -353,6 +248,7 @@ pub(crate) fn last_of_stem(stem: &[u8]) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::TransactionId;
 
     fn layout() -> Layout {
         Layout::new(GroupId(7), 9)
@@ -367,19 +263,6 @@ mod tests {
         let (stem, revision) = Layout::split_version(&new).unwrap();
         assert_eq!(revision, Revision(300));
         assert_eq!(Layout::user_key_of_stem(&stem).unwrap(), b"k".as_ref());
-    }
-
-    #[test]
-    fn leases_sort_as_signed_numbers() {
-        let ids = [i64::MIN, -2, -1, 1, 2, i64::MAX];
-        for pair in ids.windows(2) {
-            assert!(layout().lease(LeaseId(pair[0])) < layout().lease(LeaseId(pair[1])));
-        }
-        for id in ids {
-            let (lease, key) =
-                Layout::split_lease(&layout().attachment(LeaseId(id), b"k")).unwrap();
-            assert_eq!((lease, key.as_ref()), (LeaseId(id), b"k".as_ref()));
-        }
     }
 
     #[test]
@@ -401,21 +284,6 @@ mod tests {
             assert!(matches!(&first, Bound::Included(first) if *first < key));
             assert!(matches!(&last, Bound::Included(last) if *last > key));
         }
-    }
-
-    #[test]
-    fn siblings_lie_together() {
-        let layout = layout();
-        let is_child = |path: &str, of: &str| {
-            std::ops::RangeBounds::contains(&layout.children(of), &layout.znode(path))
-        };
-        assert!(is_child("/a", "/") && is_child("/a/b", "/a") && is_child("/a/\u{d7ff}", "/a"));
-        for (path, other) in
-            [("/", "/"), ("/a", "/a"), ("/a/b", "/"), ("/a/b/c", "/a"), ("/ab", "/a")]
-        {
-            assert!(!is_child(path, other), "{path} below {other}");
-        }
-        assert_eq!(layout.name_of_child("/a", &layout.znode("/a/b")), Ok("b".to_owned()));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The values of a key space in the engine: versions, events, leases, and the state record.
+//! The values of a key space in the engine: versions, events, and the state record.
 //!
 //! # Invariants
 //! The first byte of a record is its form. An unknown form is an error, never a guess.
@@ -16,6 +16,18 @@ pub(crate) const FORMAT_VERSION: u64 = 1;
 /// The same with required rights. Only a state that has some uses it, so the first release reads all
 /// others.
 const FORMAT_VERSION_WITH_RIGHTS: u64 = 2;
+
+/// Reads the first byte of a record; an error unless it is the `known` form.
+pub(crate) fn check_form(
+    reader: &mut Reader,
+    known: u8,
+    what: &'static str,
+) -> Result<(), DecodeError> {
+    match reader.u8()? {
+        found if found == known => Ok(()),
+        other => Err(DecodeError::UnknownTag(what, other.into())),
+    }
+}
 
 /// The record of a version: the value of a key as of a revision, or a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -117,48 +129,6 @@ impl EventRecord {
             Ok(Self { kind, previous, key: reader.rest() })
         };
         read().map_err(|error| Fatal::corrupt(format!("an event: {error}")))
-    }
-}
-
-/// The record of a lease.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct LeaseRecord {
-    /// The time to live that each renewal grants.
-    pub(crate) ttl_seconds: i64,
-    /// How long the lease's keys stay after it ran out.
-    pub(crate) linger_seconds: u32,
-    /// The number of the grant in this key space.
-    pub(crate) grant: u64,
-    /// The lease ran out, and its keys stay for the linger time.
-    pub(crate) lingering: bool,
-}
-
-const LEASE_FORM: u8 = 1;
-
-impl LeaseRecord {
-    pub(crate) fn encode(self) -> Bytes {
-        let mut writer = Writer::with_capacity(24);
-        writer.u8(LEASE_FORM).signed(self.ttl_seconds).varint(u64::from(self.linger_seconds));
-        writer.varint(self.grant).bool(self.lingering);
-        writer.into_bytes()
-    }
-
-    pub(crate) fn decode(raw: Bytes) -> Result<Self, Fatal> {
-        let read = || -> Result<Self, DecodeError> {
-            let mut reader = Reader::new(raw);
-            match reader.u8()? {
-                LEASE_FORM => {}
-                other => return Err(DecodeError::UnknownTag("lease record", other.into())),
-            }
-            let (ttl_seconds, linger) = (reader.signed()?, reader.varint()?);
-            let linger_seconds = u32::try_from(linger)
-                .map_err(|_| DecodeError::OverLimit("seconds that a lease lingers", linger))?;
-            let (grant, lingering) = (reader.varint()?, reader.bool()?);
-            let record = Self { ttl_seconds, linger_seconds, grant, lingering };
-            reader.finish()?;
-            Ok(record)
-        };
-        read().map_err(|error| Fatal::corrupt(format!("a lease: {error}")))
     }
 }
 
@@ -268,14 +238,6 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_survives_a_round_trip() {
-        for (linger_seconds, lingering) in [(0, false), (60, false), (60, true)] {
-            let record = LeaseRecord { ttl_seconds: 300, linger_seconds, grant: 9, lingering };
-            assert_eq!(LeaseRecord::decode(record.encode()), Ok(record));
-        }
-    }
-
-    #[test]
     fn the_state_survives_a_round_trip_and_a_later_format_is_refused() {
         let origin = Origin { store: StoreId(u64::MAX), incarnation: 2, sequence: 3 };
         let state = State { applied: LogIndex(9), lessor_claimant: origin, ..State::NEW };
@@ -294,7 +256,6 @@ mod tests {
         fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
             let raw = Bytes::from(raw);
             let _ = State::decode(raw.clone());
-            let _ = LeaseRecord::decode(raw.clone());
             let _ = EventRecord::decode(raw.clone());
             if let Ok(version) = VersionRecord::new(raw) && !version.is_tombstone() {
                 let _ = version.key_value(Bytes::new(), Revision(1));

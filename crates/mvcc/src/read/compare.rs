@@ -1,6 +1,7 @@
 //! Evaluates the compares of a transaction, all of them before any write.
 
-use super::{Access, IntentSource, ReadError};
+use super::ReadError;
+use crate::transactions::{Access, IntentSource};
 use crate::{
     Compare, CompareOperator, CompareTarget, Fatal, KeyRange, KeyValue, RangeEnd, Txn, TxnOperation,
 };

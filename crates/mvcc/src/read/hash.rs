@@ -5,7 +5,7 @@
 
 use super::{ReadError, Reader};
 use crate::layout::{Kind, Layout, VersionRecord};
-use crate::{Fatal, Revision};
+use crate::{Fatal, Revision, leases, timestamps, transactions, znodes};
 use bytes::Bytes;
 use synod_codec::{checksum, extend_checksum};
 use synod_storage::KeyBounds;
@@ -58,17 +58,8 @@ impl Reader {
         let first_event = self.layout().event(self.compact_revision(), 0);
         let events = (std::ops::Bound::Included(first_event), self.layout().all_of(Kind::Event).1);
         hash = self.hash_records(hash, events)?;
-        for kind in [
-            Kind::Lease,
-            Kind::Attachment,
-            Kind::Intent,
-            Kind::Transaction,
-            Kind::Timestamps,
-            Kind::Znode,
-            Kind::Session,
-            Kind::TreeTotals,
-            Kind::SweptZnode,
-        ] {
+        for kind in [leases::KINDS, transactions::KINDS, timestamps::KINDS, znodes::KINDS].concat()
+        {
             hash = self.hash_records(hash, self.layout().all_of(kind))?;
         }
         Ok(hash)

@@ -1,10 +1,11 @@
 //! Read-only transactions, evaluated on a state without a log entry.
 
 use super::{
-    Access, CompareSource, GoesOn, IntentSource, ReadError, Reader, TakenBranch,
-    check_revision_in_txn, check_txn_intents, choose_branches, newest_at,
+    CompareSource, GoesOn, ReadError, Reader, TakenBranch, check_revision_in_txn, choose_branches,
+    newest_at,
 };
 use crate::layout::State;
+use crate::transactions::{Access, IntentSource, check_txn_intents};
 use crate::{
     Fatal, KeyRange, KeyUse, KeyValue, Refusal, Txn, TxnOperation, TxnOperationReply, TxnReply,
 };

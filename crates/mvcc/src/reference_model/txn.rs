@@ -20,7 +20,7 @@ impl ReferenceModel {
     /// Evaluates a read-only transaction, ignoring intents.
     pub fn read_only_txn_stale(&self, txn: &Txn) -> Result<TxnReply, Refusal> {
         let mut unlocked = self.clone();
-        unlocked.intents.clear();
+        unlocked.transactions.intents.clear();
         unlocked.read_only_txn(txn)
     }
 

@@ -1,9 +1,8 @@
 //! Builds a key space from the history of another one, such as that of an etcd.
 
 use super::ImportError;
-use crate::layout::{
-    EventKind, EventRecord, Layout, LeaseRecord, State, put_record, tombstone_record,
-};
+use crate::layout::{EventKind, EventRecord, Layout, State, put_record, tombstone_record};
+use crate::leases::LeaseRecord;
 use crate::{
     Event, Fatal, KEY_BYTES_MAX, LEASE_TTL_SECONDS_MAX, LEASE_TTL_SECONDS_MIN, LeaseId, Revision,
 };

@@ -9,27 +9,27 @@ pub type SessionPassword = [u8; 16];
 
 /// A session of a client of the tree. The lease with the same id says whether it lives.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SessionRecord {
-    pub(crate) password: SessionPassword,
+pub(super) struct SessionRecord {
+    pub(super) password: SessionPassword,
     /// How long it lives without a sign of its client.
-    pub(crate) timeout_ms: u32,
+    pub(super) timeout_ms: u32,
     /// How often a connection has taken it over.
-    pub(crate) attachment: u64,
+    pub(super) attachment: u64,
     /// The last batch of that connection.
-    pub(crate) batch: u64,
+    pub(super) batch: u64,
 }
 
 const FORM: u8 = 1;
 
 impl SessionRecord {
-    pub(crate) fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut out = Writer::with_capacity(40);
         out.u8(FORM).raw(&self.password).varint(self.timeout_ms.into());
         out.varint(self.attachment).varint(self.batch);
         out.into_bytes()
     }
 
-    pub(crate) fn decode(raw: Bytes) -> Result<Self, Fatal> {
+    pub(super) fn decode(raw: Bytes) -> Result<Self, Fatal> {
         let read = || -> Result<Self, DecodeError> {
             let mut fields = Reader::new(raw);
             match fields.u8()? {

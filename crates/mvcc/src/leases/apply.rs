@@ -4,20 +4,59 @@
 //! A lingering lease is never alive again. It ends by an expiry that was judged while it lingered,
 //! or by a revocation.
 
-use super::KeySpace;
-use super::apply::{LeaseChanges, Outcome};
-use super::draft::Draft;
-use crate::layout::{Intent, LeaseRecord};
+use super::LeaseRecord;
+use super::read::attached_keys;
+use crate::keyspace::{Draft, Outcome, ServiceChanges};
+use crate::layout::State;
 use crate::{
-    EXPIRE_KEYS_MAX, Fatal, IntentOwner, IntentWrite, KeySpaceFault, LEASE_LINGER_SECONDS_MAX,
-    LEASE_TTL_SECONDS_MIN, LeaseEnd, LeaseId, Refusal, Reply, RightsCheck,
+    Command, EXPIRE_KEYS_MAX, Fatal, Intent, IntentOwner, IntentWrite, KeySpace, KeySpaceFault,
+    LEASE_LINGER_SECONDS_MAX, LEASE_TTL_SECONDS_MIN, LeaseEnd, LeaseId, Refusal, Reply,
+    RightsCheck,
 };
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use synod_consensus::Origin;
+
+/// The changes of one entry to the leases in memory; `None` removes a lease.
+pub(crate) type LeaseChanges = BTreeMap<LeaseId, Option<LeaseRecord>>;
 
 impl KeySpace {
+    /// Drafts a command of leases.
+    pub(crate) fn carry_out_lease(
+        &self,
+        command: &Command,
+        check: RightsCheck,
+        draft: &mut Draft<'_>,
+        services: &mut ServiceChanges,
+    ) -> Outcome<Reply> {
+        match command {
+            Command::LeaseGrant { lease, ttl_seconds, linger_seconds } => {
+                self.grant(draft, &mut services.leases, *lease, (*ttl_seconds, *linger_seconds))
+            }
+            Command::LeaseRevoke { lease } => {
+                self.check_attached(draft, *lease, check)?;
+                self.revoke(draft, services, *lease)
+            }
+            Command::LeaseExpire { epoch, granted_through, leases: ran_out, lingered } => {
+                self.expire(draft, services, (*epoch, *granted_through), (ran_out, lingered))
+            }
+            Command::LessorEpoch { claimant } => Ok(claim_epoch(draft.state_mut(), *claimant)),
+            _ => unreachable!("the caller passes only commands of leases"),
+        }
+    }
+
+    /// Updates the leases in memory, after the engine has taken the entry's batch.
+    pub(crate) fn commit_leases(&mut self, leases: LeaseChanges) {
+        for (lease, record) in leases {
+            match record {
+                Some(record) => self.leases.insert(lease, record),
+                None => self.leases.remove(&lease),
+            };
+        }
+    }
+
     /// `seconds` are the time to live and the linger time.
-    pub(super) fn grant(
+    pub(crate) fn grant(
         &self,
         draft: &mut Draft<'_>,
         leases: &mut LeaseChanges,
@@ -41,14 +80,13 @@ impl KeySpace {
     }
 
     /// Grants a lease anew, so that an expiry which was proposed before does not end it.
-    pub(super) fn grant_again(
+    pub(crate) fn grant_again(
         &self,
         draft: &mut Draft<'_>,
         leases: &mut LeaseChanges,
         lease: LeaseId,
     ) {
-        let drafted = leases.get(&lease).copied().flatten();
-        if let Some(record) = drafted.or_else(|| self.leases.get(&lease).copied()) {
+        if let Some(record) = self.lease_record(leases, lease) {
             let state = draft.state_mut();
             state.grants += 1;
             let grant = state.grants;
@@ -56,14 +94,24 @@ impl KeySpace {
         }
     }
 
+    /// The record of a lease, drafted grants included.
+    pub(crate) fn lease_record(
+        &self,
+        leases: &LeaseChanges,
+        lease: LeaseId,
+    ) -> Option<LeaseRecord> {
+        let drafted = leases.get(&lease).copied().flatten();
+        drafted.or_else(|| self.leases.get(&lease).copied())
+    }
+
     /// Whether a key can be attached to the lease.
-    pub(super) fn lease_lives(&self, lease: LeaseId) -> bool {
+    pub(crate) fn lease_lives(&self, lease: LeaseId) -> bool {
         self.leases.get(&lease).is_some_and(|record| !record.lingering)
     }
 
     /// Refuses the end of a lease that has a key which was attached after the proposer had checked
     /// its keys.
-    pub(super) fn check_attached(
+    fn check_attached(
         &self,
         draft: &mut Draft<'_>,
         lease: LeaseId,
@@ -73,16 +121,16 @@ impl KeySpace {
         for key in draft.attached(lease)? {
             // Every put attaches its key anew.
             if draft.current(&key)?.is_some_and(|kv| kv.mod_revision > through) {
-                return Err(Refusal::OldRights { required: self.state.rights }.into());
+                return Err(Refusal::OldRights { required: draft.before().rights }.into());
             }
         }
         Ok(())
     }
 
-    pub(super) fn revoke(
+    fn revoke(
         &self,
         draft: &mut Draft<'_>,
-        leases: &mut LeaseChanges,
+        services: &mut ServiceChanges,
         lease: LeaseId,
     ) -> Outcome<Reply> {
         if !self.leases.contains_key(&lease) {
@@ -93,22 +141,22 @@ impl KeySpace {
             return Err(Refusal::BlockedByIntent(owner).into());
         }
         let keys = draft.attached(lease)?;
-        self.end(draft, leases, lease, &keys)?;
+        self.end(draft, services, lease, &keys)?;
         Ok(Reply::LeaseEnd(LeaseEnd { ended: vec![lease], ..LeaseEnd::default() }))
     }
 
     /// Ends leases, or lets them linger. Skips those that are not as the lessor judged them, and
     /// those that an intent blocks. `expired` are the leases that ran out, and those that have
     /// lingered long enough.
-    pub(super) fn expire(
+    fn expire(
         &self,
         draft: &mut Draft<'_>,
-        leases: &mut LeaseChanges,
+        services: &mut ServiceChanges,
         (epoch, granted_through): (u64, u64),
         expired: (&[LeaseId], &[LeaseId]),
     ) -> Outcome<Reply> {
-        let trusts_anybody = self.has_fault(KeySpaceFault::IgnoreLessorEpoch);
-        if epoch != self.state.lessor_epoch && !trusts_anybody {
+        let ignores_epoch = self.has_fault(KeySpaceFault::IgnoreLessorEpoch);
+        if epoch != draft.before().lessor_epoch && !ignores_epoch {
             return Err(Refusal::StaleLessor.into());
         }
         let intents = draft.intents()?;
@@ -117,8 +165,8 @@ impl KeySpace {
         let (mut reply, mut deleted) = (LeaseEnd::default(), 0);
         for (lease, lingers) in ran_out.chain(lingered) {
             let Some(record) = self.leases.get(&lease) else { continue };
-            let known = record.grant <= granted_through || trusts_anybody;
-            if !known || record.lingering != lingers || leases.contains_key(&lease) {
+            let known = record.grant <= granted_through || ignores_epoch;
+            if !known || record.lingering != lingers || services.leases.contains_key(&lease) {
                 continue;
             }
             if deleted >= EXPIRE_KEYS_MAX {
@@ -126,7 +174,9 @@ impl KeySpace {
                 break;
             }
             match blocking_intent(draft, &intents, lease)? {
-                None => deleted += self.expire_one(draft, leases, (lease, *record), &mut reply)?,
+                None => {
+                    deleted += self.expire_one(draft, services, (lease, *record), &mut reply)?
+                }
                 Some(owner) if !reply.blocked.contains(&owner) => reply.blocked.push(owner),
                 Some(_) => {}
             }
@@ -138,18 +188,19 @@ impl KeySpace {
     fn expire_one(
         &self,
         draft: &mut Draft<'_>,
-        leases: &mut LeaseChanges,
+        services: &mut ServiceChanges,
         (lease, record): (LeaseId, LeaseRecord),
         reply: &mut LeaseEnd,
     ) -> Result<usize, Fatal> {
         let keys = draft.attached(lease)?;
         let lingers = record.linger_seconds > 0 && !record.lingering && !keys.is_empty();
         if lingers && !self.has_fault(KeySpaceFault::ForgetLinger) {
-            self.keep(draft, leases, lease, LeaseRecord { lingering: true, ..record });
+            let record = LeaseRecord { lingering: true, ..record };
+            self.keep(draft, &mut services.leases, lease, record);
             reply.lingering.push(lease);
             return Ok(0);
         }
-        self.end(draft, leases, lease, &keys)?;
+        self.end(draft, services, lease, &keys)?;
         reply.ended.push(lease);
         Ok(keys.len())
     }
@@ -161,7 +212,8 @@ impl KeySpace {
         lease: LeaseId,
         record: LeaseRecord,
     ) {
-        draft.batch_mut().put(self.layout.lease(lease), record.encode());
+        let key = draft.layout().lease(lease);
+        draft.batch_mut().put(key, record.encode());
         leases.insert(lease, Some(record));
     }
 
@@ -169,23 +221,36 @@ impl KeySpace {
     fn end(
         &self,
         draft: &mut Draft<'_>,
-        leases: &mut LeaseChanges,
+        services: &mut ServiceChanges,
         lease: LeaseId,
         keys: &[Bytes],
     ) -> Result<(), Fatal> {
-        for key in self.delete_znodes(draft, keys)? {
+        for key in self.tree.delete_znodes(draft, &mut services.tree, keys)? {
             if let Some(kv) = draft.current(key)? {
                 draft.delete_key(kv);
             }
         }
         draft.end_revision();
-        if draft.session(lease).is_some() {
-            draft.set_session(lease, None);
-        }
-        draft.batch_mut().remove(self.layout.lease(lease));
-        leases.insert(lease, None);
+        self.tree.end_session(draft, &mut services.tree, lease);
+        let key = draft.layout().lease(lease);
+        draft.batch_mut().remove(key);
+        services.leases.insert(lease, None);
         Ok(())
     }
+}
+
+impl Draft<'_> {
+    /// The keys attached to a lease before the entry.
+    fn attached(&mut self, lease: LeaseId) -> Result<Vec<Bytes>, Fatal> {
+        let layout = self.layout();
+        attached_keys(self.view(), layout, lease)
+    }
+}
+
+fn claim_epoch(state: &mut State, claimant: Origin) -> Reply {
+    state.lessor_epoch += 1;
+    state.lessor_claimant = claimant;
+    Reply::LessorEpoch { epoch: state.lessor_epoch }
 }
 
 /// The first intent that blocks the end of a lease: one that will attach a key to it, or one on a

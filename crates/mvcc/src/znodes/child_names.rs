@@ -21,7 +21,7 @@ const COUNTED_MAX: usize = 10_000;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
-pub(crate) struct ChildNames {
+pub(super) struct ChildNames {
     busy: BTreeMap<String, Busy>,
     /// How many children each znode has lost.
     deletions: BTreeMap<String, u32>,
@@ -37,7 +37,7 @@ struct Busy {
 
 impl ChildNames {
     /// Follows a change that is committed. Returns the parent if its names should be kept from now on.
-    pub(crate) fn follow(
+    pub(super) fn follow(
         &mut self,
         at: Revision,
         changed: &str,
@@ -76,12 +76,12 @@ impl ChildNames {
     }
 
     /// Whether a znode with so many children is worth a scan: it may get more without being forgotten at once.
-    pub(crate) fn is_worth(children: i32) -> bool {
+    pub(super) fn is_worth(children: i32) -> bool {
         usize::try_from(children).is_ok_and(|children| children <= CHILDREN_MAX / 2)
     }
 
     /// Keeps the names below a znode, as of the newest state.
-    pub(crate) fn keep(&mut self, parent: String, names: Vec<String>, at: Revision) {
+    pub(super) fn keep(&mut self, parent: String, names: Vec<String>, at: Revision) {
         self.forget(&parent);
         if self.names + names.len() > NAMES_MAX {
             return;
@@ -98,7 +98,7 @@ impl ChildNames {
     }
 
     /// The names below a znode in the state of a revision, if they are kept.
-    pub(crate) fn at(&self, parent: &str, revision: Revision) -> Option<Vec<String>> {
+    pub(super) fn at(&self, parent: &str, revision: Revision) -> Option<Vec<String>> {
         let busy = self.busy.get(parent).filter(|busy| busy.changed <= revision)?;
         Some(busy.names.iter().cloned().collect())
     }

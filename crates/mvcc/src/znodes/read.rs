@@ -1,10 +1,11 @@
 //! Reads of the tree.
 
-use super::{ReadError, Reader};
-use crate::keyspace::key_of;
-use crate::layout::{Kind, Layout, SessionRecord};
-use crate::{Fatal, KeyRange, LeaseId, Range};
+use super::layout::key_of;
+use super::session::SessionRecord;
+use crate::layout::{Kind, Layout};
+use crate::{Fatal, KeyRange, LeaseId, Range, ReadError, Reader, TreeClients};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use synod_storage::View;
 use synod_tree::{Totals, Znode};
 
@@ -18,6 +19,17 @@ impl Reader {
             return Ok(known);
         }
         self.view().get(&self.layout().znode(path))?.map(read_znode).transpose()
+    }
+
+    /// The record of a znode, if it was written recently; `Some(None)` if there is none.
+    fn known_znode(&self, path: &str) -> Option<Option<Znode>> {
+        self.remembered().tree.cache.get_at(path.as_bytes(), self.applied())
+    }
+
+    /// What the node keeps for its clients of the tree.
+    #[must_use]
+    pub fn tree_clients(&self) -> &TreeClients {
+        &self.remembered().tree.clients
     }
 
     /// The attachment of a session, and its timeout in milliseconds; `None` if there is no such session.
@@ -70,7 +82,7 @@ impl Reader {
         }
     }
 
-    pub(crate) fn scan_children(&self, path: &str) -> Result<Vec<String>, Fatal> {
+    pub(super) fn scan_children(&self, path: &str) -> Result<Vec<String>, Fatal> {
         let children = self.view().scan(self.layout().children(path));
         children.map(|found| self.layout().name_of_child(path, &found?.0)).collect()
     }
@@ -85,13 +97,25 @@ impl Reader {
     }
 }
 
-pub(crate) fn read_tree_totals(view: &dyn View, layout: &Layout) -> Result<Totals, Fatal> {
+pub(super) fn read_tree_totals(view: &dyn View, layout: &Layout) -> Result<Totals, Fatal> {
     let totals = view.get(&layout.tree_totals())?.map(Totals::decode).transpose();
     let totals = totals.map_err(|error| Fatal::corrupt(format!("the size of the tree: {error}")));
     Ok(totals?.unwrap_or_default())
 }
 
 /// Decodes the record of a znode.
-pub(crate) fn read_znode(raw: Bytes) -> Result<Znode, Fatal> {
+pub(super) fn read_znode(raw: Bytes) -> Result<Znode, Fatal> {
     Znode::decode(raw).map_err(|error| Fatal::corrupt(format!("a znode: {error}")))
+}
+
+pub(super) fn read_sessions(
+    view: &dyn View,
+    layout: &Layout,
+) -> Result<BTreeMap<LeaseId, SessionRecord>, Fatal> {
+    let scan = view.scan(layout.all_of(Kind::Session));
+    scan.map(|found| {
+        let (key, value) = found?;
+        Ok((Layout::split_lease(&key)?.0, SessionRecord::decode(value)?))
+    })
+    .collect()
 }

@@ -1,7 +1,7 @@
 //! The reference model's tree: the rules of ZooKeeper with a map of paths, where children are counted by looking.
 
-use super::ReferenceModel;
-use crate::keyspace::{key_of, tree_keys};
+use super::layout::{key_of, tree_keys};
+use crate::reference_model::ReferenceModel;
 use crate::{
     AttachKind, Attached, Command, Event, KeyUse, KeyValue, LeaseId, Refusal, Reply, Revision,
     SessionAttach, SessionPassword, SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch, TreeRefusal,
@@ -15,13 +15,33 @@ use synod_tree::{
 };
 
 /// A session: its password, timeout, attachment and last batch.
-pub(super) type Session = (SessionPassword, u32, u64, u64);
+type Session = (SessionPassword, u32, u64, u64);
 
 /// The tree: the data of each znode, and its record without the number of children.
-pub(super) type Tree = BTreeMap<String, (Bytes, Znode)>;
+type Tree = BTreeMap<String, (Bytes, Znode)>;
+
+/// The reference model's state of the tree and its sessions.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct TreeModel {
+    tree: Tree,
+    /// What happened to znodes, in order.
+    changes: Vec<(Revision, String, Happened)>,
+    sessions: BTreeMap<LeaseId, Session>,
+}
 
 impl ReferenceModel {
-    pub(super) fn check_outside_tree(&self, command: &Command) -> Result<(), Refusal> {
+    pub(crate) fn carry_out_tree(&mut self, command: &Command) -> Result<Reply, Refusal> {
+        match command {
+            Command::FoundTree { time_ms } => self.found_tree(*time_ms),
+            Command::AttachSessions(attaches) => Ok(self.attach_sessions(attaches)),
+            Command::Tree(batch) => self.change_tree(batch),
+            Command::ImportTree(imports) => Ok(self.import_tree(imports)),
+            Command::SweepTree(found) => Ok(self.sweep_tree(found)),
+            _ => unreachable!("the caller passes only commands of the tree"),
+        }
+    }
+
+    pub(crate) fn check_outside_tree(&self, command: &Command) -> Result<(), Refusal> {
         if command.is_of_tree() {
             return Ok(());
         }
@@ -32,17 +52,17 @@ impl ReferenceModel {
                 KeyUse::Read(range) if matches!(command, Command::Prepare(_)) => {
                     range.overlaps(&tree_keys())
                 }
-                KeyUse::Attach(lease) => self.sessions.contains_key(&lease),
+                KeyUse::Attach(lease) => self.znodes.sessions.contains_key(&lease),
                 _ => false,
             };
             Ok(())
         });
         visited.expect("every use is visited");
-        if is_inside && !self.tree.is_empty() { Err(Refusal::NotPermitted) } else { Ok(()) }
+        if is_inside && !self.znodes.tree.is_empty() { Err(Refusal::NotPermitted) } else { Ok(()) }
     }
 
-    pub(super) fn found_tree(&mut self, time_ms: i64) -> Result<Reply, Refusal> {
-        if !self.tree.is_empty() {
+    fn found_tree(&mut self, time_ms: i64) -> Result<Reply, Refusal> {
+        if !self.znodes.tree.is_empty() {
             return Ok(Reply::TreeFounded);
         }
         self.check_writable(&tree_keys())?;
@@ -62,37 +82,37 @@ impl ReferenceModel {
         };
         self.in_one_revision(|model| {
             for path in ["/", "/zookeeper", "/zookeeper/quota"] {
-                model.tree.insert(path.into(), (Bytes::new(), znode(31)));
+                model.znodes.tree.insert(path.into(), (Bytes::new(), znode(31)));
             }
-            model.tree.insert("/zookeeper/config".into(), (Bytes::new(), znode(1)));
+            model.znodes.tree.insert("/zookeeper/config".into(), (Bytes::new(), znode(1)));
             model.report(&Tree::new(), &BTreeSet::new());
         });
         Ok(Reply::TreeFounded)
     }
 
-    pub(super) fn attach_sessions(&mut self, attaches: &[SessionAttach]) -> Reply {
+    fn attach_sessions(&mut self, attaches: &[SessionAttach]) -> Reply {
         let attached = attaches.iter().map(|attach| (attach.session, self.attach(attach)));
         Reply::SessionsAttached(attached.collect())
     }
 
     fn attach(&mut self, attach: &SessionAttach) -> Attached {
         let SessionAttach { session, password, kind } = attach;
-        if let (AttachKind::Begin(timeout_ms), None) = (kind, self.sessions.get(session)) {
+        if let (AttachKind::Begin(timeout_ms), None) = (kind, self.znodes.sessions.get(session)) {
             let ttl_seconds = i64::from(timeout_ms.div_ceil(1000));
             if self.grant(*session, ttl_seconds, 0).is_err() {
                 return Attached::Expired;
             }
-            self.sessions.insert(*session, (*password, *timeout_ms, 0, 0));
+            self.znodes.sessions.insert(*session, (*password, *timeout_ms, 0, 0));
         }
-        match self.sessions.get_mut(session) {
+        match self.znodes.sessions.get_mut(session) {
             Some((own, timeout_ms, attachment, batch)) if own == password => {
-                let lease = self.leases.get_mut(session).expect("a session has a lease");
+                let lease = self.leases.by_id.get_mut(session).expect("a session has a lease");
                 if let AttachKind::TakeOver(from) = kind {
                     if from != attachment {
                         return Attached::Late(*attachment);
                     }
-                    self.grants += 1;
-                    lease.grant = self.grants;
+                    self.leases.grants += 1;
+                    lease.grant = self.leases.grants;
                 }
                 let grant = lease.grant;
                 *attachment += 1;
@@ -103,8 +123,8 @@ impl ReferenceModel {
         }
     }
 
-    pub(super) fn change_tree(&mut self, batch: &TreeBatch) -> Result<Reply, Refusal> {
-        match self.sessions.get_mut(&batch.session) {
+    fn change_tree(&mut self, batch: &TreeBatch) -> Result<Reply, Refusal> {
+        match self.znodes.sessions.get_mut(&batch.session) {
             None => return Err(Refusal::SessionExpired),
             Some((_, _, attachment, _)) if *attachment != batch.attachment => {
                 return Err(Refusal::SessionMoved);
@@ -118,15 +138,15 @@ impl ReferenceModel {
                 TreeRequest::One(change) => std::slice::from_ref(change),
                 TreeRequest::All(changes) => changes,
             };
-            let (before, happened) = (self.tree.clone(), self.tree_changes.len());
+            let (before, happened) = (self.znodes.tree.clone(), self.znodes.changes.len());
             let result = self.in_one_revision(|model| {
                 let (mut done, mut created) = (Vec::new(), BTreeSet::new());
                 for (at, change) in changes.iter().enumerate() {
                     match model.change(change, who, &mut created) {
                         Ok(result) => done.push(result),
                         Err(reason) => {
-                            model.tree = before.clone();
-                            model.tree_changes.truncate(happened);
+                            model.znodes.tree = before.clone();
+                            model.znodes.changes.truncate(happened);
                             return Err(TreeRefusal { at, reason });
                         }
                     }
@@ -139,7 +159,7 @@ impl ReferenceModel {
         Ok(Reply::Tree(answers.collect()))
     }
 
-    pub(super) fn sweep_tree(&mut self, found: &[SweptZnode]) -> Reply {
+    fn sweep_tree(&mut self, found: &[SweptZnode]) -> Reply {
         let mut swept = 0;
         for SweptZnode { path, modified } in found {
             let Ok(znode) = self.znode(path) else { continue };
@@ -152,7 +172,7 @@ impl ReferenceModel {
                 let delete = Change::Delete { path: path.clone().into(), version: None };
                 let who = (LeaseId::NONE, 0, &[Identity::Super][..]);
                 self.in_one_revision(|model| {
-                    let before = model.tree.clone();
+                    let before = model.znodes.tree.clone();
                     model.change(&delete, who, &mut BTreeSet::new()).expect("it has no children");
                     model.report(&before, &BTreeSet::new());
                 });
@@ -162,14 +182,14 @@ impl ReferenceModel {
         Reply::TreeSwept(swept)
     }
 
-    pub(super) fn import_tree(&mut self, imports: &[Import]) -> Reply {
-        let before = (self.tree.clone(), self.tree_changes.len());
+    fn import_tree(&mut self, imports: &[Import]) -> Reply {
+        let before = (self.znodes.tree.clone(), self.znodes.changes.len());
         let mut created = BTreeSet::new();
         let result = self.in_one_revision(|model| {
             for (at, import) in imports.iter().enumerate() {
                 if let Err(reason) = model.import(import, &mut created) {
-                    model.tree.clone_from(&before.0);
-                    model.tree_changes.truncate(before.1);
+                    model.znodes.tree.clone_from(&before.0);
+                    model.znodes.changes.truncate(before.1);
                     return Err(TreeRefusal { at, reason });
                 }
             }
@@ -194,7 +214,7 @@ impl ReferenceModel {
             };
         };
         synod_tree::path::check(path.as_bytes()).map_err(|_| No::BadArguments)?;
-        let own = self.tree.get(path).cloned();
+        let own = self.znodes.tree.get(path).cloned();
         let happened = match &own {
             Some((_, own))
                 if (own.version, own.modified_ms) == (znode.version, znode.modified_ms) =>
@@ -208,7 +228,7 @@ impl ReferenceModel {
         let (created, modified, children_changed) = known.unwrap_or((zxid, zxid, zxid));
         let modified = if happened.is_some() { zxid } else { modified };
         if own.is_none() {
-            let parent = self.tree.get_mut(parent_of(path)).ok_or(No::NoNode)?;
+            let parent = self.znodes.tree.get_mut(parent_of(path)).ok_or(No::NoNode)?;
             if parent.1.kind == Kind::Ephemeral {
                 return Err(No::NoChildrenForEphemerals);
             }
@@ -220,7 +240,7 @@ impl ReferenceModel {
             (None, Some((data, _))) => data,
             _ => data.clone(),
         };
-        self.tree.insert(path.clone(), (data, record));
+        self.znodes.tree.insert(path.clone(), (data, record));
         if let Some(happened) = happened {
             self.note(path, happened);
         }
@@ -228,22 +248,30 @@ impl ReferenceModel {
     }
 
     /// Forgets the znode of a key that ends with its session.
-    pub(super) fn forget_znode(&mut self, key: &Bytes) {
+    pub(crate) fn forget_znode(&mut self, key: &Bytes) {
         let path = key.strip_prefix(TREE_PREFIX).and_then(|path| std::str::from_utf8(path).ok());
-        let Some(path) = path.filter(|path| self.tree.contains_key(*path)).map(str::to_owned)
+        let Some(path) =
+            path.filter(|path| self.znodes.tree.contains_key(*path)).map(str::to_owned)
         else {
             return;
         };
-        self.tree.remove(&path);
+        self.znodes.tree.remove(&path);
         self.note(&path, Happened::Deleted);
         let zxid = self.revision.0;
-        self.tree.get_mut(parent_of(&path)).expect("it had a parent").1.children_changed = zxid;
+        self.znodes.tree.get_mut(parent_of(&path)).expect("it had a parent").1.children_changed =
+            zxid;
+    }
+
+    /// Forgets the session of a lease that ends, if it has one.
+    pub(crate) fn forget_session(&mut self, lease: LeaseId) {
+        self.znodes.sessions.remove(&lease);
     }
 
     fn znode(&self, path: &str) -> Result<Znode, No> {
-        let children = self.tree.keys().filter(|other| *other != "/" && parent_of(other) == path);
+        let children =
+            self.znodes.tree.keys().filter(|other| *other != "/" && parent_of(other) == path);
         let children = i32::try_from(children.count()).expect("tests have few");
-        let (_, znode) = self.tree.get(path).ok_or(No::NoNode)?;
+        let (_, znode) = self.znodes.tree.get(path).ok_or(No::NoNode)?;
         Ok(Znode { children, ..znode.clone() })
     }
 
@@ -279,13 +307,13 @@ impl ReferenceModel {
                     path = format!("{path}{:010}", above.children_ever);
                 }
                 valid(path.as_bytes())?;
-                if self.tree.contains_key(&path) {
+                if self.znodes.tree.contains_key(&path) {
                     return Err(No::NodeExists);
                 }
                 if above.kind == Kind::Ephemeral {
                     return Err(No::NoChildrenForEphemerals);
                 }
-                let above = &mut self.tree.get_mut(&parent).expect("it was found").1;
+                let above = &mut self.znodes.tree.get_mut(&parent).expect("it was found").1;
                 above.children_ever += 1;
                 above.children_changed = zxid;
                 let znode = Znode {
@@ -301,7 +329,7 @@ impl ReferenceModel {
                     ..Znode::default()
                 };
                 let data = create.data.clone().unwrap_or_default();
-                self.tree.insert(path.clone(), (data, znode.clone()));
+                self.znodes.tree.insert(path.clone(), (data, znode.clone()));
                 self.note(&path, Happened::Created);
                 created.insert(path.clone());
                 Ok(Done::Created { path, znode })
@@ -318,9 +346,14 @@ impl ReferenceModel {
                 if znode.children > 0 {
                     return Err(No::NotEmpty);
                 }
-                self.tree.remove(path);
+                self.znodes.tree.remove(path);
                 self.note(path, Happened::Deleted);
-                self.tree.get_mut(parent_of(path)).expect("it was found").1.children_changed = zxid;
+                self.znodes
+                    .tree
+                    .get_mut(parent_of(path))
+                    .expect("it was found")
+                    .1
+                    .children_changed = zxid;
                 Ok(Done::Nothing)
             }
             Change::SetData { path, data, version } => {
@@ -333,7 +366,7 @@ impl ReferenceModel {
                 znode.data_length = data.as_ref().map(|data| data.len() as u32);
                 let data = data.clone().unwrap_or_default();
                 self.note(&path, Happened::DataChanged);
-                self.tree.insert(path, (data, Znode { children: 0, ..znode.clone() }));
+                self.znodes.tree.insert(path, (data, Znode { children: 0, ..znode.clone() }));
                 Ok(Done::Written(znode))
             }
             Change::SetAcl { path, acl, version } => {
@@ -344,7 +377,7 @@ impl ReferenceModel {
                 has_version(*version, znode.acl_version)?;
                 znode.acl_version += 1;
                 znode.acl = acl;
-                self.tree.get_mut(&path).expect("it was found").1 =
+                self.znodes.tree.get_mut(&path).expect("it was found").1 =
                     Znode { children: 0, ..znode.clone() };
                 Ok(Done::Written(znode))
             }
@@ -358,16 +391,16 @@ impl ReferenceModel {
     }
 
     fn note(&mut self, path: &str, happened: Happened) {
-        self.tree_changes.push((self.revision, path.to_owned(), happened));
+        self.znodes.changes.push((self.revision, path.to_owned(), happened));
     }
 
     /// Writes the keys of znodes that changed, one event each.
     fn report(&mut self, before: &Tree, created: &BTreeSet<String>) {
         let paths: BTreeSet<String> =
-            before.keys().chain(self.tree.keys()).chain(created).cloned().collect();
+            before.keys().chain(self.znodes.tree.keys()).chain(created).cloned().collect();
         for path in paths {
             let key = key_of(&path);
-            match (before.get(&path), self.tree.get(&path).cloned()) {
+            match (before.get(&path), self.znodes.tree.get(&path).cloned()) {
                 (Some((_, old)), Some((_, new))) if old.modified == new.modified => {}
                 (None, None) => {
                     self.record_event(Event::Delete { key, revision: self.revision });
@@ -394,7 +427,7 @@ impl ReferenceModel {
     /// What happened to znodes after a revision, in order.
     #[must_use]
     pub fn tree_changes(&self, after: Revision) -> Vec<(Revision, String, Happened)> {
-        self.tree_changes.iter().filter(|(revision, ..)| *revision > after).cloned().collect()
+        self.znodes.changes.iter().filter(|(revision, ..)| *revision > after).cloned().collect()
     }
 
     /// Every znode, with its data.
@@ -403,7 +436,7 @@ impl ReferenceModel {
         let znode = |(path, (data, _)): (&String, &(Bytes, Znode))| {
             (path.clone(), data.clone(), self.znode(path).expect("it is there"))
         };
-        self.tree.iter().map(znode).collect()
+        self.znodes.tree.iter().map(znode).collect()
     }
 }
 

@@ -1,11 +1,36 @@
 //! What clients of the tree ask for, and what they get. `synod-tree` has its rules.
 
-use crate::{LEASE_TTL_SECONDS_MIN, LeaseId, LeaseInfo, Revision, SessionPassword};
+use crate::{Command, LEASE_TTL_SECONDS_MIN, LeaseId, LeaseInfo, Revision, SessionPassword};
 use std::fmt;
 use synod_tree::{Change, Done, Identity, Zxid};
 
 /// The keys of all znodes begin with this. Their paths follow.
 pub const TREE_PREFIX: &[u8] = b"zk:";
+
+/// A pattern that matches the commands of the tree.
+macro_rules! commands {
+    () => {
+        $crate::Command::FoundTree { .. }
+            | $crate::Command::AttachSessions(_)
+            | $crate::Command::Tree(_)
+            | $crate::Command::SweepTree(_)
+            | $crate::Command::ImportTree(_)
+    };
+}
+pub(crate) use commands;
+
+/// As [`Command::is_of_clients`].
+pub(crate) const fn is_of_clients(command: &Command) -> bool {
+    matches!(command, Command::Tree(_) | Command::ImportTree(_))
+}
+
+impl Command {
+    /// Whether it may write keys of the tree.
+    #[must_use]
+    pub(super) const fn is_of_tree(&self) -> bool {
+        matches!(self, Self::Tree(_) | Self::SweepTree(_) | Self::ImportTree(_))
+    }
+}
 
 /// Requests of one session, in their order. A key space carries out each batch once, however often it is
 /// proposed.
@@ -127,6 +152,6 @@ impl Attached {
 }
 
 /// The time to live of a session's lease.
-pub(crate) fn session_seconds(timeout_ms: u32) -> i64 {
+pub(super) fn session_seconds(timeout_ms: u32) -> i64 {
     i64::from(timeout_ms.div_ceil(1000)).max(LEASE_TTL_SECONDS_MIN)
 }

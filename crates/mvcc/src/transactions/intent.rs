@@ -4,7 +4,7 @@
 //! other key that it read. Both are removed when its decision is applied. A key has at most one.
 //! The state record counts them; while the count is 0, no request looks for any.
 
-use crate::codec::{read_group, read_id, read_timestamp, write_id, write_tag};
+use super::codec::{read_group, read_id, read_timestamp, write_id, write_tag};
 use crate::{Fatal, IntentOwner, IntentWrite, LeaseId, Timestamp, TransactionId};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -82,7 +82,7 @@ impl Intent {
     }
 
     /// Decodes a record from the engine.
-    pub(crate) fn read(raw: Bytes) -> Result<Self, Fatal> {
+    pub(super) fn read(raw: Bytes) -> Result<Self, Fatal> {
         Self::decode(raw).map_err(|error| Fatal::corrupt(format!("an intent: {error}")))
     }
 }

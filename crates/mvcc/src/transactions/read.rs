@@ -4,11 +4,11 @@
 //! - While the key space counts no intents, no request looks for any.
 //! - Intents are found in key order, so that every replica refuses with the same one.
 
-use super::{ReadError, Reader, TakenBranch, asked_revision};
-use crate::layout::{Intent, Kind, Layout, read_timestamps};
+use crate::layout::{Kind, Layout};
+use crate::read::{TakenBranch, asked_revision};
 use crate::{
-    Fatal, IntentOwner, KEY_BYTES_MAX, KeyRange, RangeEnd, Refusal, TransactionId,
-    TransactionRecord, Txn, TxnOperation,
+    Fatal, Intent, IntentOwner, KEY_BYTES_MAX, KeyRange, RangeEnd, ReadError, Reader, Refusal,
+    TransactionId, TransactionRecord, Txn, TxnOperation,
 };
 use bytes::Bytes;
 use synod_storage::View;
@@ -56,7 +56,7 @@ pub(crate) fn check_txn_intents(
 }
 
 /// The owner of the first intent in the range that blocks the access.
-pub(crate) fn first_intent_owner(
+pub(super) fn first_intent_owner(
     view: &dyn View,
     layout: &Layout,
     range: &KeyRange,
@@ -77,7 +77,7 @@ pub(crate) fn first_intent_owner(
 }
 
 /// The intent or guard on a key.
-pub(crate) fn intent_on(
+pub(super) fn intent_on(
     view: &dyn View,
     layout: &Layout,
     key: &[u8],
@@ -89,7 +89,7 @@ pub(crate) fn intent_on(
 }
 
 /// All intents and guards, by key.
-pub(crate) fn all_intents(view: &dyn View, layout: &Layout) -> Result<Vec<(Bytes, Intent)>, Fatal> {
+pub(super) fn all_intents(view: &dyn View, layout: &Layout) -> Result<Vec<(Bytes, Intent)>, Fatal> {
     let scan = view.scan(layout.all_of(Kind::Intent));
     scan.map(|found| {
         let (key, value) = found?;
@@ -99,17 +99,12 @@ pub(crate) fn all_intents(view: &dyn View, layout: &Layout) -> Result<Vec<(Bytes
 }
 
 /// A transaction's record, if there is one.
-pub(crate) fn transaction_record(
+pub(super) fn transaction_record(
     view: &dyn View,
     layout: &Layout,
     transaction: TransactionId,
 ) -> Result<Option<TransactionRecord>, Fatal> {
     view.get(&layout.transaction(transaction))?.map(TransactionRecord::read).transpose()
-}
-
-/// The last millisecond whose timestamps are reserved; 0 before the first reservation.
-pub(crate) fn reserved_ms(view: &dyn View, layout: &Layout) -> Result<u64, Fatal> {
-    view.get(&layout.timestamps())?.map_or(Ok(0), read_timestamps)
 }
 
 impl Reader {
@@ -143,15 +138,9 @@ impl Reader {
         .collect()
     }
 
-    /// The last millisecond whose timestamps are reserved, in cluster time; 0 before the first
-    /// reservation.
-    pub fn timestamps_reserved_ms(&self) -> Result<u64, Fatal> {
-        reserved_ms(self.view(), self.layout())
-    }
-
     /// Refuses a linearizable read of a range that has an intent.
     pub(crate) fn check_intents(&self, range: &KeyRange) -> Result<(), ReadError> {
-        if !self.inner.looks_for_intents {
+        if !self.looks_for_intents() {
             return Ok(());
         }
         match first_intent_owner(self.view(), self.layout(), range, Access::Read)? {

@@ -1,18 +1,17 @@
 //! How an entry checks, writes and removes intents.
 
-use super::apply::Outcome;
-use super::draft::Draft;
-use crate::layout::{Intent, encode_timestamps};
-use crate::read::{
-    Access, IntentSource, ReadError, all_intents, first_intent_owner, intent_on, reserved_ms,
-    transaction_record,
+use super::read::{
+    Access, IntentSource, all_intents, first_intent_owner, intent_on, transaction_record,
 };
-use crate::{Fatal, KeyRange, KeySpaceFault, Refusal, TransactionId, TransactionRecord};
+use crate::keyspace::{Draft, Outcome};
+use crate::{
+    Fatal, Intent, KeyRange, KeySpaceFault, ReadError, Refusal, TransactionId, TransactionRecord,
+};
 use bytes::Bytes;
 
 impl Draft<'_> {
     /// Refuses to write a key that has an intent.
-    pub(super) fn check_key_intent(&mut self, key: &Bytes) -> Outcome<()> {
+    pub(crate) fn check_key_intent(&mut self, key: &Bytes) -> Outcome<()> {
         if self.before().intents == 0 {
             return Ok(());
         }
@@ -20,7 +19,7 @@ impl Draft<'_> {
     }
 
     /// All intents and guards, by key. Reads nothing while there are none.
-    pub(super) fn intents(&mut self) -> Result<Vec<(Bytes, Intent)>, Fatal> {
+    pub(crate) fn intents(&mut self) -> Result<Vec<(Bytes, Intent)>, Fatal> {
         if self.before().intents == 0 {
             return Ok(Vec::new());
         }
@@ -80,16 +79,6 @@ impl Draft<'_> {
     pub(super) fn remove_transaction(&mut self, transaction: TransactionId) {
         let at = self.layout().transaction(transaction);
         self.batch_mut().remove(at);
-    }
-
-    pub(super) fn reserved_ms(&mut self) -> Result<u64, Fatal> {
-        let layout = self.layout();
-        reserved_ms(self.view(), layout)
-    }
-
-    pub(super) fn reserve_ms(&mut self, through_ms: u64) {
-        let at = self.layout().timestamps();
-        self.batch_mut().put(at, encode_timestamps(through_ms));
     }
 }
 

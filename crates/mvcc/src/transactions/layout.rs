@@ -1,20 +1,51 @@
-//! The records of cross-group transactions and of reserved timestamps.
+//! The keys and records of cross-group transactions in the engine.
 
-use crate::codec::{read_group, read_groups, read_keys, read_timestamp, write_groups, write_keys};
-use crate::{Fatal, TransactionRecord, TransactionState};
+use super::codec::{read_group, read_groups, read_keys, read_timestamp, write_groups, write_keys};
+use crate::layout::{Kind, Layout, behind_prefix, check_form};
+use crate::{Fatal, KeyRange, TransactionId, TransactionRecord, TransactionState};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
+use synod_storage::KeyBounds;
+
+/// The kinds of records that the service stores, in key order.
+pub(crate) const KINDS: &[Kind] = &[Kind::Intent, Kind::Transaction];
 
 const TRANSACTION_FORM: u8 = 1;
-const TIMESTAMPS_FORM: u8 = 1;
 
 const PREPARED: u8 = 1;
 const COMMITTED: u8 = 2;
 const ABORTED: u8 = 3;
 
+impl Layout {
+    /// The key of the intent or guard on `user_key`.
+    pub(crate) fn intent(&self, user_key: &[u8]) -> Bytes {
+        self.stem_of(Kind::Intent, user_key).into()
+    }
+
+    /// The intents on all keys of a range.
+    pub(crate) fn intents_of(&self, range: &KeyRange) -> KeyBounds {
+        self.keys_of(Kind::Intent, range)
+    }
+
+    /// The key of a transaction's record.
+    pub(crate) fn transaction(&self, transaction: TransactionId) -> Bytes {
+        let mut key = self.start(Kind::Transaction, transaction.0.len());
+        key.extend_from_slice(&transaction.0);
+        key.into()
+    }
+
+    /// Decodes the transaction in the key of its record.
+    pub(super) fn split_transaction(key: &Bytes) -> Result<TransactionId, Fatal> {
+        let raw = behind_prefix(key)?;
+        let id = raw.as_ref().try_into();
+        id.map(TransactionId)
+            .map_err(|_| Fatal::corrupt("the key of a transaction has the wrong length"))
+    }
+}
+
 impl TransactionRecord {
     /// Encodes the record; `docs/mvcc.md` has the table.
-    pub(crate) fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut writer = Writer::new();
         writer.u8(TRANSACTION_FORM);
         match self.state {
@@ -28,7 +59,7 @@ impl TransactionRecord {
     }
 
     /// Decodes a record from the engine.
-    pub(crate) fn read(raw: Bytes) -> Result<Self, Fatal> {
+    pub(super) fn read(raw: Bytes) -> Result<Self, Fatal> {
         let read = || -> Result<Self, DecodeError> {
             let mut reader = Reader::new(raw);
             check_form(&mut reader, TRANSACTION_FORM, "transaction record")?;
@@ -46,13 +77,6 @@ impl TransactionRecord {
     }
 }
 
-fn check_form(reader: &mut Reader, known: u8, what: &'static str) -> Result<(), DecodeError> {
-    match reader.u8()? {
-        found if found == known => Ok(()),
-        other => Err(DecodeError::UnknownTag(what, other.into())),
-    }
-}
-
 fn read_state(reader: &mut Reader) -> Result<TransactionState, DecodeError> {
     Ok(match reader.u8()? {
         PREPARED => TransactionState::Prepared,
@@ -62,30 +86,10 @@ fn read_state(reader: &mut Reader) -> Result<TransactionState, DecodeError> {
     })
 }
 
-/// Encodes the record of the last reserved millisecond.
-pub(crate) fn encode_timestamps(through_ms: u64) -> Bytes {
-    let mut writer = Writer::with_capacity(11);
-    writer.u8(TIMESTAMPS_FORM).varint(through_ms);
-    writer.into_bytes()
-}
-
-/// Decodes the last reserved millisecond.
-pub(crate) fn read_timestamps(raw: Bytes) -> Result<u64, Fatal> {
-    let read = || -> Result<u64, DecodeError> {
-        let mut reader = Reader::new(raw);
-        check_form(&mut reader, TIMESTAMPS_FORM, "timestamps record")?;
-        let through_ms = reader.varint()?;
-        reader.finish()?;
-        Ok(through_ms)
-    };
-    read().map_err(|error| Fatal::corrupt(format!("the reserved timestamps: {error}")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::Intent;
-    use crate::{IntentWrite, LeaseId, Timestamp, TransactionId};
+    use crate::{Intent, IntentWrite, LeaseId, Timestamp};
     use proptest::prelude::*;
     use synod_consensus::GroupId;
 
@@ -110,7 +114,6 @@ mod tests {
         };
         let bytes = b"\x01\x02\x02\x01\0\0\0\0\0\0\x01\x02\x01\xac\x02\x03\0\0\0\0\0\0\0\x01\x01k";
         assert_eq!(record.encode().as_ref(), bytes);
-        assert_eq!(encode_timestamps(300).as_ref(), b"\x01\xac\x02");
         let (transaction, primary) = (TransactionId(*b"0123456789abcdef"), GroupId(300));
         let write = IntentWrite::Put { value: Bytes::from_static(b"vv"), lease: LeaseId(5) };
         let intent = Intent { transaction, primary, expires: Timestamp(3), write };
@@ -121,7 +124,7 @@ mod tests {
     proptest! {
         #[test]
         fn records_survive_a_round_trip(
-            state in state(), groups: Vec<u64>, expires: u64, keys: Vec<Vec<u8>>, through_ms: u64,
+            state in state(), groups: Vec<u64>, expires: u64, keys: Vec<Vec<u8>>,
         ) {
             let record = TransactionRecord {
                 state,
@@ -131,16 +134,13 @@ mod tests {
                 keys: keys.into_iter().map(Bytes::from).collect(),
             };
             prop_assert_eq!(TransactionRecord::read(record.encode()), Ok(record));
-            prop_assert_eq!(read_timestamps(encode_timestamps(through_ms)), Ok(through_ms));
         }
 
         #[test]
         fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
             let formed = Bytes::from([&[1][..], &raw].concat());
-            let _ = TransactionRecord::read(formed.clone());
-            let _ = read_timestamps(formed);
-            let _ = TransactionRecord::read(raw.clone().into());
-            let _ = read_timestamps(raw.into());
+            let _ = TransactionRecord::read(formed);
+            let _ = TransactionRecord::read(raw.into());
         }
     }
 }

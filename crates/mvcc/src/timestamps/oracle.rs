@@ -120,7 +120,7 @@ impl TimestampOracle {
     }
 
     /// Whether a command of the oracle is in flight.
-    pub(super) fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.in_flight_ms.is_some()
     }
 

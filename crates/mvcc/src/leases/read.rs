@@ -1,10 +1,12 @@
 //! Reading leases.
 
-use super::{ReadError, Reader};
-use crate::layout::{Kind, Layout, LeaseRecord};
-use crate::{Fatal, KeyRange, LeaseId};
+use super::LeaseRecord;
+use crate::layout::{Kind, Layout};
+use crate::{Fatal, KeyRange, LeaseId, ReadError, Reader};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::ops::Bound;
+use synod_consensus::Origin;
 use synod_storage::View;
 
 /// The replicated state of a lease. Only the lessor knows how long it still lasts.
@@ -24,6 +26,24 @@ pub struct LeaseInfo {
 }
 
 impl Reader {
+    /// The number of the lessor's current epoch; 0 before the first.
+    #[must_use]
+    pub fn lessor_epoch(&self) -> u64 {
+        self.state().lessor_epoch
+    }
+
+    /// The owner of the lessor's epoch; all zero before the first.
+    #[must_use]
+    pub fn lessor_claimant(&self) -> Origin {
+        self.state().lessor_claimant
+    }
+
+    /// The number of leases that were ever granted, which is the number of the last grant.
+    #[must_use]
+    pub fn grants(&self) -> u64 {
+        self.state().grants
+    }
+
     /// All leases, by id. Includes lingering ones, which the API layer leaves out.
     pub fn leases(&self) -> Result<Vec<LeaseInfo>, Fatal> {
         self.leases_from(LeaseId(i64::MIN), usize::MAX)
@@ -81,11 +101,24 @@ fn info(lease: LeaseId, record: LeaseRecord) -> LeaseInfo {
 }
 
 /// The keys attached to a lease, in order.
-pub(crate) fn attached_keys(
+pub(super) fn attached_keys(
     view: &dyn View,
     layout: &Layout,
     lease: LeaseId,
 ) -> Result<Vec<Bytes>, Fatal> {
     let scan = view.scan(layout.attachments(lease));
     scan.map(|found| Ok(Layout::split_lease(&found?.0)?.1)).collect()
+}
+
+/// The records of all leases.
+pub(crate) fn read_leases(
+    view: &dyn View,
+    layout: &Layout,
+) -> Result<BTreeMap<LeaseId, LeaseRecord>, Fatal> {
+    let scan = view.scan(layout.all_of(Kind::Lease));
+    scan.map(|found| {
+        let (key, value) = found?;
+        Ok((Layout::split_lease(&key)?.0, LeaseRecord::decode(value)?))
+    })
+    .collect()
 }

@@ -1,51 +1,54 @@
 //! The reference model's part of cross-group transactions: a map of intents, and every rule as it
 //! is documented.
 
-use super::ReferenceModel;
+use crate::reference_model::ReferenceModel;
 use crate::{
-    Event, Fate, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId, Prepare,
-    Refusal, Reply, Revision, Timestamp, TransactionId, TransactionRecord, TransactionState,
+    Command, Event, Fate, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId,
+    Prepare, Refusal, Reply, Revision, Timestamp, TransactionId, TransactionRecord,
+    TransactionState,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_consensus::GroupId;
 
+/// The reference model's state of cross-group transactions.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct TransactionModel {
+    /// Intents and guards, by key.
+    pub(crate) intents: BTreeMap<Bytes, (IntentOwner, IntentWrite)>,
+    records: BTreeMap<TransactionId, TransactionRecord>,
+}
+
 impl ReferenceModel {
     /// The number of intents and guards.
     #[must_use]
     pub fn intents(&self) -> u64 {
-        self.intents.len() as u64
+        self.transactions.intents.len() as u64
     }
 
     /// The record of a transaction.
     #[must_use]
     pub fn transaction(&self, transaction: TransactionId) -> Option<TransactionRecord> {
-        self.transactions.get(&transaction).cloned()
+        self.transactions.records.get(&transaction).cloned()
     }
 
     /// The records of all transactions, by id.
     #[must_use]
     pub fn transactions(&self) -> Vec<(TransactionId, TransactionRecord)> {
-        self.transactions.iter().map(|(id, record)| (*id, record.clone())).collect()
-    }
-
-    /// The last millisecond whose timestamps are reserved.
-    #[must_use]
-    pub fn timestamps_reserved_ms(&self) -> u64 {
-        self.reserved_ms
+        self.transactions.records.iter().map(|(id, record)| (*id, record.clone())).collect()
     }
 
     /// Guards do not block reads, since a guarded key does not change.
-    pub(super) fn check_readable(&self, range: &KeyRange) -> Result<(), Refusal> {
-        let mut within = self.intents.iter().filter(|(key, _)| range.contains(key));
+    pub(crate) fn check_readable(&self, range: &KeyRange) -> Result<(), Refusal> {
+        let mut within = self.transactions.intents.iter().filter(|(key, _)| range.contains(key));
         match within.find(|(_, (_, write))| *write != IntentWrite::Guard) {
             Some((_, (owner, _))) => Err(Refusal::BlockedByIntent(*owner)),
             None => Ok(()),
         }
     }
 
-    pub(super) fn check_writable(&self, range: &KeyRange) -> Result<(), Refusal> {
-        match self.intents.iter().find(|(key, _)| range.contains(key)) {
+    pub(crate) fn check_writable(&self, range: &KeyRange) -> Result<(), Refusal> {
+        match self.transactions.intents.iter().find(|(key, _)| range.contains(key)) {
             Some((_, (owner, _))) => Err(Refusal::BlockedByIntent(*owner)),
             None => Ok(()),
         }
@@ -53,8 +56,8 @@ impl ReferenceModel {
 
     /// The first intent that blocks the end of a lease: it is on one of the lease's keys, or will
     /// attach a key to the lease.
-    pub(super) fn blocking_intent(&self, lease: LeaseId) -> Option<IntentOwner> {
-        for (key, (owner, write)) in &self.intents {
+    pub(crate) fn blocking_intent(&self, lease: LeaseId) -> Option<IntentOwner> {
+        for (key, (owner, write)) in &self.transactions.intents {
             if self.live.get(key).is_some_and(|kv| kv.lease == lease) {
                 return Some(*owner);
             }
@@ -67,7 +70,19 @@ impl ReferenceModel {
         None
     }
 
-    pub(super) fn prepare(&mut self, prepare: &Prepare) -> Result<Reply, Refusal> {
+    pub(crate) fn carry_out_transaction(&mut self, command: &Command) -> Result<Reply, Refusal> {
+        match command {
+            Command::Prepare(prepare) => self.prepare(prepare),
+            Command::Decide { transaction, fate, primary, participants, expires } => {
+                self.decide(*transaction, *fate, (*primary, participants, *expires))
+            }
+            Command::Resolve { transaction, fate } => Ok(self.resolve(*transaction, *fate)),
+            Command::Forget { transaction } => self.forget(*transaction),
+            _ => unreachable!("the caller passes only commands of cross-group transactions"),
+        }
+    }
+
+    fn prepare(&mut self, prepare: &Prepare) -> Result<Reply, Refusal> {
         let id = prepare.transaction;
         self.check_unknown(id)?;
         let mut wanted: BTreeMap<Bytes, IntentWrite> = BTreeMap::new();
@@ -113,16 +128,16 @@ impl ReferenceModel {
         let owner =
             IntentOwner { transaction: id, primary: prepare.primary, expires: prepare.expires };
         for (key, write) in wanted {
-            self.intents.insert(key, (owner, write));
+            self.transactions.intents.insert(key, (owner, write));
         }
-        self.transactions.insert(id, record);
+        self.transactions.records.insert(id, record);
         Ok(Reply::Prepared)
     }
 
     /// Refuses a transaction that already has a record: with its decision, or with itself as the
     /// owner of intents.
     fn check_unknown(&self, id: TransactionId) -> Result<(), Refusal> {
-        let Some(record) = self.transactions.get(&id) else { return Ok(()) };
+        let Some(record) = self.transactions.records.get(&id) else { return Ok(()) };
         Err(match record.state {
             TransactionState::Committed(at) => Refusal::TransactionDecided(Fate::Committed(at)),
             TransactionState::Aborted => Refusal::TransactionDecided(Fate::Aborted),
@@ -134,7 +149,7 @@ impl ReferenceModel {
         })
     }
 
-    pub(super) fn decide(
+    fn decide(
         &mut self,
         id: TransactionId,
         fate: Fate,
@@ -144,14 +159,14 @@ impl ReferenceModel {
             Fate::Committed(at) => TransactionState::Committed(at),
             Fate::Aborted => TransactionState::Aborted,
         };
-        let Some(record) = self.transactions.get_mut(&id) else {
+        let Some(record) = self.transactions.records.get_mut(&id) else {
             if fate != Fate::Aborted {
                 return Err(Refusal::NotPrepared);
             }
             let participants = participants.to_vec();
             let poison =
                 TransactionRecord { state, primary, participants, expires, keys: Vec::new() };
-            self.transactions.insert(id, poison);
+            self.transactions.records.insert(id, poison);
             return Ok(Reply::Decided { fate });
         };
         match record.state {
@@ -167,32 +182,33 @@ impl ReferenceModel {
         Ok(Reply::Decided { fate })
     }
 
-    pub(super) fn resolve(&mut self, id: TransactionId, fate: Fate) -> Reply {
+    fn resolve(&mut self, id: TransactionId, fate: Fate) -> Reply {
         let prepared = self
             .transactions
+            .records
             .get(&id)
             .is_some_and(|record| record.state == TransactionState::Prepared);
         if prepared {
-            self.transactions.remove(&id);
+            self.transactions.records.remove(&id);
             self.end_intents(id, fate);
         }
         Reply::Resolved { changed: prepared }
     }
 
-    pub(super) fn forget(&mut self, id: TransactionId) -> Result<Reply, Refusal> {
-        if let Some(record) = self.transactions.get(&id)
+    fn forget(&mut self, id: TransactionId) -> Result<Reply, Refusal> {
+        if let Some(record) = self.transactions.records.get(&id)
             && record.state == TransactionState::Prepared
         {
             self.check_unknown(id)?;
         }
-        self.transactions.remove(&id);
+        self.transactions.records.remove(&id);
         Ok(Reply::Forgotten)
     }
 
     fn end_intents(&mut self, id: TransactionId, fate: Fate) {
-        let all = std::mem::take(&mut self.intents);
+        let all = std::mem::take(&mut self.transactions.intents);
         let (own, others) = all.into_iter().partition(|(_, (owner, _))| owner.transaction == id);
-        self.intents = others;
+        self.transactions.intents = others;
         let own: BTreeMap<Bytes, (IntentOwner, IntentWrite)> = own;
         if fate != Fate::Aborted {
             self.in_one_revision(|model| {

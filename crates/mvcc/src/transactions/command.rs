@@ -1,9 +1,47 @@
-//! The types of cross-group transactions. `docs/transactions.md` describes the protocol.
+//! The commands of cross-group transactions, and their types.
 
-use crate::{LeaseId, Revision, Timestamp};
+use crate::key_use::{Visit, attach};
+use crate::{Command, KeyRange, KeyUse, LeaseId, Revision, Timestamp};
 use bytes::Bytes;
 use std::fmt;
 use synod_consensus::GroupId;
+
+/// A pattern that matches the commands of cross-group transactions.
+macro_rules! commands {
+    () => {
+        $crate::Command::Prepare(_)
+            | $crate::Command::Decide { .. }
+            | $crate::Command::Resolve { .. }
+            | $crate::Command::Forget { .. }
+    };
+}
+pub(crate) use commands;
+
+/// As [`Command::is_of_clients`].
+pub(crate) const fn is_of_clients(command: &Command) -> bool {
+    matches!(command, Command::Prepare(_))
+}
+
+/// As [`Command::each_use`].
+pub(crate) fn each_use<E>(command: &Command, visit: Visit<'_, E>) -> Result<(), E> {
+    match command {
+        Command::Prepare(prepare) => {
+            for read in &prepare.reads {
+                visit(KeyUse::Read(&KeyRange::single(read.key.clone())))?;
+            }
+            for (key, write) in &prepare.writes {
+                visit(KeyUse::Write(&KeyRange::single(key.clone())))?;
+                if let IntentWrite::Put { lease, .. } = write {
+                    attach(*lease, visit)?;
+                }
+            }
+            Ok(())
+        }
+        // Commands of nodes.
+        Command::Decide { .. } | Command::Resolve { .. } | Command::Forget { .. } => Ok(()),
+        _ => unreachable!("the caller passes only commands of cross-group transactions"),
+    }
+}
 
 /// The id of a cross-group transaction, drawn at random by its coordinator.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

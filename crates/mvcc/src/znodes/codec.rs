@@ -1,13 +1,72 @@
 //! Encodes and decodes the commands of clients of the tree.
 
-use super::decode::read_all;
-use super::{attach_tag, change_tag, identity_tag, request_tag};
-use crate::{AttachKind, LeaseId, SessionAttach, SweptZnode, TreeBatch, TreeRequest};
+use crate::codec::{command_tag, read_all};
+use crate::{AttachKind, Command, LeaseId, SessionAttach, SweptZnode, TreeBatch, TreeRequest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_tree::{AclEntry, Change, Create, Identity, Import, Kind, Znode};
 
-pub(super) fn write_attaches(writer: &mut Writer, attaches: &[SessionAttach]) {
+/// What a connection does with a session.
+mod attach_tag {
+    pub(super) const BEGIN: u8 = 1;
+    pub(super) const TAKE_OVER: u8 = 2;
+}
+
+/// Who a client of the tree is.
+mod identity_tag {
+    pub(super) const V4: u8 = 1;
+    pub(super) const V6: u8 = 2;
+    pub(super) const DIGEST: u8 = 3;
+    pub(super) const CERTIFICATE: u8 = 4;
+    pub(super) const SUPER: u8 = 5;
+}
+
+/// The requests of a client of the tree.
+mod request_tag {
+    pub(super) const ONE: u8 = 1;
+    pub(super) const ALL: u8 = 2;
+}
+
+/// The changes of the tree.
+mod change_tag {
+    pub(super) const CREATE: u8 = 1;
+    pub(super) const DELETE: u8 = 2;
+    pub(super) const SET_DATA: u8 = 3;
+    pub(super) const SET_ACL: u8 = 4;
+    pub(super) const CHECK: u8 = 5;
+}
+
+/// Writes a command of the tree, beginning with its tag.
+pub(crate) fn write_command(writer: &mut Writer, command: &Command) {
+    match command {
+        Command::FoundTree { time_ms } => {
+            writer.u8(command_tag::FOUND_TREE).signed(*time_ms);
+        }
+        Command::AttachSessions(attaches) => {
+            write_attaches(writer.u8(command_tag::ATTACH_SESSIONS), attaches);
+        }
+        Command::ImportTree(all) => write_imports(writer.u8(command_tag::IMPORT_TREE), all),
+        Command::SweepTree(found) => write_swept(writer.u8(command_tag::SWEEP_TREE), found),
+        Command::Tree(batch) => write_batch(writer.u8(command_tag::TREE), batch),
+        _ => unreachable!("the caller passes only commands of the tree"),
+    }
+}
+
+/// Reads the fields of the command of the tree that has this tag.
+pub(crate) fn read_command(tag: u8, reader: &mut Reader) -> Result<Command, DecodeError> {
+    Ok(match tag {
+        command_tag::FOUND_TREE => Command::FoundTree { time_ms: reader.signed()? },
+        command_tag::ATTACH_SESSIONS => {
+            Command::AttachSessions(read_all(reader, "sessions", read_attach)?)
+        }
+        command_tag::IMPORT_TREE => Command::ImportTree(read_all(reader, "znodes", read_import)?),
+        command_tag::SWEEP_TREE => Command::SweepTree(read_all(reader, "znodes", read_swept)?),
+        command_tag::TREE => Command::Tree(read_batch(reader)?),
+        other => return Err(DecodeError::UnknownTag("command", other.into())),
+    })
+}
+
+fn write_attaches(writer: &mut Writer, attaches: &[SessionAttach]) {
     writer.varint(attaches.len() as u64);
     for attach in attaches {
         writer.signed(attach.session.0).raw(&attach.password);
@@ -22,7 +81,7 @@ pub(super) fn write_attaches(writer: &mut Writer, attaches: &[SessionAttach]) {
     }
 }
 
-pub(super) fn read_attach(reader: &mut Reader) -> Result<SessionAttach, DecodeError> {
+fn read_attach(reader: &mut Reader) -> Result<SessionAttach, DecodeError> {
     let session = LeaseId(reader.signed()?);
     let password = reader.take(16)?.as_ref().try_into().expect("16 bytes were taken");
     let kind = match reader.u8()? {
@@ -33,18 +92,18 @@ pub(super) fn read_attach(reader: &mut Reader) -> Result<SessionAttach, DecodeEr
     Ok(SessionAttach { session, password, kind })
 }
 
-pub(super) fn write_swept(writer: &mut Writer, found: &[SweptZnode]) {
+fn write_swept(writer: &mut Writer, found: &[SweptZnode]) {
     writer.varint(found.len() as u64);
     for znode in found {
         writer.string(&znode.path).signed(znode.modified);
     }
 }
 
-pub(super) fn read_swept(reader: &mut Reader) -> Result<SweptZnode, DecodeError> {
+fn read_swept(reader: &mut Reader) -> Result<SweptZnode, DecodeError> {
     Ok(SweptZnode { path: reader.string()?, modified: reader.signed()? })
 }
 
-pub(super) fn write_imports(writer: &mut Writer, imports: &[Import]) {
+fn write_imports(writer: &mut Writer, imports: &[Import]) {
     writer.varint(imports.len() as u64);
     for import in imports {
         writer.string(&import.path).bool(import.znode.is_some());
@@ -54,7 +113,7 @@ pub(super) fn write_imports(writer: &mut Writer, imports: &[Import]) {
     }
 }
 
-pub(super) fn read_import(reader: &mut Reader) -> Result<Import, DecodeError> {
+fn read_import(reader: &mut Reader) -> Result<Import, DecodeError> {
     let path = reader.string()?;
     let znode = match reader.bool()? {
         true => Some((Znode::decode(reader.bytes()?)?, reader.bytes()?)),
@@ -63,7 +122,7 @@ pub(super) fn read_import(reader: &mut Reader) -> Result<Import, DecodeError> {
     Ok(Import { path, znode })
 }
 
-pub(super) fn write_batch(writer: &mut Writer, batch: &TreeBatch) {
+fn write_batch(writer: &mut Writer, batch: &TreeBatch) {
     writer.signed(batch.session.0).varint(batch.attachment).varint(batch.number);
     writer.signed(batch.time_ms).varint(batch.identities.len() as u64);
     for identity in &batch.identities {
@@ -81,7 +140,7 @@ pub(super) fn write_batch(writer: &mut Writer, batch: &TreeBatch) {
     }
 }
 
-pub(super) fn read_batch(reader: &mut Reader) -> Result<TreeBatch, DecodeError> {
+fn read_batch(reader: &mut Reader) -> Result<TreeBatch, DecodeError> {
     Ok(TreeBatch {
         session: LeaseId(reader.signed()?),
         attachment: reader.varint()?,

@@ -4,7 +4,7 @@
 //! - Changes are complete from some revision on, and in order.
 //! - A batch is answered at most once, with what the copy did that took effect.
 
-use crate::child_names::ChildNames;
+use super::child_names::ChildNames;
 use crate::{LeaseId, Revision, TreeAnswer};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -32,7 +32,7 @@ pub struct TreeChange {
 }
 
 impl TreeChange {
-    pub(crate) fn new(revision: Revision, occurrence: Occurrence) -> Self {
+    pub(super) fn new(revision: Revision, occurrence: Occurrence) -> Self {
         let Occurrence { path, happened, readers, parent_readers } = occurrence;
         Self { revision, path, happened, readers, parent_readers }
     }
@@ -108,7 +108,7 @@ impl fmt::Debug for TreeClients {
 }
 
 impl TreeClients {
-    pub(crate) fn new(revision: Revision, attachments: BTreeMap<LeaseId, u64>) -> Self {
+    pub(super) fn new(revision: Revision, attachments: BTreeMap<LeaseId, u64>) -> Self {
         Self(Mutex::new(Known {
             attachments,
             complete_after: revision,
@@ -126,7 +126,7 @@ impl TreeClients {
 
     /// All sessions of the cluster.
     #[must_use]
-    pub(crate) fn sessions(&self) -> Vec<LeaseId> {
+    pub(super) fn sessions(&self) -> Vec<LeaseId> {
         self.lock().attachments.keys().copied().collect()
     }
 
@@ -195,12 +195,12 @@ impl TreeClients {
         self.lock().awaited(session, number)?.outcome.take()
     }
 
-    pub(crate) fn marks(&self, session: LeaseId, number: BatchNumber) -> Arc<[TreeMark]> {
+    pub(super) fn marks(&self, session: LeaseId, number: BatchNumber) -> Arc<[TreeMark]> {
         let marks = self.lock().awaited(session, number).map(|it| Arc::clone(&it.marks));
         marks.unwrap_or_else(|| Arc::new([]))
     }
 
-    pub(crate) fn answer(
+    pub(super) fn answer(
         &self,
         session: LeaseId,
         number: BatchNumber,
@@ -212,7 +212,7 @@ impl TreeClients {
     }
 
     /// Notes which attachment has a session now; `None` if it has ended.
-    pub(crate) fn session_changed(&self, session: LeaseId, attachment: Option<u64>) {
+    pub(super) fn session_changed(&self, session: LeaseId, attachment: Option<u64>) {
         let mut known = self.lock();
         match attachment {
             Some(attachment) => known.attachments.insert(session, attachment),
@@ -227,7 +227,7 @@ impl TreeClients {
 
     /// Adds the changes of an entry that is committed. Returns the znodes whose children should be
     /// [kept](Self::keep_children).
-    pub(crate) fn push(&self, changes: Vec<TreeChange>) -> BTreeSet<String> {
+    pub(super) fn push(&self, changes: Vec<TreeChange>) -> BTreeSet<String> {
         let Some(newest) = changes.first().map(|change| change.revision) else {
             return BTreeSet::new();
         };
@@ -246,12 +246,12 @@ impl TreeClients {
     }
 
     /// Keeps the names of the children of a znode, as of the newest state.
-    pub(crate) fn keep_children(&self, parent: String, names: Vec<String>, at: Revision) {
+    pub(super) fn keep_children(&self, parent: String, names: Vec<String>, at: Revision) {
         self.lock().child_names.keep(parent, names, at);
     }
 
     /// The names of the children of a znode at a revision, if they are kept.
-    pub(crate) fn children(&self, parent: &str, revision: Revision) -> Option<Vec<String>> {
+    pub(super) fn children(&self, parent: &str, revision: Revision) -> Option<Vec<String>> {
         self.lock().child_names.at(parent, revision)
     }
 }

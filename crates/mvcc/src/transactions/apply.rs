@@ -5,21 +5,43 @@
 //!   decided one lists none.
 //! - A commit writes its keys as puts and deletes do: as one revision, in key order.
 
-use super::KeySpace;
-use super::apply::Outcome;
-use super::draft::Draft;
-use crate::layout::Intent;
+use crate::keyspace::{Draft, Outcome};
 use crate::{
-    Fatal, Fate, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeySpaceFault, LeaseId, Prepare,
-    ReadCheck, Refusal, Reply, Revision, TransactionId, TransactionRecord, TransactionState,
+    Command, Fatal, Fate, Intent, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeySpace, KeySpaceFault,
+    LeaseId, Prepare, ReadCheck, Refusal, Reply, Revision, TransactionId, TransactionRecord,
+    TransactionState,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
 impl KeySpace {
+    /// Drafts a command of cross-group transactions.
+    pub(crate) fn carry_out_transaction(
+        &self,
+        command: &Command,
+        draft: &mut Draft<'_>,
+    ) -> Outcome<Reply> {
+        match command {
+            Command::Prepare(prepare) => self.prepare(draft, prepare),
+            Command::Decide { transaction, fate, primary, participants, expires } => {
+                let poison = TransactionRecord {
+                    state: TransactionState::Aborted,
+                    primary: *primary,
+                    participants: participants.clone(),
+                    expires: *expires,
+                    keys: Vec::new(),
+                };
+                Self::decide(draft, *transaction, *fate, &poison)
+            }
+            Command::Resolve { transaction, fate } => Self::resolve(draft, *transaction, *fate),
+            Command::Forget { transaction } => Self::forget(draft, *transaction),
+            _ => unreachable!("the caller passes only commands of cross-group transactions"),
+        }
+    }
+
     /// Checks the transaction, then writes its intents and its record. `docs/mvcc.md` has the order
     /// of the checks.
-    pub(super) fn prepare(&self, draft: &mut Draft<'_>, prepare: &Prepare) -> Outcome<Reply> {
+    fn prepare(&self, draft: &mut Draft<'_>, prepare: &Prepare) -> Outcome<Reply> {
         if let Some(record) = draft.transaction(prepare.transaction)? {
             return Err(known(prepare.transaction, &record).into());
         }
@@ -45,7 +67,7 @@ impl KeySpace {
 
     /// Decides a transaction; the first decision stands. `poison` is the record that an abort
     /// leaves if there is none.
-    pub(super) fn decide(
+    fn decide(
         draft: &mut Draft<'_>,
         transaction: TransactionId,
         fate: Fate,
@@ -78,11 +100,7 @@ impl KeySpace {
         }
     }
 
-    pub(super) fn resolve(
-        draft: &mut Draft<'_>,
-        transaction: TransactionId,
-        fate: Fate,
-    ) -> Outcome<Reply> {
+    fn resolve(draft: &mut Draft<'_>, transaction: TransactionId, fate: Fate) -> Outcome<Reply> {
         match draft.transaction(transaction)? {
             Some(TransactionRecord { state: TransactionState::Prepared, keys, .. }) => {
                 carry_out(draft, transaction, &keys, fate)?;
@@ -94,7 +112,7 @@ impl KeySpace {
         }
     }
 
-    pub(super) fn forget(draft: &mut Draft<'_>, transaction: TransactionId) -> Outcome<Reply> {
+    fn forget(draft: &mut Draft<'_>, transaction: TransactionId) -> Outcome<Reply> {
         match draft.transaction(transaction)? {
             Some(record) if record.state == TransactionState::Prepared => {
                 return Err(known(transaction, &record).into());
@@ -103,14 +121,6 @@ impl KeySpace {
             None => {}
         }
         Ok(Reply::Forgotten)
-    }
-
-    pub(super) fn reserve_timestamps(draft: &mut Draft<'_>, through_ms: u64) -> Outcome<Reply> {
-        let from_ms = draft.reserved_ms()?;
-        if through_ms > from_ms {
-            draft.reserve_ms(through_ms);
-        }
-        Ok(Reply::TimestampsReserved { from_ms, through_ms: through_ms.max(from_ms) })
     }
 }
 

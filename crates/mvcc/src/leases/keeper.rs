@@ -9,9 +9,9 @@
 //! - The keeper answers only while its own epoch is in force, and its leadership is the one that
 //!   claimed it.
 
-use super::{LeaseQuestion, LeaseTime, RenewAll, Renewals};
 use crate::{
-    Applied, Command, Fatal, KeySpaceFault, LeaseId, Lessor, Reader, Renewal, Reply, TAKE_OVER_MAX,
+    Applied, Command, Fatal, KeySpaceFault, LeaseId, LeaseQuestion, LeaseTime, Lessor, Reader,
+    RenewAll, Renewal, Renewals, Reply, TAKE_OVER_MAX,
 };
 use bytes::Bytes;
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl LeaseKeeper {
     }
 
     /// Whether a command of the keeper is in flight.
-    pub(super) fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.in_flight.is_some()
     }
 

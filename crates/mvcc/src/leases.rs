@@ -1,0 +1,25 @@
+//! Leases: keys that are deleted unless their owner renews them in time.
+//!
+//! That a lease exists, and which keys are attached to it, is replicated (`apply.rs`). Only the
+//! leader knows how long it still lasts: `lessor.rs` tracks the time and proposes expiries, and
+//! `keeper.rs` runs the lessor while its store leads.
+
+mod apply;
+mod codec;
+mod command;
+mod keeper;
+mod layout;
+mod lessor;
+mod read;
+mod reference_model;
+
+pub(crate) use apply::LeaseChanges;
+pub(crate) use codec::{read_command, write_command};
+pub use command::LeaseEnd;
+pub(crate) use command::{commands, each_use, is_of_clients};
+pub use keeper::LeaseKeeper;
+pub(crate) use layout::{KINDS, LeaseRecord};
+pub use lessor::{EXPIRE_BATCH_MAX, Lessor, Remaining, Renewal, TAKE_OVER_MAX};
+pub use read::LeaseInfo;
+pub(crate) use read::read_leases;
+pub(crate) use reference_model::LeaseModel;
