@@ -1,4 +1,4 @@
-//! Which keys a command uses, and how. Whoever decides on rights needs nothing else of it.
+//! Which keys a command uses, and how. A check of rights needs nothing else from a command.
 
 use crate::{
     Command, Delete, KeyRange, LeaseId, Put, Range, Txn, TxnOperation, leases, transactions, znodes,

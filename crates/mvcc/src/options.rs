@@ -94,7 +94,7 @@ pub enum KeySpaceFault {
     RepeatBatch,
     /// Batches of connections that have lost their session are carried out.
     IgnoreAttachment,
-    /// Every eighth change of the tree is not reported to those who watch it.
+    /// Every eighth change of the tree is not reported to its watches.
     MissTreeChange,
     /// After a snapshot, watches of the tree miss the changes that it contains.
     HideLostChanges,

@@ -41,7 +41,7 @@ pub struct KeySet {
 
 impl KeySet {
     /// Whether every key of `range` is in the set. A range of no keys is in it if one of its bounds
-    /// would be: whoever asks for it must not learn more than that.
+    /// would be: the client that asks for it must not learn more than that.
     #[must_use]
     pub fn contains(&self, range: &KeyRange) -> bool {
         let (start, end) = bounds(range);

@@ -11,7 +11,7 @@
 //!   revision.
 //! - A slow watch costs a cursor, not a queue: events are gathered only when its client takes them.
 //! - A progress message means that everything up to its revision was sent.
-//! - A watch that needs compacted events is cancelled, and its client is told why.
+//! - A watch that needs compacted events is cancelled, with a message that gives the reason.
 
 mod message;
 mod stream;

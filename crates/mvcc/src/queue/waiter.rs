@@ -31,7 +31,7 @@ pub enum QueueFault {
     WakeOnAnyDeletion,
 }
 
-/// Follows one claim. The host checks the claim, reports deletions, and checks again when told to.
+/// Follows one claim. The host checks the claim, reports deletions, and checks again on request.
 #[derive(Clone, Debug)]
 pub struct Waiter {
     lock: LockName,

@@ -21,7 +21,7 @@ impl Reader {
     /// resume anywhere as long as the same reader is kept.
     ///
     /// # Panics
-    /// If the reader shows only some keys: whoever may not read everything must be refused before.
+    /// If the reader shows only some keys: the caller must refuse users who may not read everything.
     pub fn export_chunk(&self, after: Option<&Bytes>, bytes_max: usize) -> Result<Exported, Fatal> {
         assert!(self.check_all_shown().is_ok(), "only who may read everything may export it");
         let mut chunk = SnapshotChunk {

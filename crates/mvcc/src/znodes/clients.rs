@@ -25,9 +25,9 @@ pub struct TreeChange {
     pub path: String,
     /// What happened.
     pub happened: Happened,
-    /// Who may know.
+    /// The clients that may see the change.
     pub readers: Readers,
-    /// Who may know that the parent has other children.
+    /// The clients that may see that the parent's children changed.
     pub parent_readers: Readers,
 }
 
@@ -150,7 +150,7 @@ impl TreeClients {
     }
 
     /// Notes that a connection of this node has a session, and returns whether that is still so. From now on,
-    /// [`TreeClients::take_lost`] tells when it has not any more.
+    /// [`TreeClients::take_lost`] reports when the connection loses it.
     #[must_use]
     pub fn connect(&self, session: LeaseId, attachment: u64) -> bool {
         let mut known = self.lock();

@@ -40,7 +40,7 @@ fn ready() -> TimestampOracle {
 }
 
 #[test]
-fn nobody_who_does_not_ask_costs_an_entry() {
+fn no_entry_is_proposed_without_requests() {
     let mut keeper = leading();
     assert_eq!((keeper.poll(at(0)), keeper.next_timeout()), (None, Instant::NEVER));
     let mut keeper = ready();
@@ -123,7 +123,7 @@ fn nothing_outlives_its_tenure_or_its_state() {
 }
 
 #[test]
-fn a_reservation_of_somebody_else_ends_the_window() {
+fn a_reservation_of_another_store_ends_the_window() {
     let mut keeper = ready();
     assert!(keeper.draw(at(10)).is_some());
     keeper.applied(at(11), &reserved(3000, 6000), false);
