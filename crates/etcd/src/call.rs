@@ -15,10 +15,11 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-/// See the module's documentation. Clones are the same request.
+/// One request to a service, with the rights of its user. Clones are the same request.
 #[derive(Clone)]
-pub(crate) struct Call {
-    pub(crate) access: Access,
+pub struct Call {
+    /// The cluster as the user may use it.
+    pub access: Access,
     shared: Arc<Shared>,
 }
 
@@ -59,7 +60,7 @@ impl Call {
     }
 
     /// The local state as of now, as far as the user may read it.
-    pub(crate) async fn reader(&self) -> Result<Reader, Status> {
+    pub async fn reader(&self) -> Result<Reader, Status> {
         self.access.reader().await.map_err(failure)
     }
 
@@ -99,18 +100,18 @@ impl Call {
     }
 
     /// The same as far as this member knows, for what must work without the others.
-    pub(crate) async fn require_known_root(&self) -> Result<(), Status> {
+    pub async fn require_known_root(&self) -> Result<(), Status> {
         self.access.require_known_root().await.map_err(failure)
     }
 
     /// Refuses everybody but administrators.
-    pub(crate) async fn require_root(&self) -> Result<(), Status> {
+    pub async fn require_root(&self) -> Result<(), Status> {
         self.access.require_root().await.map_err(failure)
     }
 
     /// Proposes a command, and returns the reply with the revision after it. A command that an
     /// intent blocked had no effect, so it is proposed again once the intent is resolved.
-    pub(crate) async fn propose(&self, command: Command) -> Result<(Reply, Revision), Status> {
+    pub async fn propose(&self, command: Command) -> Result<(Reply, Revision), Status> {
         let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
         loop {
             let applied = self.access.propose(&command).await.map_err(failure)?;
@@ -124,7 +125,7 @@ impl Call {
 
     /// Reads like [`Call::read`], but linearizably, and returns the revision that was read.
     /// Repeats the read until no intent blocks it.
-    pub(crate) async fn read_newest<T: Send + 'static, R: Send + 'static>(
+    pub async fn read_newest<T: Send + 'static, R: Send + 'static>(
         &self,
         small: bool,
         request: R,
@@ -182,7 +183,7 @@ impl Call {
     }
 
     /// Waits until the local state is recent enough for a linearizable read.
-    pub(crate) async fn linearize(&self) -> Result<(), Status> {
+    pub async fn linearize(&self) -> Result<(), Status> {
         self.access.linearize().await.map_err(failure)
     }
 

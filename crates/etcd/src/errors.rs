@@ -12,7 +12,7 @@ pub use texts::*;
 
 use synod_backend::{Failure, Refused};
 use synod_mvcc::{Fatal, ReadError, Refusal};
-use tonic::metadata::MetadataValue;
+use synod_port::grpc::status;
 use tonic::{Code, Status};
 
 /// The metadata key of an error's outcome, and its two values.
@@ -53,13 +53,6 @@ pub fn blocked_by_intent() -> Status {
     status(code, text, true)
 }
 
-/// A job ends because its user is no administrator any more. It may have had its effect just before.
-#[must_use]
-pub fn withdrawn_from_job(refusal: Failure) -> Status {
-    let refusal = failure(refusal);
-    status(refusal.code(), refusal.message(), false)
-}
-
 /// Converts the error of a read.
 #[must_use]
 pub fn read_error(error: ReadError) -> Status {
@@ -98,13 +91,6 @@ pub fn no_leader_yet() -> Status {
     let text = "synod: this member has just started and knows no leader yet; try again, or ask \
                 another member";
     status(Code::Unavailable, text, true)
-}
-
-fn status(code: Code, text: &str, certain: bool) -> Status {
-    let mut status = Status::new(code, text);
-    let outcome = if certain { OUTCOME_REFUSED } else { OUTCOME_UNKNOWN };
-    status.metadata_mut().insert(OUTCOME_KEY, MetadataValue::from_static(outcome));
-    status
 }
 
 #[cfg(test)]

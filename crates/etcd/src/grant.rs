@@ -8,15 +8,18 @@ use synod_mvcc::{Command, LeaseId, Refusal, Reply, Revision};
 use tonic::Status;
 
 /// A lease that was granted.
-pub(crate) struct Granted {
-    pub(crate) lease: LeaseId,
-    pub(crate) ttl_seconds: i64,
-    pub(crate) revision: Revision,
+pub struct Granted {
+    /// Its id.
+    pub lease: LeaseId,
+    /// Its time to live, which may be longer than the one asked for.
+    pub ttl_seconds: i64,
+    /// The revision of the key space at the grant.
+    pub revision: Revision,
 }
 
 /// Grants the lease `asked`, or one with a random id if that is [`LeaseId::NONE`]. A taken id is a
 /// certain refusal, so another attempt repeats nothing.
-pub(crate) async fn grant(
+pub async fn grant(
     base: &Call,
     asked: LeaseId,
     ttl_seconds: i64,

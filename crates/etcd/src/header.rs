@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 /// A full header: cluster, member, revision and term.
-pub(crate) fn at(base: &Call, revision: Revision) -> ResponseHeader {
+pub fn at(base: &Call, revision: Revision) -> ResponseHeader {
     let identity = base.access.identity();
     ResponseHeader {
         cluster_id: identity.cluster_id,
@@ -19,12 +19,12 @@ pub(crate) fn at(base: &Call, revision: Revision) -> ResponseHeader {
 }
 
 /// A full header at the local state's revision.
-pub(crate) fn now(base: &Call) -> Result<ResponseHeader, Status> {
+pub fn now(base: &Call) -> Result<ResponseHeader, Status> {
     Ok(at(base, base.revision()?))
 }
 
 /// The header of a response that is not about keys: its revision is 0.
-pub(crate) fn without_revision(base: &Call) -> ResponseHeader {
+pub fn without_revision(base: &Call) -> ResponseHeader {
     at(base, Revision(0))
 }
 

@@ -1,9 +1,10 @@
-//! The etcd v3 API: etcd's gRPC services and HTTP endpoints, over any [`synod_backend::Backend`].
+//! The etcd v3 API: etcd's gRPC services and its JSON gateway, over any [`synod_backend::AccessControl`].
 //!
-//! The services (KV, Watch, Lease, Lock, Election, Cluster, Maintenance) check requests as etcd
+//! The services (KV, Watch, Lease, Lock, Election, Auth, Cluster, Maintenance) check requests as etcd
 //! does, turn them into commands and reads of [`synod_mvcc`], and answer with etcd's fields, codes
-//! and texts. Synod's own Locks service is here, too. [`serve`] puts the services on a socket.
-//! [`proto`] has the messages; it is a separate crate, because clients need them too.
+//! and texts. [`serve_with`] puts them on a port of [`synod_port`]. Synod's own services follow the same
+//! conventions, and `synod-services` builds them on [`extension`]. [`proto`] has the messages; it is a
+//! separate crate, because clients need them too.
 //!
 //! Order, durability, leases and watches are decided in the layers below, and the rights of users in
 //! [`synod_backend::AccessControl`]. This crate knows neither Raft nor disks.
@@ -19,38 +20,30 @@
 //!
 //! # Tests
 //! `tests/` uses real sockets: with the generated clients, with the real `etcdctl`, and side by
-//! side with a real etcd server. Pure functions are tested in their modules.
+//! side with a real etcd server. They cover the whole client port, with
+//! `synod-services`. Pure functions are tested in their modules.
 
-mod admission;
 mod alarms;
-mod audit;
 mod auth;
-mod backup;
-mod broadcasts;
 mod call;
 mod cluster;
-mod cluster_version;
 mod convert;
 pub mod errors;
+pub mod extension;
+mod fast_path;
+mod gateway;
 mod grant;
 mod header;
-mod health_service;
-mod http;
 mod intents;
-mod key_spaces;
 mod kv;
 mod lease;
 pub mod limits;
 mod maintenance;
-mod metrics;
-mod oversize;
 mod queue;
 mod range_stream;
 mod server;
 mod service_base;
 mod snapshot;
-mod socket;
-mod tree;
 mod validate;
 mod version;
 mod watch;
@@ -59,10 +52,8 @@ mod watch;
 pub use synod_api as proto;
 
 pub use convert::{accounts_of_etcd, logged_write};
-pub use http::{HttpOptions, Origins, PAGES, gateway_paths};
+pub use gateway::gateway_paths;
 pub use limits::Limits;
-pub use metrics::Metrics;
-pub use server::{serve, serve_pages, serve_with};
+pub use server::{pages, serve, serve_with};
 pub use snapshot::{SnapshotError, write_snapshot};
-pub use socket::{ClientPort, DescriptorLimit, RelayedClient, relay};
 pub use version::{ETCD_VERSION, published_release};

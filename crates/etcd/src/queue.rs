@@ -1,4 +1,4 @@
-//! Locks and elections for which the server waits: etcd's two services, and Synod's own.
+//! Locks and elections for which the server waits: etcd's two services, and what Synod's own shares with them.
 //!
 //! [`LockPort`] admits requests, [`LockService`] makes, checks and withdraws claims; [`registry`] notifies waiters of deletions.
 //! The rules are those of [`synod_mvcc::Waiter`]; `docs/locks.md` explains them.
@@ -12,13 +12,11 @@ mod election;
 mod events;
 mod lock;
 mod lock_service;
-mod locks;
-mod mode;
 mod observe;
 mod registry;
 mod withdraw;
 
 pub(crate) use election::Election;
 pub(crate) use lock::Lock;
-pub(crate) use lock_service::{LockPort, LockService};
-pub(crate) use locks::Locks;
+pub use lock_service::{Grant, LockPort, LockService, Outcome, PendingClaim};
+pub use withdraw::deletion;

@@ -9,7 +9,7 @@ mod write;
 pub use write::{SnapshotError, write_snapshot};
 
 use crate::call::Call;
-use crate::errors::{panicked, read_error, snapshot_failed, snapshot_stalled, too_many_snapshots};
+use crate::errors::{read_error, snapshot_failed, snapshot_stalled, too_many_snapshots};
 use crate::limits::CONCURRENT_SNAPSHOTS_MAX;
 use crate::proto::etcdserverpb::SnapshotResponse;
 use futures::StreamExt;
@@ -22,6 +22,7 @@ use std::time::Duration;
 use synod_auth::Accounts;
 use synod_etcd_file::{Blob, Snapshot};
 use synod_mvcc::Reader;
+use synod_port::grpc::panicked;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::mpsc::{self, Sender};

@@ -83,7 +83,7 @@ pub(crate) fn lease_grant(request: &pb::LeaseGrantRequest) -> Result<(), Error> 
 }
 
 /// Checks the size of a request that is written to the log.
-pub(crate) fn size(request: &impl Message, limits: &Limits) -> Result<(), Error> {
+pub fn size(request: &impl Message, limits: &Limits) -> Result<(), Error> {
     require(request.encoded_len() <= limits.request_bytes_max, Error::TooLarge)
 }
 

@@ -29,6 +29,13 @@ pub(crate) fn of_cluster(members: &[Member]) -> String {
     format!("{major}.{minor}.0")
 }
 
+/// The page `/version`: the versions of this member, the cluster and the stored data. As the format of the data is not
+/// etcd's, the last one says what the cluster can store.
+pub(crate) fn page(members: &[Member]) -> String {
+    let cluster = of_cluster(members);
+    format!(r#"{{"etcdserver":"{ETCD_VERSION}","etcdcluster":"{cluster}","storage":"{cluster}"}}"#)
+}
+
 /// The major and the minor version.
 fn minor(version: &str) -> Option<(u32, u32)> {
     let mut parts = version.split('.').map(|part| part.parse().ok());

@@ -4,7 +4,6 @@
 //! A message is made only when there is room to send it. So a slow client costs its cursors and one
 //! response, whatever is written meanwhile. When a client disconnects, its session is dropped.
 
-use crate::audit::{GrpcCall, address_of};
 use crate::call::Call;
 use crate::convert;
 use crate::errors::{Error, failure, fatal};
@@ -22,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_auth::Denied;
 use synod_mvcc::{CancelReason, KeySet, Reader, WatchLimits, WatchMessage, WatchPoll, WatchStream};
+use synod_port::grpc::{GrpcCall, address_of};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};

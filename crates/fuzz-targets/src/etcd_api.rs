@@ -97,7 +97,7 @@ fn seed(name: &str, rest: &[u8]) -> Vec<u8> {
 
 async fn serve(listener: TcpListener) {
     let never = std::future::pending();
-    synod_etcd::serve(listener, backend().await, Limits::default(), never).await;
+    synod_services::serve(listener, backend().await, Limits::default(), never).await;
 }
 
 async fn call(socket: TcpStream, path: &str, [message, timeout]: [Bytes; 2]) -> Option<bool> {

@@ -10,7 +10,7 @@ use synod_zookeeper::wire::{
     Event, Field, Malformed, MultiRequest, MultiResponse, Operation, Request, RequestHead,
     ResponseHead, SetData, frame, read_all,
 };
-use synod_zookeeper_server::ZookeeperPorts;
+use synod_zookeeper_server::Zookeeper;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Requests of clients, and the responses that `synod import zookeeper` reads.
@@ -42,7 +42,8 @@ pub(crate) const PORT: Target = Target {
         let server = async |listener: tokio::net::TcpListener| {
             let access = AccessControl::from(backend().await);
             let (context, never) = (MemoryBackend::CONTEXT, std::future::pending());
-            ZookeeperPorts::from(listener).open().serve(access, context, never).await.unwrap();
+            let ports = Zookeeper::default().open_ports(vec![listener.into()]);
+            ports.serve(access, context, never).await.unwrap();
         };
         exchange(server, async |mut socket| {
             socket.write_all(&sent).await.ok()?;

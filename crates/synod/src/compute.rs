@@ -11,4 +11,4 @@ mod host;
 #[path = "compute/absent.rs"]
 mod host;
 
-pub(crate) use host::{ComputeEngine, ComputeServices};
+pub(crate) use host::ComputeEngine;

@@ -6,6 +6,8 @@
 //! and another when it serves.
 
 mod audit;
+mod bound;
+mod clients;
 mod directory;
 mod duration;
 mod flags;
@@ -14,10 +16,12 @@ mod listen;
 mod logging;
 mod logins;
 mod members;
+mod node_config;
 mod notify;
 mod open_files;
 mod plan;
 mod port_tls;
+mod protocols;
 mod retention;
 pub(crate) mod root_password;
 pub(crate) mod root_reset;

@@ -1,6 +1,6 @@
 //! Puts ZooKeeper's protocol on sockets.
 //!
-//! [`ZookeeperPorts`] accept clients and monitors. Each connection has a task that carries out what its [`Conversation`] asks for, and one
+//! [`Zookeeper`] serves clients and monitors on ports of `synod-port`. Each connection has a task that carries out what its [`Conversation`] asks for, and one
 //! that writes its [`Line`]. All connections of a node share one [`Hub`] (`node.rs`), whose sessions are renewed
 //! together (`renewals.rs`). What clients rely on is decided in `synod-zookeeper`.
 //!
@@ -20,4 +20,4 @@ mod sweep;
 mod user;
 mod words;
 
-pub use server::{Admits, OpenPorts, ZookeeperPorts};
+pub use server::{OpenPorts, Zookeeper};

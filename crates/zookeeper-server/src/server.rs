@@ -1,4 +1,4 @@
-//! Accepts clients and monitors, from the start of the process.
+//! Serves clients and monitors, from the start of the process.
 
 use crate::history::warn_of_history;
 use crate::host::process;
@@ -6,55 +6,35 @@ use crate::node::{Node, go_on_after};
 use crate::renewals::{close_overdue, renew_all};
 use crate::sweep::sweep;
 use crate::{admin, connection, words};
-use std::future::Future;
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_backend::{AccessControl, Context, Failure};
-use synod_tls::{ServerTls, Stream, accept_all};
+use synod_port::{Accepted, ClientPort, Frontend, Opened, Protocol};
 use synod_zookeeper::Options;
 use synod_zookeeper::monitor::Process;
 use tokio::io::AsyncReadExt;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
-use tokio_stream::StreamExt;
-use tokio_stream::wrappers::TcpListenerStream;
-use tracing::{debug, warn};
+use tokio::time::timeout;
 
-/// The pause after a connection could not be accepted, since too many are open.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// A client that sends nothing at first is none.
 pub(crate) const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Tells whether there is room for a new connection.
-pub type Admits = Arc<dyn Fn(&TcpStream) -> bool + Send + Sync>;
-
-/// The sockets of a node that ZooKeeper's clients connect to. They share their sessions, watches and counters.
-#[allow(missing_debug_implementations, reason = "a function has no description")]
-pub struct ZookeeperPorts {
-    /// Each socket, and what encrypts its connections.
-    pub listeners: Vec<(TcpListener, Option<ServerTls>)>,
+/// ZooKeeper's protocol on a node. All its ports share their sessions, watches and counters.
+#[derive(Clone, Debug)]
+pub struct Zookeeper {
     /// What the operator decided.
     pub options: Options,
     /// The directory of the node's data, for monitors.
     pub data_directory: String,
     /// Whether the node compacts history by itself. If not, it warns while history grows.
     pub compacts: bool,
-    /// Whether there is room for a new connection.
-    pub admits: Admits,
 }
 
-impl From<TcpListener> for ZookeeperPorts {
-    /// With ZooKeeper's options, without encryption, for any number of clients.
-    fn from(listener: TcpListener) -> Self {
-        Self {
-            listeners: vec![(listener, None)],
-            options: Options::default(),
-            data_directory: ".".to_owned(),
-            compacts: false,
-            admits: Arc::new(|_| true),
-        }
+impl Default for Zookeeper {
+    /// With ZooKeeper's options.
+    fn default() -> Self {
+        Self { options: Options::default(), data_directory: ".".to_owned(), compacts: false }
     }
 }
 
@@ -82,24 +62,33 @@ impl Shared {
     }
 }
 
-impl ZookeeperPorts {
-    /// Begins to accept connections.
+impl Zookeeper {
+    /// Begins to accept connections. Probes are answered at once: the other nodes may be started only after that.
     ///
     /// # Panics
     /// Outside a tokio runtime.
     #[must_use]
-    pub fn open(self) -> OpenPorts {
+    pub fn open_ports(&self, ports: Vec<ClientPort>) -> OpenPorts {
         let port = |is_encrypted| {
-            let (listener, _) = self.listeners.iter().find(|it| it.1.is_some() == is_encrypted)?;
-            Some(listener.local_addr().ok()?.port())
+            let port = ports.iter().find(|port| port.is_encrypted() == is_encrypted)?;
+            Some(port.address().ok()?.port())
         };
-        let process = process(port(false), port(true), self.data_directory);
+        let process = process(port(false), port(true), self.data_directory.clone());
         let shared = Arc::new(Shared { process, node: OnceLock::new() });
         let mut tasks = JoinSet::new();
-        for (listener, tls) in self.listeners {
-            tasks.spawn(accept(listener, tls, Arc::clone(&self.admits), Arc::clone(&shared)));
+        for port in ports {
+            tasks.spawn(serve_port(port, Arc::clone(&shared)));
         }
-        OpenPorts { shared, options: self.options, compacts: self.compacts, tasks }
+        OpenPorts { shared, options: self.options.clone(), compacts: self.compacts, tasks }
+    }
+}
+
+impl Protocol for Zookeeper {
+    fn open(&self, ports: Vec<ClientPort>) -> Opened {
+        let ports = self.open_ports(ports);
+        Box::new(|Frontend { access_control, context, closing, .. }| {
+            Box::pin(ports.serve(access_control, context, closing.signal()))
+        })
     }
 }
 
@@ -135,60 +124,20 @@ impl OpenPorts {
     }
 }
 
-async fn accept(
-    listener: TcpListener,
-    tls: Option<ServerTls>,
-    admits: Admits,
-    shared: Arc<Shared>,
-) -> Result<(), Failure> {
-    let admitted = move |accepted: &io::Result<TcpStream>| match accepted {
-        Ok(socket) if !admits(socket) => {
-            warn!(
-                "a client of ZooKeeper is refused: clients use all file descriptors that they may"
-            );
-            false
-        }
-        _ => true,
-    };
-    let mut sockets = TcpListenerStream::new(listener).filter(admitted);
-    let (mut connections, is_encrypted) = (JoinSet::new(), tls.is_some());
-    let mut begin = |stream: Stream| {
-        while connections.try_join_next().is_some() {}
-        let shared = Arc::clone(&shared);
-        connections.spawn(async move {
-            // An error of a client's socket concerns only the client.
-            if let Err(error) = dispatch(shared, stream, is_encrypted).await {
-                debug!("a client's connection ended: {error}");
-            }
-        });
-    };
-    if let Some(tls) = tls {
-        let mut streams = accept_all(sockets, tls, "ZooKeeper's clients");
-        while let Some(stream) = streams.recv().await {
-            begin(stream);
-        }
-    } else {
-        while let Some(accepted) = sockets.next().await {
-            match accepted {
-                Ok(socket) => begin(socket.into()),
-                Err(error) => {
-                    warn!("cannot accept a connection from a client: {error}");
-                    sleep(ACCEPT_RETRY_DELAY).await;
-                }
-            }
-        }
-    }
+/// Sessions outlive their connections, so these are not drained: they end with the task.
+async fn serve_port(port: ClientPort, shared: Arc<Shared>) -> Result<(), Failure> {
+    let serve = move |accepted| dispatch(Arc::clone(&shared), accepted);
+    port.accept("ZooKeeper's clients", serve, std::future::pending()).await;
     Err(Failure::Fatal("the port for ZooKeeper's clients accepts no more connections".into()))
 }
 
 /// The first four bytes tell an HTTP request, a four-letter word and the length of a frame apart.
-async fn dispatch(shared: Arc<Shared>, stream: Stream, is_encrypted: bool) -> io::Result<()> {
-    let _ = stream.socket().set_nodelay(true);
+async fn dispatch(shared: Arc<Shared>, Accepted { stream, .. }: Accepted) -> io::Result<()> {
     let mut address = stream.socket().peer_addr()?;
     address.set_ip(address.ip().to_canonical());
     let peer = connection::Peer {
         address,
-        is_encrypted,
+        is_encrypted: stream.is_encrypted(),
         certified_name: stream.certified_name().map(Arc::from),
         certified_subject: stream.certified_subject(),
     };

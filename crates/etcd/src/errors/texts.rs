@@ -5,7 +5,6 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 use synod_backend::{AlarmRefusal, BroadcastRefusal, KeySpaceRefusal, PlanRefusal};
-use synod_mvcc::SequencerError;
 use tonic::{Code, Status};
 
 /// The claim to a lock, or its session, ended while the call waited. Nothing is left of the claim.
@@ -96,50 +95,6 @@ pub fn no_leader_key() -> Status {
     status(Code::Unknown, "\"leader\" field must be provided", true)
 }
 
-/// Like [`lock_lost`], in Synod's own service.
-#[must_use]
-pub fn claim_lost() -> Status {
-    let text = "synod: the claim ended before it was granted: it was released, or its session \
-                ended; open a session if need be, and acquire again";
-    status(Code::FailedPrecondition, text, true)
-}
-
-/// An acquisition names no session.
-#[must_use]
-pub fn no_lease() -> Status {
-    let text = "synod: a lock needs a session's lease; open one with OpenSession, or grant a lease";
-    status(Code::InvalidArgument, text, true)
-}
-
-/// A semaphore has an impossible number of permits.
-#[must_use]
-pub fn bad_permits() -> Status {
-    let text = "synod: a semaphore has 1 to 1,000,000 permits, the same number in all its claims";
-    status(Code::InvalidArgument, text, true)
-}
-
-/// A lock-delay is negative or does not fit into 32 bits. The key space refuses others that are too
-/// long.
-#[must_use]
-pub fn bad_lock_delay() -> Status {
-    let text = "synod: a lock-delay must be 0 to 60 seconds";
-    status(Code::InvalidArgument, text, true)
-}
-
-/// A text is not a sequencer.
-#[must_use]
-pub fn bad_sequencer(error: &SequencerError) -> Status {
-    let text = format!("synod: not a sequencer: {error}; send the text that Acquire returned");
-    status(Code::InvalidArgument, &text, true)
-}
-
-/// The cluster cannot be upgraded to version `newest`, because of `obstacles`.
-#[must_use]
-pub fn not_upgradable(newest: u32, obstacles: &str) -> Status {
-    let text = format!("synod: the cluster cannot be upgraded to version {newest}: {obstacles}");
-    status(Code::FailedPrecondition, &text, true)
-}
-
 /// The server stops while a claim waits. `withdrawn` states whether the claim was certainly
 /// withdrawn.
 #[must_use]
@@ -184,49 +139,6 @@ pub fn snapshot_stalled(limit: Duration) -> Status {
          wait for its place; request it again, and write it to a faster disk"
     );
     status(Code::Aborted, &text, true)
-}
-
-/// The client reads its backup so slowly that the engine would keep too much history.
-#[must_use]
-pub fn backup_too_slow() -> Status {
-    let text = "synod: the backup is incomplete: its client read too slowly, and meanwhile this member \
-                cannot free the space of compacted history; repeat it on a machine with a faster \
-                connection or disk";
-    status(Code::Aborted, text, true)
-}
-
-/// A request over the size limit, in bytes. The text is that of gRPC for Go.
-#[must_use]
-pub fn oversized(found: u64, limit: u64) -> Status {
-    let text = format!("grpc: received message larger than max ({found} vs. {limit})");
-    status(Code::ResourceExhausted, &text, true)
-}
-
-/// A response that is too large to be sent, in bytes. The text is that of gRPC for Go. The request
-/// may have been carried out.
-#[must_use]
-pub fn unsendable(found: u64, limit: u64) -> Status {
-    let text = format!("grpc: trying to send message larger than max ({found} vs. {limit})");
-    status(Code::ResourceExhausted, &text, false)
-}
-
-/// The client's deadline is over. Only a client whose clock is slow receives this.
-#[must_use]
-pub fn deadline_exceeded() -> Status {
-    status(Code::DeadlineExceeded, "context deadline exceeded", false)
-}
-
-/// The request panicked in this member. It may have been carried out.
-#[must_use]
-pub fn panicked() -> Status {
-    let text = "synod: the request panicked, which is a bug; see the log of this member";
-    status(Code::Internal, text, false)
-}
-
-/// A znode of another tree cannot be taken over.
-#[must_use]
-pub fn invalid_znode(why: &str) -> Status {
-    status(Code::InvalidArgument, &format!("synod: {why}"), false)
 }
 
 /// A password is longer than bcrypt can read. The text and the code are etcd's.

@@ -20,7 +20,7 @@ use tonic::{Code, Request, Status};
 
 /// The services for locks and elections of one port.
 #[derive(Clone)]
-pub(crate) struct LockPort {
+pub struct LockPort {
     base: ServiceBase,
     registry: WaiterRegistry,
 }
@@ -33,7 +33,7 @@ impl LockPort {
     }
 
     /// See [`ServiceBase::admit`].
-    pub(crate) fn admit<T>(&self, request: Request<T>) -> Result<(LockService, T), Status> {
+    pub fn admit<T>(&self, request: Request<T>) -> Result<(LockService, T), Status> {
         let (base, request) = self.base.admit(request)?;
         Ok((LockService { base, registry: self.registry.clone() }, request))
     }
@@ -48,15 +48,16 @@ impl LockPort {
     }
 }
 
-/// One request to them.
+/// One request to the services for locks and elections.
 #[derive(Clone)]
-pub(crate) struct LockService {
-    pub(crate) base: Call,
+pub struct LockService {
+    /// The request.
+    pub base: Call,
     registry: WaiterRegistry,
 }
 
 /// A claim that exists. It is withdrawn if this is dropped while it is armed.
-pub(crate) struct PendingClaim {
+pub struct PendingClaim {
     pub(crate) lock: LockName,
     pub(crate) key: Bytes,
     pub(crate) generation: Revision,
@@ -69,16 +70,20 @@ pub(crate) struct PendingClaim {
 }
 
 /// A claim that is granted.
-pub(crate) struct Grant {
-    pub(crate) sequencer: Sequencer,
+pub struct Grant {
+    /// What its holder shows to others.
+    pub sequencer: Sequencer,
     /// The revision at which it was seen to hold.
-    pub(crate) revision: Revision,
+    pub revision: Revision,
 }
 
 /// The result of checking a claim.
-pub(crate) enum Outcome {
+pub enum Outcome {
+    /// It holds.
     Granted(Grant),
+    /// Older claims hold.
     Waits(Box<PendingClaim>),
+    /// It has ended.
     Lost,
 }
 
@@ -99,7 +104,7 @@ impl LockService {
 
     /// Makes a claim, or finds the one that this session already has. This runs to its end even if
     /// the call is cancelled, so that the claim is withdrawn then.
-    pub(crate) async fn claim(
+    pub async fn claim(
         &self,
         lock: &LockName,
         lease: LeaseId,
@@ -144,7 +149,7 @@ impl LockService {
     }
 
     /// Checks a claim once, in a state that contains it.
-    pub(crate) async fn check_once(&self, claimed: PendingClaim) -> Result<Outcome, Status> {
+    pub async fn check_once(&self, claimed: PendingClaim) -> Result<Outcome, Status> {
         let mut waiter = claimed.waiter();
         self.catch_up(claimed.revision).await?;
         let status = self.check(&claimed.cache, &mut waiter).await?;
@@ -155,10 +160,7 @@ impl LockService {
     ///
     /// # Errors
     /// If the server stops, or cannot continue.
-    pub(crate) async fn wait_until_granted(
-        &self,
-        claimed: PendingClaim,
-    ) -> Result<Option<Grant>, Status> {
+    pub async fn wait_until_granted(&self, claimed: PendingClaim) -> Result<Option<Grant>, Status> {
         match self.check_once(claimed).await? {
             Outcome::Granted(grant) => Ok(Some(grant)),
             Outcome::Lost => Ok(None),
@@ -262,7 +264,7 @@ impl LockService {
     }
 
     /// The queue of a lock, at the newest revision.
-    pub(crate) async fn queue(&self, lock: LockName) -> Result<(ClaimQueue, Revision), Status> {
+    pub async fn queue(&self, lock: LockName) -> Result<(ClaimQueue, Revision), Status> {
         self.base.read_newest(false, lock, |reader, lock| reader.queue(lock)).await
     }
 
@@ -310,7 +312,7 @@ impl PendingClaim {
     }
 
     /// Withdraws the claim if this call made it.
-    pub(crate) async fn withdraw_if_made(self) {
+    pub async fn withdraw_if_made(self) {
         match self.found {
             Some(_) => self.guard.disarm(),
             None => self.withdraw().await,

@@ -56,7 +56,7 @@ impl Drop for WithdrawGuard {
 }
 
 /// The command that deletes a claim, if the key still has this generation.
-pub(crate) fn deletion(key: Bytes, generation: Revision) -> Command {
+pub fn deletion(key: Bytes, generation: Revision) -> Command {
     let range = KeyRange::single(key);
     Command::Txn(Txn {
         compares: vec![compare_generation(range.clone(), generation)],

@@ -11,9 +11,10 @@ use synod_backend::{
     MemoryBackend, NodeMetrics, SharedAccounts, Status,
 };
 use synod_consensus::StoreId;
+use synod_etcd::Limits;
 use synod_etcd::proto::etcdserverpb as pb;
-use synod_etcd::{Limits, serve};
 use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
+use synod_services::serve;
 use tokio::net::TcpListener;
 use tokio::sync::watch::Receiver;
 use tonic::Code;

@@ -11,8 +11,9 @@ use std::time::Duration;
 use synod_api::mvccpb::KeyValue;
 use synod_backend::MemoryBackend;
 use synod_backend::{Failure, Refused, Unknown};
-use synod_etcd::{Limits, serve};
+use synod_etcd::Limits;
 use synod_etcd_file::{Accounts, Lease, Moment, SnapshotWriter};
+use synod_services::serve;
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 

@@ -14,21 +14,11 @@ impl ComputeEngine {
         Ok(Self {})
     }
 
-    /// Returns no services.
-    pub(crate) fn services(&self) -> ComputeServices {
-        ComputeServices {}
+    /// Returns `routes` unchanged.
+    pub(crate) fn add_services(&self, routes: Routes) -> Routes {
+        routes
     }
 
     /// Does nothing.
     pub(crate) async fn stop(self) {}
-}
-
-/// Placeholder for the engine's services.
-pub(crate) struct ComputeServices {}
-
-impl ComputeServices {
-    /// Returns `routes` unchanged.
-    pub(crate) fn add_to(self, routes: Routes) -> Routes {
-        routes
-    }
 }

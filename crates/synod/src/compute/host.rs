@@ -31,10 +31,9 @@ impl ComputeEngine {
         Ok(Self { engine })
     }
 
-    /// Returns the services for the client port.
-    pub(crate) fn services(&self) -> ComputeServices {
-        let compute = self.engine.service();
-        ComputeServices { add: Box::new(move |routes| routes.add_service(compute)) }
+    /// Adds the services for clients to the routes of a client port.
+    pub(crate) fn add_services(&self, routes: Routes) -> Routes {
+        routes.add_service(self.engine.service())
     }
 
     /// Stops the engine and its jobs.
@@ -42,17 +41,5 @@ impl ComputeEngine {
         if tokio::task::spawn_blocking(move || self.engine.stop()).await.is_err() {
             warn!("the compute engine panicked while it stopped");
         }
-    }
-}
-
-/// Services of the engine for clients.
-pub(crate) struct ComputeServices {
-    add: Box<dyn FnOnce(Routes) -> Routes + Send>,
-}
-
-impl ComputeServices {
-    /// Adds the services to the routes of a client listener.
-    pub(crate) fn add_to(self, routes: Routes) -> Routes {
-        (self.add)(routes)
     }
 }

@@ -3,8 +3,8 @@
 use super::LogLevel;
 use super::duration::parse_duration;
 use super::logins::LoginFlags;
+use super::protocols::ProtocolFlags;
 use super::tls::TlsFlags;
-use super::zookeeper::ZookeeperFlags;
 use crate::exit::EXIT_CODES;
 use clap::{Args, ValueEnum};
 use std::num::ParseIntError;
@@ -78,9 +78,8 @@ pub(crate) struct StartFlags {
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) listen_metrics_urls: Vec<String>,
 
-    /// URLs to serve ZooKeeper's protocol on
-    #[arg(long, value_delimiter = ',', value_name = "URLS")]
-    pub(crate) listen_zookeeper_urls: Vec<String>,
+    #[command(flatten)]
+    pub(crate) protocols: ProtocolFlags,
 
     /// Host on which to serve the key spaces of `synod keyspace` [default: that of --listen-client-urls]. For several
     /// nodes on one machine, which cannot share the port of a key space
@@ -197,9 +196,6 @@ pub(crate) struct StartFlags {
 
     #[command(flatten)]
     pub(crate) logins: LoginFlags,
-
-    #[command(flatten)]
-    pub(crate) zookeeper: ZookeeperFlags,
 
     /// Allow http:// URLs beyond loopback, without encryption or authentication: anyone who can
     /// connect can read and write all data

@@ -1,16 +1,18 @@
 //! Serves each key space of a team on a port of its own, as long as the key space exists. If other members store it, its
 //! clients are passed on to them.
 
+use super::bound::to_tokio;
 use super::listen::listen;
-use super::serve::{to_tokio, wait_until_closing};
+use super::plan::Plan;
 use super::url::{HostPort, Scheme};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_backend::{AccessControl, Audit, LoginOptions, TokenKind};
+use synod_backend::{AccessControl, Audit, Context, LoginOptions, TokenKind};
 use synod_consensus::{GroupId, StoreId};
-use synod_etcd::{ClientPort, DescriptorLimit, HttpOptions, Limits, Origins, RelayedClient};
+use synod_etcd::Limits;
 use synod_node::{Introduction, KeySpacePort, KeySpaceRelay, NodeHandle};
+use synod_port::{ClientPort, DescriptorLimit, Frontend, Origins, RelayedClient};
 use synod_tls::{ServerTls, Stream};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -27,14 +29,33 @@ const RELAYED_WAITING_MAX: usize = 64;
 /// What all ports of key spaces have in common.
 pub(super) struct KeySpaceOptions {
     /// Where to listen; only scheme and host count.
-    pub(super) addresses: Vec<HostPort>,
+    addresses: Vec<HostPort>,
     /// For `https` addresses.
-    pub(super) tls: Option<ServerTls>,
-    pub(super) limits: Limits,
-    pub(super) logins: LoginOptions,
-    pub(super) cors: Vec<String>,
-    pub(super) audit: Audit,
-    pub(super) descriptors: DescriptorLimit,
+    tls: Option<ServerTls>,
+    limits: Limits,
+    logins: LoginOptions,
+    origins: Origins,
+    audit: Audit,
+    descriptors: DescriptorLimit,
+}
+
+impl KeySpaceOptions {
+    pub(super) fn new(
+        plan: &Plan,
+        tls: Option<ServerTls>,
+        audit: Audit,
+        descriptors: DescriptorLimit,
+    ) -> Self {
+        Self {
+            addresses: plan.listen_key_spaces.clone(),
+            tls,
+            limits: plan.limits.clone(),
+            logins: plan.logins.clone(),
+            origins: Origins::of(&plan.cors),
+            audit,
+            descriptors,
+        }
+    }
 }
 
 /// The open port of a key space, on each address.
@@ -194,14 +215,12 @@ impl Ports {
                 for (listener, tls) in own {
                     let port = ClientPort::new(listener, tls);
                     let port = port.with_descriptors(self.options.descriptors);
-                    let (relay, shutdown) = (relay.clone(), wait_until_closing(closing.clone()));
-                    self.servers.spawn(async move {
-                        let connect = |address, certified_name| {
-                            let relay = relay.clone();
-                            async move { relay.connect(address, certified_name).await }
-                        };
-                        synod_etcd::relay(port, connect, shutdown).await;
-                    });
+                    let relay = relay.clone();
+                    let connect = move |address, certified_name| {
+                        let relay = relay.clone();
+                        async move { relay.connect(address, certified_name).await }
+                    };
+                    self.servers.spawn(synod_port::relay(port, connect, closing.clone().into()));
                 }
             }
         }
@@ -224,21 +243,20 @@ impl Ports {
         let (group, logins) = (port.group(), LoginOptions { tokens, ..options.logins.clone() });
         let audit = options.audit.of_key_space(port.name());
         let access_control = AccessControl::new(Arc::new(port), logins, audit);
+        let frontend = Frontend {
+            context: Context::new(group),
+            origins: options.origins.clone(),
+            ..Frontend::new(access_control, closing.clone().into())
+        };
         let mut clients = Some(clients);
         for (listener, tls) in listeners {
             let port = ClientPort::new(listener, tls).with_descriptors(options.descriptors);
             let port = match clients.take() {
-                Some(clients) => port.serving(group).with_relayed(clients),
-                None => port.serving(group),
+                Some(clients) => port.with_relayed(clients),
+                None => port,
             };
-            let http =
-                HttpOptions { origins: Origins::of(&options.cors), ..HttpOptions::default() };
-            let (access_control, limits) = (access_control.clone(), options.limits.clone());
-            let shutdown = wait_until_closing(closing.clone());
-            self.servers.spawn(async move {
-                let extend = |routes| routes;
-                synod_etcd::serve_with(port, access_control, limits, http, extend, shutdown).await;
-            });
+            let (frontend, limits) = (frontend.clone(), options.limits.clone());
+            self.servers.spawn(synod_services::serve_with(port, frontend, limits, |routes| routes));
         }
     }
 }

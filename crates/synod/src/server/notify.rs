@@ -1,12 +1,19 @@
-//! Tells systemd that a node serves, for services with `Type=notify`, as etcd does.
+//! Tells the parent process the state of a node: on stdout, and to systemd for services with `Type=notify`, as etcd does.
 
 use std::ffi::OsStr;
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use tracing::warn;
 
 /// The variable with the socket that waits for the message (`sd_notify(3)`).
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
+
+/// Prints a line for the parent process. Errors are ignored, because stdout may be closed.
+pub(super) fn print_state(what: &str, client: &[String], peer: &[String]) {
+    let mut out = io::stdout();
+    let line = format!("{what} client={} peer={}\n", client.join(","), peer.join(","));
+    let _ = out.write_all(line.as_bytes()).and_then(|()| out.flush());
+}
 
 /// Tells the service manager, if there is one, that the node is ready.
 pub(super) fn notify_ready() {

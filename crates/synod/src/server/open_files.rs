@@ -2,7 +2,7 @@
 //! counts as one.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use synod_etcd::DescriptorLimit;
+use synod_port::DescriptorLimit;
 use synod_storage::OPEN_FILES_DEFAULT;
 
 /// A node needs some forty files when it is idle, and as many again when it merges those of its
@@ -26,7 +26,8 @@ impl OpenFiles {
         Self::of_limit(raise_open_files())
     }
 
-    fn of_limit(limit: usize) -> Result<Self, String> {
+    /// Divides `limit` files.
+    pub(super) fn of_limit(limit: usize) -> Result<Self, String> {
         if limit < OPEN_FILES_MIN {
             return Err(format!(
                 "this process may open only {limit} files, and a node needs {OPEN_FILES_MIN}: raise \

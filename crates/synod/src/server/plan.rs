@@ -2,6 +2,7 @@
 
 use super::flags::{ClusterState, StartFlags};
 use super::members::{contradictions, unadvertised};
+use super::protocols::{NodeSettings, Offer};
 use super::retention::parse_retention;
 use super::timing::Timing;
 use super::tls::{TlsPlan, Urls};
@@ -27,8 +28,8 @@ pub(crate) struct Plan {
     pub(crate) listen_client_http: Vec<HostPort>,
     /// Additional listeners for `/metrics` and `/health`.
     pub(crate) listen_metrics: Vec<HostPort>,
-    /// Listeners for clients of ZooKeeper.
-    pub(crate) listen_zookeeper: Vec<HostPort>,
+    /// The protocols that are served on ports of their own.
+    pub(super) protocols: Vec<Offer<HostPort>>,
     /// Where to serve the key spaces of teams; the ports do not count.
     pub(crate) listen_key_spaces: Vec<HostPort>,
     /// The host of these, if it is another one than that of the other client ports.
@@ -36,7 +37,6 @@ pub(crate) struct Plan {
     pub(crate) place: PlaceSettings,
     pub(crate) repair_after: Duration,
     pub(crate) relay_policy: Policy,
-    pub(crate) zookeeper: synod_zookeeper::Options,
     /// Origins of web pages that may send requests to the client port.
     pub(crate) cors: Vec<String>,
     /// Empty: the URLs that it listens on.
@@ -87,14 +87,21 @@ impl Plan {
     /// # Errors
     /// Returns a message that names the invalid flag.
     pub(crate) fn of_flags(flags: StartFlags) -> Result<Self, String> {
+        let protocols = flags.protocols.clone();
+        Self::with_protocols(flags, |node| protocols.offers(node))
+    }
+
+    /// Like [`Plan::of_flags`], for the protocols of `offers`.
+    pub(super) fn with_protocols(
+        flags: StartFlags,
+        offers: impl FnOnce(&NodeSettings<'_>) -> Result<Vec<Offer>, String>,
+    ) -> Result<Self, String> {
         check_name("name", &flags.name)?;
         let listen_client = parse_all("listen-client-urls", &flags.listen_client_urls)?;
         let listen_client_http =
             parse_all_if_any("listen-client-http-urls", &flags.listen_client_http_urls)?;
         let listen_peer = parse_all("listen-peer-urls", &flags.listen_peer_urls)?;
         let listen_metrics = parse_all_if_any("listen-metrics-urls", &flags.listen_metrics_urls)?;
-        let listen_zookeeper =
-            parse_all_if_any("listen-zookeeper-urls", &flags.listen_zookeeper_urls)?;
         let listen_key_spaces = key_space_addresses(&listen_client, flags.keyspace_host.as_ref());
         let advertise_client =
             parse_all_if_any("advertise-client-urls", &flags.advertise_client_urls)?;
@@ -107,7 +114,6 @@ impl Plan {
             check_loopback("listen-client-http-urls", &listen_client_http)?;
             check_loopback("listen-peer-urls", &listen_peer)?;
             check_loopback("listen-metrics-urls", &listen_metrics)?;
-            check_loopback("listen-zookeeper-urls", &listen_zookeeper)?;
             check_loopback("keyspace-host", &listen_key_spaces)?;
         }
         let default_directory = || PathBuf::from(format!("{}.synod", flags.name));
@@ -120,16 +126,7 @@ impl Plan {
             cluster: &cluster.values().cloned().collect::<Vec<_>>(),
         };
         let tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
-        for (flag, urls) in
-            [("listen-metrics-urls", &listen_metrics), ("listen-zookeeper-urls", &listen_zookeeper)]
-        {
-            let is_encrypted = urls.iter().any(|url| url.scheme == Scheme::Https);
-            if is_encrypted && tls.client.is_none() {
-                return Err(format!(
-                    "--{flag}: https needs a certificate: set --cert-file and --key-file"
-                ));
-            }
-        }
+        check_certificate("listen-metrics-urls", &listen_metrics, &tls)?;
         let mut objections = flags.objections.clone();
         objections.extend(contradictions(&flags.name, &members, &urls));
         objections.extend(unadvertised("listen-client-urls", &listen_client, &advertise_client));
@@ -149,6 +146,12 @@ impl Plan {
         });
         let (logins, objection) = flags.logins.login_options();
         objections.extend(objection);
+        let node = NodeSettings {
+            data_directory: &data_directory,
+            timing,
+            compacts: auto_compaction.is_some(),
+        };
+        let protocols = served(offers(&node)?, flags.insecure, &tls)?;
         Ok(Self {
             data_directory,
             tls,
@@ -156,13 +159,12 @@ impl Plan {
             listen_client_http,
             listen_peer,
             listen_metrics,
-            listen_zookeeper,
+            protocols,
             listen_key_spaces,
             key_space_host: flags.keyspace_host.clone(),
             place: PlaceSettings { zone: flags.zone.clone(), capacity: flags.capacity },
             repair_after: flags.repair_after,
             relay_policy: flags.relay_policy,
-            zookeeper: flags.zookeeper.options()?,
             cors: items(&flags.cors).map(str::to_owned).collect(),
             advertise_client: advertise_client.iter().map(HostPort::to_string).collect(),
             advertise_peer: advertise_peer.iter().map(HostPort::to_string).collect(),
@@ -186,6 +188,33 @@ impl Plan {
             name: flags.name,
         })
     }
+}
+
+/// Checks the URLs of the protocols, and returns those that have any.
+fn served(
+    offers: Vec<Offer>,
+    insecure: bool,
+    tls: &TlsPlan,
+) -> Result<Vec<Offer<HostPort>>, String> {
+    let mut served = Vec::new();
+    for Offer { flag, urls, protocol } in offers {
+        let urls = parse_all_if_any(flag, &urls)?;
+        if !insecure {
+            check_loopback(flag, &urls)?;
+        }
+        check_certificate(flag, &urls, tls)?;
+        if !urls.is_empty() {
+            served.push(Offer { flag, urls, protocol });
+        }
+    }
+    Ok(served)
+}
+
+fn check_certificate(flag: &str, urls: &[HostPort], tls: &TlsPlan) -> Result<(), String> {
+    if urls.iter().any(|url| url.scheme == Scheme::Https) && tls.client.is_none() {
+        return Err(format!("--{flag}: https needs a certificate: set --cert-file and --key-file"));
+    }
+    Ok(())
 }
 
 fn limits(flags: &StartFlags, timing: Timing) -> Limits {

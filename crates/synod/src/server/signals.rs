@@ -25,6 +25,12 @@ impl StopRequests {
         })
     }
 
+    /// Also takes the end of `stop` for a request.
+    #[cfg(test)]
+    pub(super) fn or(self, stop: oneshot::Receiver<()>) -> Self {
+        Self { stdin_closed: Some(stop), ..self }
+    }
+
     /// Waits for the next request.
     pub(crate) async fn next(&mut self) {
         tokio::select! {

@@ -1,13 +1,11 @@
 //! The flags of the port for ZooKeeper's clients.
 
-mod ports;
-
-pub(super) use ports::ZookeeperPorts;
-
+use super::protocols::NodeSettings;
 use clap::Args;
 use std::time::Duration;
 use synod_zookeeper::wire::FRAME_BYTES_MAX;
 use synod_zookeeper::{Options, REQUEST_BYTES_ALLOWED_MAX};
+use synod_zookeeper_server::Zookeeper;
 
 const _: () = assert!(REQUEST_BYTES_ALLOWED_MAX < synod_group::limits::PAYLOAD_BYTES_MAX);
 
@@ -40,25 +38,32 @@ pub(crate) struct ZookeeperFlags {
 }
 
 impl ZookeeperFlags {
-    /// The options of the port.
+    /// The protocol with its options.
     ///
     /// # Errors
     /// The shortest timeout is longer than the longest.
-    pub(crate) fn options(&self) -> Result<Options, String> {
+    pub(super) fn protocol(&self, node: &NodeSettings<'_>) -> Result<Zookeeper, String> {
         let (min, max) = (self.zookeeper_min_session_timeout, self.zookeeper_max_session_timeout);
         if min > max {
             return Err(format!(
                 "--zookeeper-min-session-timeout {min} is above --zookeeper-max-session-timeout {max}"
             ));
         }
-        Ok(Options {
+        let default = Options::default();
+        let options = Options {
             timeout_min: Duration::from_millis(min.into()),
             timeout_max: Duration::from_millis(max.into()),
             reads_are_linearizable: self.zookeeper_linearizable_reads,
             super_digest: self.zookeeper_super_digest.clone(),
             request_bytes_max: self.zookeeper_max_request_bytes,
-            ..Options::default()
-        })
+            // Two elections: the first may fail.
+            leaderless_max: default.leaderless_max.max(node.timing.leader_wait() * 2),
+            ..default
+        };
+        let directory = std::path::absolute(node.data_directory);
+        let data_directory =
+            directory.as_deref().unwrap_or(node.data_directory).display().to_string();
+        Ok(Zookeeper { options, data_directory, compacts: node.compacts })
     }
 }
 
@@ -116,7 +121,8 @@ mod tests {
     #[test]
     fn the_limit_for_requests_is_one_that_the_log_can_keep() {
         let limit = |text| plan(&format!("start --zookeeper-max-request-bytes={text}"));
-        assert_eq!(limit("0x180000").unwrap().zookeeper.request_bytes_max, 3 << 19);
+        assert_eq!(super::request_bytes("0x180000"), Ok(3 << 19));
+        assert!(limit("0x180000").is_ok());
         for text in ["2031617", "0", "4M"] {
             assert!(limit(text).unwrap_err().contains("2031616"), "{text}");
         }

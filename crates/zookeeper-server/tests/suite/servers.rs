@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 use synod_backend::{AccessControl, Audit, AuditEvents, Backend, LoginOptions, MemoryBackend};
 use synod_zookeeper::Options;
-use synod_zookeeper_server::{OpenPorts, ZookeeperPorts};
+use synod_zookeeper_server::{OpenPorts, Zookeeper};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
@@ -35,14 +35,13 @@ impl Server {
             let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let second = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let [address, second_address] = [&first, &second].map(|it| it.local_addr().unwrap());
-            let mut ports = ZookeeperPorts { options, ..first.into() };
-            ports.listeners.push((second, None));
+            let zookeeper = Zookeeper { options, ..Zookeeper::default() };
             let backend = MemoryBackend::start();
             backend.upgrade_cluster(&MemoryBackend::CONTEXT).await.unwrap();
             let (log, audit) = Audit::channel();
             let access_control =
                 AccessControl::new(Arc::new(backend.clone()), LoginOptions::default(), log);
-            let ports = Some(ports.open());
+            let ports = Some(zookeeper.open_ports(vec![first.into(), second.into()]));
             Self { address, second_address, backend, access_control, audit, ports }
         })
     }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use synod_auth::HashCost;
 use synod_backend::{AccessControl, Audit, AuditEvents, LoginOptions, MemoryBackend};
-use synod_etcd::{HttpOptions, Limits, serve_with};
+use synod_etcd::Limits;
+use synod_port::{Frontend, ShutdownSignal};
+use synod_services::serve_with;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -77,14 +79,10 @@ impl Server {
         let (audit, events) = Audit::channel();
         let access_control = AccessControl::new(Arc::new(backend.clone()), logins, audit);
         let add_jobs = |routes: Routes| routes.add_service(Jobs);
-        let serving = tokio::spawn(serve_with(
-            listener,
-            access_control,
-            limits,
-            HttpOptions::default(),
-            add_jobs,
-            shutdown,
-        ));
+        let server = move |closing| {
+            serve_with(listener.into(), Frontend::new(access_control, closing), limits, add_jobs)
+        };
+        let serving = tokio::spawn(ShutdownSignal::run(shutdown, server));
         Self { backend, endpoint, events, stop, serving }
     }
 

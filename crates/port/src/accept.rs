@@ -1,0 +1,157 @@
+//! Accepts the connections of every protocol, and drains them when the server stops.
+
+use crate::client_port::{ClientPort, RelayedClient};
+use crate::descriptors::{Admission, Sockets};
+use crate::limits::{
+    ACCEPT_RETRY_DELAY, DRAIN_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, TCP_KEEPALIVE_RETRIES,
+};
+use crate::peer::Peer;
+use futures::future::BoxFuture;
+use std::io;
+use synod_tls::{ServerTls, Stream, accept_all};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc::Receiver;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_stream::StreamExt;
+use tonic::transport::server::TcpIncoming;
+use tracing::{debug, warn};
+
+/// The connection of a client, after its TLS handshake.
+#[derive(Debug)]
+pub struct Accepted {
+    /// The bytes from and to the client.
+    pub stream: Stream,
+    /// Who the client is, if another node has said it.
+    introduced: Option<Peer>,
+}
+
+impl From<Stream> for Accepted {
+    fn from(stream: Stream) -> Self {
+        Self { stream, introduced: None }
+    }
+}
+
+impl From<RelayedClient> for Accepted {
+    fn from(client: RelayedClient) -> Self {
+        let RelayedClient { stream, address, certified_name } = client;
+        // The certificate of the connection itself is that of the other node.
+        let introduced = Some(Peer { address, certified_name: certified_name.map(Into::into) });
+        Self { stream, introduced }
+    }
+}
+
+impl Accepted {
+    /// Who is at the other end.
+    #[must_use]
+    pub fn peer(&self) -> Peer {
+        let own = || Peer {
+            address: self.stream.socket().peer_addr().ok().map(|address| address.ip()),
+            certified_name: self.stream.certified_name().map(Into::into),
+        };
+        self.introduced.clone().unwrap_or_else(own)
+    }
+}
+
+/// Serves one connection to its end. An error concerns only its client.
+pub(crate) type Serve = Box<dyn FnMut(Accepted) -> BoxFuture<'static, io::Result<()>> + Send>;
+
+impl ClientPort {
+    /// Runs `serve` for each connection, in a task of its own, until `closing` completes. Then the port is closed, and open
+    /// connections have [`DRAIN_TIMEOUT`] to end. Dropping the future ends them at once. `clients` names the port in the log.
+    pub fn accept<F: Future<Output = io::Result<()>> + Send + 'static>(
+        self,
+        clients: &'static str,
+        mut serve: impl FnMut(Accepted) -> F + Send + 'static,
+        closing: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let serve = Box::new(move |accepted| Box::pin(serve(accepted)) as _);
+        accept(self, clients, Admission::Full, serve, Box::pin(closing))
+    }
+}
+
+/// See [`ClientPort::accept`]. Connections that may do less than `least` are closed.
+pub(crate) fn accept(
+    port: ClientPort,
+    clients: &'static str,
+    least: Admission,
+    mut serve: Serve,
+    mut closing: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, ()> {
+    let ClientPort { listener, tls, descriptors, mut relayed } = port;
+    Box::pin(async move {
+        let sockets = Sockets::new(incoming(listener), descriptors, least);
+        let mut arriving = Arrivals::of(sockets, tls, clients);
+        let mut connections = JoinSet::new();
+        loop {
+            let accepted = tokio::select! {
+                () = &mut closing => break,
+                Some(_) = connections.join_next() => continue,
+                Some(client) = next_relayed(&mut relayed) => client.into(),
+                arrived = arriving.next() => match arrived {
+                    Some(Ok(stream)) => stream.into(),
+                    Some(Err(error)) => {
+                        warn!("cannot accept a connection from a client: {error}");
+                        sleep(ACCEPT_RETRY_DELAY).await;
+                        continue;
+                    }
+                    None => break,
+                },
+            };
+            let served = serve(accepted);
+            connections.spawn(async {
+                if let Err(error) = served.await {
+                    debug!("a client's connection ended: {error}");
+                }
+            });
+        }
+        drop((arriving, relayed, serve));
+        drain(connections).await;
+    })
+}
+
+async fn drain(mut connections: JoinSet<()>) {
+    let drained = async { while connections.join_next().await.is_some() {} };
+    if timeout(DRAIN_TIMEOUT, drained).await.is_err() {
+        debug!("connections were still open at the end of the drain timeout");
+    }
+}
+
+async fn next_relayed(clients: &mut Option<Receiver<RelayedClient>>) -> Option<RelayedClient> {
+    match clients {
+        Some(clients) => clients.recv().await,
+        None => None,
+    }
+}
+
+/// Accepts sockets with TCP keepalive, which detects dead connections of any protocol.
+fn incoming(listener: TcpListener) -> TcpIncoming {
+    TcpIncoming::from(listener)
+        .with_nodelay(Some(true))
+        .with_keepalive(Some(KEEPALIVE_INTERVAL))
+        .with_keepalive_interval(Some(KEEPALIVE_TIMEOUT))
+        .with_keepalive_retries(Some(TCP_KEEPALIVE_RETRIES))
+}
+
+/// Connections, in the order in which they become ready.
+enum Arrivals {
+    Plain(Sockets),
+    Encrypted(Receiver<Stream>),
+}
+
+impl Arrivals {
+    /// Accepts from `sockets`. TLS handshakes, if any, run concurrently.
+    fn of(sockets: Sockets, tls: Option<ServerTls>, clients: &'static str) -> Self {
+        match tls {
+            None => Self::Plain(sockets),
+            Some(tls) => Self::Encrypted(accept_all(sockets, tls, clients)),
+        }
+    }
+
+    async fn next(&mut self) -> Option<io::Result<Stream>> {
+        match self {
+            Self::Plain(sockets) => sockets.next().await.map(|socket| socket.map(Stream::from)),
+            Self::Encrypted(streams) => streams.recv().await.map(Ok),
+        }
+    }
+}

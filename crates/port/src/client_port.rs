@@ -1,0 +1,70 @@
+//! A socket that clients connect to, with what its connections need.
+
+use crate::descriptors::DescriptorLimit;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use synod_tls::{ServerTls, Stream};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+
+/// A socket that clients connect to.
+#[derive(Debug)]
+pub struct ClientPort {
+    pub(crate) listener: TcpListener,
+    pub(crate) tls: Option<ServerTls>,
+    pub(crate) descriptors: DescriptorLimit,
+    /// Clients that other nodes pass on.
+    pub(crate) relayed: Option<mpsc::Receiver<RelayedClient>>,
+}
+
+/// The connection of a client that another node has accepted.
+#[derive(Debug)]
+pub struct RelayedClient {
+    /// The connection to that node.
+    pub stream: Stream,
+    /// Where the client connected from.
+    pub address: Option<IpAddr>,
+    /// The common name of the client's certificate, which the node verified.
+    pub certified_name: Option<String>,
+}
+
+impl From<TcpListener> for ClientPort {
+    /// Not encrypted.
+    fn from(listener: TcpListener) -> Self {
+        Self::new(listener, None)
+    }
+}
+
+impl ClientPort {
+    /// Encrypts every connection if there is a TLS configuration, and none otherwise.
+    #[must_use]
+    pub fn new(listener: TcpListener, tls: Option<ServerTls>) -> Self {
+        Self { listener, tls, descriptors: DescriptorLimit::NONE, relayed: None }
+    }
+
+    /// Leaves file descriptors to other parts of the process.
+    #[must_use]
+    pub fn with_descriptors(self, descriptors: DescriptorLimit) -> Self {
+        Self { descriptors, ..self }
+    }
+
+    /// The address that it listens on.
+    ///
+    /// # Errors
+    /// The system does not tell.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+
+    /// Whether its connections use TLS.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// Also serves clients that other nodes pass on.
+    #[must_use]
+    pub fn with_relayed(self, clients: mpsc::Receiver<RelayedClient>) -> Self {
+        Self { relayed: Some(clients), ..self }
+    }
+}

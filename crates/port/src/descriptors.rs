@@ -1,0 +1,106 @@
+//! Leaves file descriptors to the node, which stops if it cannot open its next file: clients may
+//! use only the lowest ones.
+//!
+//! The system gives a new connection the lowest free descriptor. So a connection with the number
+//! `n` means that at least `n` files are open, whatever opened them.
+
+use crate::limits::{DESCRIPTORS_WARNING_INTERVAL, PAGE_DESCRIPTORS};
+use std::io;
+use std::os::fd::{AsRawFd, RawFd};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Instant;
+use tokio::net::TcpStream;
+use tonic::transport::server::TcpIncoming;
+use tracing::warn;
+
+/// The file descriptors that the clients of a port may use.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct DescriptorLimit {
+    /// The first descriptor that they may not use.
+    end: RawFd,
+}
+
+/// What a new connection may do, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Admission {
+    /// Nothing: it is closed.
+    Refused,
+    /// One request over HTTP/1.1, soon. So health and metrics remain available.
+    OnePage,
+    /// Everything.
+    Full,
+}
+
+impl DescriptorLimit {
+    /// Clients may use all descriptors.
+    pub const NONE: Self = Self { end: RawFd::MAX - 2 * PAGE_DESCRIPTORS };
+
+    /// Clients may use the descriptors before `end`. Requests for pages may use a few more.
+    #[must_use]
+    pub fn before(end: usize) -> Self {
+        let end = RawFd::try_from(end).unwrap_or(RawFd::MAX);
+        Self { end: end.min(Self::NONE.end) }
+    }
+
+    /// The limit of a port for monitoring: the clients of other ports cannot use up its
+    /// descriptors.
+    #[must_use]
+    pub fn for_monitoring(self) -> Self {
+        Self { end: (self.end + PAGE_DESCRIPTORS).min(Self::NONE.end) }
+    }
+
+    pub(crate) fn admit(self, socket: &TcpStream) -> Admission {
+        let descriptor = socket.as_raw_fd();
+        if descriptor < self.end {
+            Admission::Full
+        } else if descriptor < self.end + PAGE_DESCRIPTORS {
+            Admission::OnePage
+        } else {
+            Admission::Refused
+        }
+    }
+}
+
+/// Accepts sockets, and closes those that are refused.
+pub(crate) struct Sockets {
+    incoming: TcpIncoming,
+    limit: DescriptorLimit,
+    /// The least that is of use to the protocol of the port.
+    least: Admission,
+    warned_at: Option<Instant>,
+}
+
+impl Sockets {
+    pub(crate) fn new(incoming: TcpIncoming, limit: DescriptorLimit, least: Admission) -> Self {
+        Self { incoming, limit, least, warned_at: None }
+    }
+
+    fn warn(&mut self) {
+        if self.warned_at.is_none_or(|at| at.elapsed() > DESCRIPTORS_WARNING_INTERVAL) {
+            self.warned_at = Some(Instant::now());
+            warn!(
+                "new connections are refused, because clients use all file descriptors that they \
+                 may: close idle connections, or raise the limit of open files of this process"
+            );
+        }
+    }
+}
+
+impl tokio_stream::Stream for Sockets {
+    type Item = io::Result<TcpStream>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        loop {
+            let accepted = ready!(Pin::new(&mut self.incoming).poll_next(context));
+            let Some(Ok(socket)) = accepted else { return Poll::Ready(accepted) };
+            let admission = self.limit.admit(&socket);
+            if admission != Admission::Full {
+                self.warn();
+            }
+            if admission >= self.least {
+                return Poll::Ready(Some(Ok(socket)));
+            }
+        }
+    }
+}

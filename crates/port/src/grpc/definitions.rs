@@ -1,0 +1,20 @@
+//! The definitions of the API, by which calls are counted, audited and translated from JSON.
+
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+use std::sync::LazyLock;
+
+/// All definitions of the API.
+#[must_use]
+pub fn pool() -> &'static DescriptorPool {
+    static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+        DescriptorPool::decode(synod_api::DESCRIPTORS).expect("the build wrote these descriptors")
+    });
+    &POOL
+}
+
+/// The method of the API that a gRPC path names.
+pub(crate) fn method_at(path: &str) -> Option<MethodDescriptor> {
+    let (service, call) = path.strip_prefix('/')?.split_once('/')?;
+    let service = pool().get_service_by_name(service)?;
+    service.methods().find(|method| method.name() == call)
+}

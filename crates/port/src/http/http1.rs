@@ -1,0 +1,46 @@
+//! An HTTP/1.1 connection. `hyper` serves it.
+
+use super::Services;
+use super::connection::Connection;
+use super::head_timer::HeadTimer;
+use super::panics::{Panicked, contain, response_to_panic};
+use crate::limits::{HTTP1_HEAD_TIMEOUT, HTTP1_IDLE_TIMEOUT};
+use crate::shutdown::ShutdownSignal;
+use hyper::body::Incoming;
+use hyper::server::conn::http1::Builder;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use std::pin::pin;
+use tonic::body::Body;
+use tonic::codegen::http::Request;
+use tower::ServiceExt;
+
+/// Serves until the client disconnects, or one request if not `keep_alive`. After `closing` it ends
+/// as soon as the current request is answered.
+pub(super) async fn serve(
+    connection: Connection,
+    services: Services,
+    closing: ShutdownSignal,
+    keep_alive: bool,
+) -> Result<(), hyper::Error> {
+    let peer = connection.peer();
+    let answer = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(peer.clone());
+        let services = services.clone();
+        async move {
+            let path = request.uri().path().to_owned();
+            let answer = contain(&path, services.oneshot(request.map(Body::new))).await;
+            answer.unwrap_or_else(|Panicked| Ok(response_to_panic(false)))
+        }
+    });
+    let mut http = Builder::new();
+    http.keep_alive(keep_alive).header_read_timeout(HTTP1_IDLE_TIMEOUT);
+    http.timer(HeadTimer::new(connection.activity(), HTTP1_HEAD_TIMEOUT));
+    let serving = http.serve_connection(TokioIo::new(connection), answer);
+    let mut serving = pin!(serving);
+    tokio::select! {
+        ended = serving.as_mut() => return ended,
+        () = closing.signal() => serving.as_mut().graceful_shutdown(),
+    }
+    serving.await
+}

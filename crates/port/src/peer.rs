@@ -1,0 +1,13 @@
+//! Who is at the other end of a connection. Every HTTP request has it among its extensions.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// What a connection says of its client.
+#[derive(Clone, Debug)]
+pub struct Peer {
+    /// Where it connected from.
+    pub address: Option<IpAddr>,
+    /// The common name of the client's certificate, which was verified.
+    pub certified_name: Option<Arc<str>>,
+}

@@ -1,0 +1,35 @@
+//! Passes the connections of a port on to another node.
+
+use crate::accept::Accepted;
+use crate::client_port::ClientPort;
+use crate::peer::Peer;
+use crate::shutdown::ShutdownSignal;
+use futures::future::BoxFuture;
+use std::io;
+use std::net::IpAddr;
+use synod_tls::Stream;
+use tokio::io::copy_bidirectional;
+
+/// Passes each client on to the connection that `connect` opens for it, until `closing`. Then open connections have
+/// [`DRAIN_TIMEOUT`](crate::limits::DRAIN_TIMEOUT) to end. `connect` gets the client's address, and the common name of its
+/// certificate. What it returns beside the connection lives as long as that.
+pub fn relay<C, F, G>(
+    port: ClientPort,
+    connect: C,
+    closing: ShutdownSignal,
+) -> BoxFuture<'static, ()>
+where
+    C: Fn(Option<IpAddr>, Option<String>) -> F + Send + 'static,
+    F: Future<Output = io::Result<(Stream, G)>> + Send + 'static,
+    G: Send + 'static,
+{
+    let pass_on = move |mut client: Accepted| {
+        let Peer { address, certified_name } = client.peer();
+        let connecting = connect(address, certified_name.map(|name| name.to_string()));
+        async move {
+            let (mut host, _in_use) = connecting.await?;
+            copy_bidirectional(&mut client.stream, &mut host).await.map(drop)
+        }
+    };
+    port.accept("clients", pass_on, closing.signal())
+}

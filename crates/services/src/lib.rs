@@ -1,0 +1,24 @@
+//! Synod's own gRPC services on the client port: backups, broadcasts, the cluster's version and placement, key spaces,
+//! locks, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//!
+//! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
+//!
+//! # Invariants
+//! - A service reaches the cluster only through the `Call` that admits its request, with the rights of that user.
+//! - Every error states whether the request certainly had no effect.
+//!
+//! # Tests
+//! The tests of `synod-etcd` cover the whole port, and `routes.rs` there lists the rights that each call needs. The
+//! tests of the binary use the services through its commands.
+
+mod backup;
+mod broadcasts;
+mod cluster;
+mod errors;
+mod key_spaces;
+mod limits;
+mod locks;
+mod server;
+mod tree;
+
+pub use server::{serve, serve_with};

@@ -1,0 +1,65 @@
+//! Serves the whole API of the client port: etcd's services and Synod's own.
+
+use crate::backup::Backup;
+use crate::broadcasts::Broadcasts;
+use crate::cluster::Cluster;
+use crate::key_spaces::KeySpaces;
+use crate::locks::Locks;
+use crate::tree::Tree;
+use futures::future::BoxFuture;
+use synod_api::synod::backup::v1::backup_server::BackupServer;
+use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
+use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
+use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
+use synod_api::synod::lock::v1::locks_server::LocksServer;
+use synod_api::synod::tree::v1::tree_server::TreeServer;
+use synod_backend::AccessControl;
+use synod_etcd::Limits;
+use synod_etcd::extension::{LockPort, ServiceBase};
+use synod_port::{ClientPort, Frontend, ShutdownSignal};
+use tonic::service::Routes;
+
+fn add_services(routes: Routes, base: &ServiceBase, locks: &LockPort) -> Routes {
+    // Responses are not limited: a list may be larger than any request.
+    macro_rules! service {
+        ($server:ident, $service:expr) => {
+            $server::new($service)
+                .max_decoding_message_size(base.limits.message_bytes_max())
+                .max_encoding_message_size(usize::MAX)
+        };
+    }
+    routes
+        .add_service(service!(BackupServer, Backup(base.clone())))
+        .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
+        .add_service(service!(ClusterServer, Cluster(base.clone())))
+        .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
+        .add_service(service!(LocksServer, Locks(locks.clone())))
+        .add_service(service!(TreeServer, Tree(base.clone())))
+}
+
+/// Serves the default key space until `shutdown` completes. See [`serve_with`].
+pub async fn serve(
+    port: impl Into<ClientPort>,
+    access_control: impl Into<AccessControl>,
+    limits: Limits,
+    shutdown: impl Future<Output = ()> + Send,
+) {
+    let (port, access_control) = (port.into(), access_control.into());
+    let server =
+        |closing| serve_with(port, Frontend::new(access_control, closing), limits, |routes| routes);
+    ShutdownSignal::run(shutdown, server).await;
+}
+
+/// Serves what [`synod_etcd::serve_with`] does, and Synod's own services. Those that `extend` adds are for administrators.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn serve_with(
+    port: ClientPort,
+    frontend: Frontend,
+    limits: Limits,
+    extend: impl FnOnce(Routes) -> Routes,
+) -> BoxFuture<'static, ()> {
+    let extend = Box::new(|routes, base: &_, locks: &_| extend(add_services(routes, base, locks)));
+    synod_etcd::serve_with(port, frontend, limits, extend)
+}

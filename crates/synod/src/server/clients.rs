@@ -1,0 +1,155 @@
+//! Serves the clients of a node that has started, until it stops.
+
+use super::audit;
+use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
+use super::logins::log_state;
+use super::notify::{notify_ready, print_state};
+use super::plan::Plan;
+use super::root_password::{self, RootPassword};
+use super::root_reset::serve_resets;
+use super::serve::Failed;
+use super::signals::StopRequests;
+use crate::compute::ComputeEngine;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_backend::{AccessControl, Backend, Context};
+use synod_consensus::GroupId;
+use synod_node::{NodeHandle, StopReason};
+use synod_port::{ClientPort, DescriptorLimit, Frontend, Opened, Origins};
+use synod_tls::ServerTls;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tracing::{info, warn};
+
+/// Interval between the reads that test whether the node serves. Without a leader, a read fails at
+/// once.
+const READY_RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// The servers of a node's ports. One that ends stops the node.
+type Servers = JoinSet<Result<(), String>>;
+
+/// The ports for clients, and what they need.
+pub(super) struct ClientPorts {
+    /// For etcd's API and Synod's own.
+    pub(super) api: Vec<ClientPort>,
+    pub(super) metrics: Vec<ClientPort>,
+    /// The protocols with ports of their own.
+    pub(super) protocols: Vec<Opened>,
+    pub(super) tls: Option<ServerTls>,
+    pub(super) descriptors: DescriptorLimit,
+    /// If it is set, the cluster's own clients wait until it has an administrator.
+    pub(super) root_password: Option<RootPassword>,
+    /// For the line that tells that the node is ready.
+    pub(super) client_urls: Vec<String>,
+    pub(super) peer_urls: Vec<String>,
+}
+
+/// Serves clients until the node fails or is asked to stop. An error means that it refuses to serve.
+pub(super) async fn serve_clients(
+    plan: &Plan,
+    node: &NodeHandle,
+    compute: &ComputeEngine,
+    ports: ClientPorts,
+    requests: &mut StopRequests,
+) -> Result<StopReason, Failed> {
+    let (closer, closing) = watch::channel(false);
+    let mut servers = Servers::new();
+    // They end with this function.
+    let mut tasks = JoinSet::new();
+    if let Some(tls) = ports.tls.clone() {
+        tasks.spawn(tls.watch_files("clients"));
+    }
+    let audit = audit::open(&plan.data_directory);
+    let key_spaces = KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors);
+    servers.spawn(serve_key_spaces(node.clone(), key_spaces, closing.clone()));
+    tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit.clone()));
+    let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
+    let origins = Origins::of(&plan.cors);
+    let frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
+    for port in ports.metrics {
+        servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
+    }
+    let secured = async {
+        let Some(password) = ports.root_password else { return Ok(()) };
+        let (cost, audit) = (plan.logins.hash_cost, frontend.access_control.audit());
+        root_password::secure(node, &password, cost, audit).await?;
+        tasks.spawn(root_password::warn_if_unused(node.clone(), password));
+        Ok(())
+    };
+    let early_end = tokio::select! {
+        biased;
+        reason = next_stop(node, requests, &mut servers) => Some(reason),
+        secured = secured => secured.map(|()| None)?,
+    };
+    let reason = match early_end {
+        Some(reason) => reason,
+        None => {
+            log_state(node);
+            for port in ports.api {
+                let extend = |routes| compute.add_services(routes);
+                let (frontend, limits) = (frontend.clone(), plan.limits.clone());
+                servers
+                    .spawn(never_fails(synod_services::serve_with(port, frontend, limits, extend)));
+            }
+            for serve in ports.protocols {
+                let served = serve(frontend.clone());
+                servers.spawn(async { served.await.map_err(|failure| failure.to_string()) });
+            }
+            tasks.spawn(announce_ready(node.clone(), ports.client_urls, ports.peer_urls));
+            next_stop(node, requests, &mut servers).await
+        }
+    };
+    drop(tasks);
+    if reason == StopReason::Requested {
+        info!("stopping: closing client connections");
+    }
+    closer.send_replace(true);
+    tokio::select! {
+        () = drain(&mut servers) => {}
+        () = requests.next_signal() => warn!("second signal: not waiting for clients any longer"),
+    }
+    Ok(reason)
+}
+
+async fn never_fails(server: impl Future<Output = ()>) -> Result<(), String> {
+    server.await;
+    Ok(())
+}
+
+/// Waits until the node fails, is asked to stop, or loses a listener.
+async fn next_stop(
+    node: &NodeHandle,
+    requests: &mut StopRequests,
+    servers: &mut Servers,
+) -> StopReason {
+    tokio::select! {
+        reason = node.stopped() => reason,
+        () = requests.next() => StopReason::Requested,
+        Some(ended) = servers.join_next() => server_ended(ended),
+    }
+}
+
+/// Why a client listener ended, which none does by itself.
+fn server_ended(ended: Result<Result<(), String>, tokio::task::JoinError>) -> StopReason {
+    match ended {
+        Ok(Err(error)) => StopReason::State(error),
+        // It also ends if the task that accepts its TLS connections panicked.
+        Ok(Ok(())) | Err(_) => StopReason::Panicked("client listener"),
+    }
+}
+
+async fn drain(servers: &mut Servers) {
+    while servers.join_next().await.is_some() {}
+}
+
+/// Prints the `ready` line and notifies systemd after the first linearizable read.
+async fn announce_ready(node: NodeHandle, client: Vec<String>, peer: Vec<String>) {
+    while node.linearize(&Context::new(GroupId::DEFAULT)).await.is_err() {
+        if node.stop_reason().is_some() {
+            return;
+        }
+        tokio::time::sleep(READY_RETRY_DELAY).await;
+    }
+    print_state("ready", &client, &peer);
+    notify_ready();
+}

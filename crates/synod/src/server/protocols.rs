@@ -1,0 +1,57 @@
+//! The client protocols that have ports of their own. A new one gets its flags in [`ProtocolFlags`], and a line in
+//! [`ProtocolFlags::offers`]. Checking its URLs, binding, TLS, limits, starting and stopping are the same for all.
+
+#[cfg(test)]
+mod tests;
+
+use super::timing::Timing;
+use super::zookeeper::ZookeeperFlags;
+use clap::Args;
+use std::path::Path;
+use std::sync::Arc;
+use synod_port::Protocol;
+
+/// The flags of all such protocols.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ProtocolFlags {
+    /// URLs to serve ZooKeeper's protocol on
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_zookeeper_urls: Vec<String>,
+
+    #[command(flatten)]
+    zookeeper: ZookeeperFlags,
+}
+
+/// The settings of the node that those of a protocol may depend on.
+pub(super) struct NodeSettings<'a> {
+    pub(super) data_directory: &'a Path,
+    pub(super) timing: Timing,
+    /// Whether the node compacts history by itself.
+    pub(super) compacts: bool,
+}
+
+/// A protocol, and the URLs to serve it on.
+#[derive(Clone, Debug)]
+pub(super) struct Offer<Url = String> {
+    /// The flag with the URLs, without dashes.
+    pub(super) flag: &'static str,
+    pub(super) urls: Vec<Url>,
+    pub(super) protocol: Arc<dyn Protocol>,
+}
+
+impl Offer {
+    fn new(flag: &'static str, urls: &[String], protocol: impl Protocol + 'static) -> Self {
+        Self { flag, urls: urls.to_vec(), protocol: Arc::new(protocol) }
+    }
+}
+
+impl ProtocolFlags {
+    /// Every protocol. One without URLs is not served.
+    ///
+    /// # Errors
+    /// Returns a message that names the invalid flag.
+    pub(super) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
+        let zookeeper = self.zookeeper.protocol(node)?;
+        Ok(vec![Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper)])
+    }
+}
