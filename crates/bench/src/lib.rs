@@ -15,7 +15,7 @@
 //!
 //! # Tests
 //! Pure code is tested beside its module. `tests/` covers servers that stall, fail or do nothing.
-//! `docs/bench.md` explains the method.
+//! `docs/guides/bench.md` explains the method.
 
 mod bench;
 pub mod compare;

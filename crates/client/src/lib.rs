@@ -3,7 +3,7 @@
 //! [`Client`] distributes requests over endpoints and retries only what is safe to repeat.
 //! [`Watcher`] follows changes, and continues at another endpoint if one fails. [`Session`] keeps a
 //! lease alive and reports whether it can still be relied on. [`Lock`] and [`Election`] belong to a
-//! session; their [`Guard`]s report when they are lost. Locks are ordinary keys (`docs/locks.md`)
+//! session; their [`Guard`]s report when they are lost. Locks are ordinary keys (`docs/guides/locks.md`)
 //! and exclude locks of etcd's own clients. [`Client::register`] makes a server known by the name of its
 //! service, and [`Client::instances`] finds such servers.
 //!

@@ -35,7 +35,7 @@ pub struct SessionOptions {
     /// waiting.
     pub grace: Duration,
     /// How long after the session expires nobody else is granted its locks, in seconds; see
-    /// `docs/locks.md`. A session that is closed releases them at once. etcd has no lock-delay:
+    /// `docs/guides/locks.md`. A session that is closed releases them at once. etcd has no lock-delay:
     /// opening a session with one fails there.
     pub lock_delay_seconds: u32,
 }

@@ -2,7 +2,7 @@
 //! so that tests can show that they would notice (`docs/adr/0004-injected-faults-are-switches.md`).
 //!
 //! # Invariants
-//! Only tests and the simulator inject a fault. `docs/pitfalls.md` says which pitfall each one
+//! Only tests and the simulator inject a fault. `docs/internals/pitfalls.md` says which pitfall each one
 //! represents, and what catches it.
 
 use crate::replica::{Replica, State};

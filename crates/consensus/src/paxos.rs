@@ -83,7 +83,7 @@ impl Preparation {
     }
 
     /// The membership in force in the recovered log. What is chosen was chosen by a quorum that
-    /// intersects every quorum of this one (`docs/consensus.md`).
+    /// intersects every quorum of this one (`docs/internals/consensus.md`).
     fn membership(&self, log: &Log, injected: Option<ConsensusFault>) -> Membership {
         let merged = self.merged(log, injected);
         let newest = merged.iter().rfind(|entry| entry.kind == EntryKind::Membership);

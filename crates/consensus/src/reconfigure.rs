@@ -2,7 +2,7 @@
 //!
 //! A membership is in force as soon as it is in the log, and no longer when its entry is truncated
 //! or overwritten. A change of voters goes through a joint membership (Raft paper, section 6), in
-//! both protocols; `docs/consensus.md` says why that is safe for Multi-Paxos.
+//! both protocols; `docs/internals/consensus.md` says why that is safe for Multi-Paxos.
 //!
 //! # Invariants
 //! - A leader begins a change only when its own first entry, and the membership in force, are

@@ -15,7 +15,7 @@
 //! - A refusal is certain. A write whose outcome the backend does not know is answered with
 //!   `Unavailable` and one of etcd's timeout texts. Every error states which of the two it is in
 //!   the metadata [`errors::OUTCOME_KEY`].
-//! - All tables of codes and texts are in [`errors`]. `docs/compatibility.md` lists the differences
+//! - All tables of codes and texts are in [`errors`]. `docs/reference/compatibility.md` lists the differences
 //!   from etcd.
 //!
 //! # Tests

@@ -1,7 +1,7 @@
 //! Locks and elections for which the server waits: etcd's two services, and what Synod's own shares with them.
 //!
 //! [`LockPort`] admits requests, [`LockService`] makes, checks and withdraws claims; [`registry`] notifies waiters of deletions.
-//! The rules are those of [`synod_mvcc::Waiter`]; `docs/locks.md` explains them.
+//! The rules are those of [`synod_mvcc::Waiter`]; `docs/guides/locks.md` explains them.
 //!
 //! # Invariants
 //! - A grant is reported only from a state that was read after the wait.

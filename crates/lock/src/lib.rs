@@ -6,7 +6,7 @@
 //! functions; [`Session`] is a small state machine that tracks how long a holder may rely on its
 //! lease. Nothing here does IO or reads a clock.
 //!
-//! `docs/locks.md` describes the design and its reasons. The recipe is etcd's; sequencers and
+//! `docs/guides/locks.md` describes the design and its reasons. The recipe is etcd's; sequencers and
 //! sessions follow Chubby (Burrows 2006, sections 2.4 and 2.8).
 //!
 //! # Invariants

@@ -13,7 +13,7 @@ use std::str::FromStr;
 
 /// The mode, the generation and the key of a claim. As text: `exclusive@1234:jobs/4d`.
 ///
-/// A well-formed sequencer need not have been granted: check it as `docs/locks.md` describes.
+/// A well-formed sequencer need not have been granted: check it as `docs/guides/locks.md` describes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Sequencer {
     mode: Mode,

@@ -8,7 +8,7 @@
 //! - An [`AutoCompactor`] decides when history is compacted without a client's request.
 //!
 //! Commands also prepare, decide and resolve this group's part of cross-group transactions.
-//! `docs/mvcc.md` has the layout, `docs/format/command.md` the commands.
+//! `docs/internals/mvcc.md` has the layout, `docs/format/command.md` the commands.
 //!
 //! The crate knows no clock, network, disk or thread: its host passes in entries, readers and the
 //! time. The API layer above has the texts and codes of protocols, the limits of a node, and

@@ -2,7 +2,7 @@
 //!
 //! [`synod_lock`] defines claims, and which of them hold. A [`ClaimQueue`] is a lock's claims in
 //! one state, a [`CachedQueue`] follows newer states, and a [`Waiter`] follows one claim until it
-//! holds. Nothing here writes: ordinary commands put and delete claims. `docs/locks.md` describes
+//! holds. Nothing here writes: ordinary commands put and delete claims. `docs/guides/locks.md` describes
 //! the design and its reasons.
 //!
 //! # Invariants

@@ -1,4 +1,4 @@
-//! This group's part of cross-group transactions. `docs/transactions.md` describes the protocol.
+//! This group's part of cross-group transactions. `docs/internals/transactions.md` describes the protocol.
 //!
 //! `apply.rs` prepares, decides, resolves and forgets them. A prepared transaction leaves intents
 //! (`intent.rs`), which every other read and write checks through [`IntentSource`].

@@ -4,7 +4,7 @@
 //! The production code runs in a simulation without faults, in which a message takes one unit of
 //! time and disks take almost none. A request is sent to an idle group, and everything that follows
 //! is counted until the group is idle again. `tests/suite/cost.rs` fails if the result differs from
-//! the table in `docs/performance.md`.
+//! the table in `docs/internals/costs.md`.
 //!
 //! # Invariants
 //! - Only the effects of the request are counted, so a figure changes only if the code changes.

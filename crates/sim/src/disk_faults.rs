@@ -1,7 +1,7 @@
 //! Disk faults: disks that are slow, stalled or full for a while, and damaged logs.
 //!
 //! Damage affects only what later durable data covers, so that the log must detect it. Damage to
-//! the last batch cannot be distinguished from a torn write (`docs/fault-model.md`), so it is not
+//! the last batch cannot be distinguished from a torn write (`docs/reference/fault-model.md`), so it is not
 //! injected. The undamaged stores always include a quorum.
 
 use crate::network::StoreIndex;

@@ -4,7 +4,7 @@
 //! A host drives three state machines: [`Coordinator`] commits or aborts one transaction;
 //! [`IntentResolver`] resolves one intent that blocks a request; [`SnapshotRead`] reads several
 //! groups as of one moment without writing. They emit [`Effect`]s, each with a [`Tag`], and take
-//! [`Answer`]s. `docs/transactions.md` describes the protocol; `synod-mvcc` applies its entries.
+//! [`Answer`]s. `docs/internals/transactions.md` describes the protocol; `synod-mvcc` applies its entries.
 //!
 //! The machines use no clock, network or thread, and keep nothing across a crash: the groups hold
 //! all intents and records, from which others resolve what a dead coordinator leaves. A [`Spec`]

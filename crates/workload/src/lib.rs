@@ -1,6 +1,6 @@
 //! Workload generator: operations and their arrival times, drawn from a seed.
 //!
-//! A [`Workload`] is parsed from TOML (`docs/bench.md` describes its fields) or taken from
+//! A [`Workload`] is parsed from TOML (`docs/guides/bench.md` describes its fields) or taken from
 //! [`presets`]. [`Operations`] draws the operations, [`Arrivals`] their times. This crate sends
 //! nothing: `synod-bench` carries out operations over sockets, and `synod-sim` in simulated
 //! clusters, with the same draws.

@@ -17,7 +17,7 @@ const TRANSACTION_KEYS_MAX: u64 = 64;
 /// Maximum number of watchers. The load generator receives the events of all of them.
 const WATCHERS_MAX: u64 = 10_000;
 
-/// A workload. `docs/bench.md` describes each field.
+/// A workload. `docs/guides/bench.md` describes each field.
 #[derive(Clone, PartialEq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Workload {

@@ -13,7 +13,7 @@ pub struct ExportResponse {
     pub header: ::core::option::Option<
         super::super::super::etcdserverpb::ResponseHeader,
     >,
-    /// The next chunk of a snapshot, as docs/mvcc.md describes it.
+    /// The next chunk of a snapshot, as docs/internals/mvcc.md describes it.
     #[prost(bytes = "bytes", tag = "2")]
     pub chunk: ::prost::bytes::Bytes,
     /// The users, roles and rights, in the first response.

@@ -1,4 +1,4 @@
-//! Formats a run as one JSON object, with everything that influences it. `docs/bench.md` describes
+//! Formats a run as one JSON object, with everything that influences it. `docs/guides/bench.md` describes
 //! the fields.
 
 use super::{PERCENTILES, Report};

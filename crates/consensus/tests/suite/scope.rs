@@ -5,7 +5,7 @@
 //! - `SYNOD_SCOPE=scripts` prints the path to each injected fault in reach as a script.
 //! - `SYNOD_SCOPE=bugs` looks for every injected fault in every scope.
 //!
-//! `docs/verification.md` says how far searches got.
+//! `docs/internals/verification.md` says how far searches got.
 
 #![allow(clippy::disallowed_types, reason = "maps that are asked and never walked through")]
 #![allow(clippy::disallowed_methods, reason = "how far to search is for the caller to say")]

@@ -2,7 +2,7 @@
 //!
 //! A real etcd wrote the record, `golden/conversation.txt`. Where etcd is installed, the record
 //! itself is checked, too; `UPDATE_EXPECT=1` rewrites it. `unlike_etcd.rs` and
-//! `docs/compatibility.md` have the intended differences.
+//! `docs/reference/compatibility.md` have the intended differences.
 
 use crate::common::clients::Clients;
 use crate::common::oracle::{Oracle, installed};

@@ -29,7 +29,7 @@ async fn synod_says_the_same() {
     assert_eq!(record.len(), said.len());
 }
 
-/// What `docs/compatibility.md` says of etcd, and why Synod does not do it; Synod's side of it is in
+/// What `docs/reference/compatibility.md` says of etcd, and why Synod does not do it; Synod's side of it is in
 /// `lock_service.rs`.
 #[tokio::test]
 async fn a_real_etcd_tells_a_victory_to_one_whose_claim_is_gone() {

@@ -1,4 +1,4 @@
-//! The intended differences from etcd. `docs/compatibility.md` gives the reasons.
+//! The intended differences from etcd. `docs/reference/compatibility.md` gives the reasons.
 
 use crate::common::clients::Clients;
 use crate::common::server::Server;

@@ -1,4 +1,4 @@
-//! The keys of a key space in the engine. `docs/mvcc.md` has the byte tables.
+//! The keys of a key space in the engine. `docs/internals/mvcc.md` has the byte tables.
 //!
 //! # Invariants
 //! - All keys of one generation of one group start with the same 16 bytes, and no other key does.

@@ -1,4 +1,4 @@
-//! The keys and records of leases in the engine. `docs/mvcc.md` has the byte tables.
+//! The keys and records of leases in the engine. `docs/internals/mvcc.md` has the byte tables.
 
 use crate::layout::{Kind, Layout, ordered};
 use crate::{Fatal, LeaseId};

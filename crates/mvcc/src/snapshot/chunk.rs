@@ -1,4 +1,4 @@
-//! The binary encoding of one chunk of a snapshot. `docs/mvcc.md` has the byte table.
+//! The binary encoding of one chunk of a snapshot. `docs/internals/mvcc.md` has the byte table.
 
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer, checksum};

@@ -39,7 +39,7 @@ impl KeySpace {
         }
     }
 
-    /// Checks the transaction, then writes its intents and its record. `docs/mvcc.md` has the order
+    /// Checks the transaction, then writes its intents and its record. `docs/internals/mvcc.md` has the order
     /// of the checks.
     fn prepare(&self, draft: &mut Draft<'_>, prepare: &Prepare) -> Outcome<Reply> {
         if let Some(record) = draft.transaction(prepare.transaction)? {

@@ -35,7 +35,7 @@ impl Intent {
         IntentOwner { transaction: self.transaction, primary: self.primary, expires: self.expires }
     }
 
-    /// Encodes the record; `docs/mvcc.md` has the table.
+    /// Encodes the record; `docs/internals/mvcc.md` has the table.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let value_bytes = match &self.write {

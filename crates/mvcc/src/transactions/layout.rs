@@ -44,7 +44,7 @@ impl Layout {
 }
 
 impl TransactionRecord {
-    /// Encodes the record; `docs/mvcc.md` has the table.
+    /// Encodes the record; `docs/internals/mvcc.md` has the table.
     pub(super) fn encode(&self) -> Bytes {
         let mut writer = Writer::new();
         writer.u8(TRANSACTION_FORM);
@@ -101,7 +101,7 @@ mod tests {
         ]
     }
 
-    /// The encoding that `docs/mvcc.md` documents must not change: later builds read what is on
+    /// The encoding that `docs/internals/mvcc.md` documents must not change: later builds read what is on
     /// disk today.
     #[test]
     fn records_are_written_as_documented() {

@@ -1,4 +1,4 @@
-//! The keys of the tree in the engine. `docs/mvcc.md` has the byte tables.
+//! The keys of the tree in the engine. `docs/internals/mvcc.md` has the byte tables.
 
 use crate::layout::{Kind, Layout, PREFIX_BYTES, ordered};
 use crate::{Fatal, KeyRange, LeaseId, RangeEnd, TREE_PREFIX};

@@ -1,4 +1,4 @@
-//! Formats the costs as the tables in `docs/performance.md`.
+//! Formats the costs as the tables in `docs/internals/costs.md`.
 
 use super::measure::{Cost, Idle, idle_cost, operation_cost};
 use super::operation::{Operation, Receiver};

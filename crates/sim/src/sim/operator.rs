@@ -1,6 +1,6 @@
 //! An operator who acts during the fault phase: transfers leadership; adds, promotes, demotes,
 //! replaces and removes stores; changes quorum sizes. The only rule is that of
-//! `docs/fault-model.md`: a membership must have a quorum without the lost stores.
+//! `docs/reference/fault-model.md`: a membership must have a quorum without the lost stores.
 
 use super::{Checked, Sim, Waiting};
 use crate::history::Response;

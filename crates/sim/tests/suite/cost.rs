@@ -1,5 +1,5 @@
 //! Property: a put, a read, a transaction and a lease renewal cost exactly what
-//! `docs/performance.md` says, in messages, bytes, syncs, copies and round trips.
+//! `docs/internals/costs.md` says, in messages, bytes, syncs, copies and round trips.
 //!
 //! A change of any cost fails here. If it is intended, update the table: `UPDATE_EXPECT=1 cargo
 //! test --release -p synod-sim --test suite cost::`.
@@ -10,7 +10,7 @@ use synod_consensus::{ConsensusFault, Protocol};
 use synod_sim::InjectedFault;
 use synod_sim::cost::{self, Cost, Operation, Receiver};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/performance.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/costs.md");
 /// The tables are between these two lines of the page.
 const BEGIN: &str =
     "<!-- Counted by crates/sim/tests/suite/cost.rs, which says how to write this anew. -->\n\n";
@@ -42,7 +42,7 @@ fn operations_cost_what_is_written_down() {
     }
     assert!(
         written == counted,
-        "operations cost something else than docs/performance.md says:\n\n{}\n\
+        "operations cost something else than docs/internals/costs.md says:\n\n{}\n\
          If the change is worth it, write the table anew, and say so in the commit:\n\
          UPDATE_EXPECT=1 cargo test --release -p synod-sim --test suite cost::",
         differences(&written, &counted)

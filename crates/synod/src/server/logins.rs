@@ -12,8 +12,8 @@ use tracing::info;
 /// Flags on users and their logins.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoginFlags {
-    /// Create the user `root` with the password in this file together with a new cluster, and let only
-    /// users with the right to it do something. All nodes of the new cluster need the same file. It changes no
+    /// Create the user `root` with the password in this file together with a new cluster, and enable
+    /// authentication. All nodes of the new cluster need the same file. It changes no
     /// existing user, and the node refuses to start in a cluster that was always open
     #[arg(long, value_name = "FILE")]
     pub(crate) root_password_file: Option<PathBuf>,

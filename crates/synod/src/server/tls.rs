@@ -27,7 +27,7 @@ pub(crate) struct TlsFlags {
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
 
-    /// Authorities (PEM); clients must present a certificate that one of them signed
+    /// CA certificates (PEM); clients must present a certificate that one of them signed
     #[arg(long, value_name = "FILE")]
     trusted_ca_file: Option<PathBuf>,
 
@@ -65,8 +65,8 @@ pub(crate) struct TlsFlags {
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     peer_cert_allowed_hostname: Vec<String>,
 
-    /// Authorities (PEM); other nodes must present a certificate that one of them signed. Use
-    /// others than for clients
+    /// CA certificates (PEM); other nodes must present a certificate that one of them signed. Use
+    /// another CA than for clients
     #[arg(long, value_name = "FILE")]
     peer_trusted_ca_file: Option<PathBuf>,
 

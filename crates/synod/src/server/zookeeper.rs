@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn the_start_lines_of_the_docs_are_accepted_as_written() {
-        let docs = include_str!("../../../../docs/zookeeper.md").replace("\\\n", " ");
+        let docs = include_str!("../../../../docs/guides/zookeeper.md").replace("\\\n", " ");
         let lines: Vec<_> = docs.lines().filter(|it| it.starts_with("    synod start ")).collect();
         assert!(!lines.is_empty());
         for line in lines {

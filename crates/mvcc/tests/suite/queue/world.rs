@@ -53,7 +53,7 @@ fn linger_seconds(session: i64) -> u32 {
     if session % 2 == 0 { 5 } else { 0 }
 }
 
-/// The table in `docs/locks.md`, word for word.
+/// The table in `docs/guides/locks.md`, word for word.
 pub fn holds_naively(claims: &[Claim], own: &Claim) -> bool {
     let older = || claims.iter().filter(|claim| claim.place() < own.place());
     match own.mode {

@@ -45,7 +45,7 @@ remove one of three while another is down: Unavailable, etcdserver: unhealthy cl
 add a voter to three while one is down: Unavailable, etcdserver: unhealthy cluster
 ";
 
-/// Where Synod differs on purpose, as in `docs/compatibility.md`.
+/// Where Synod differs on purpose, as in `docs/reference/compatibility.md`.
 const DIFFERENCES: [(&str, &str); 2] = [
     // There may be 32.
     ("add a second learner", "done"),

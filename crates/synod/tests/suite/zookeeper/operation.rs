@@ -54,7 +54,7 @@ fn monitors_follow_a_cluster_from_its_first_node_to_its_last() {
 /// It runs on free ports. A unit test checks the flags of all such lines as they are written.
 #[test]
 fn the_first_start_line_of_the_docs_serves_clients() {
-    let docs = include_str!("../../../../../docs/zookeeper.md");
+    let docs = include_str!("../../../../../docs/guides/zookeeper.md");
     let line = docs.lines().find_map(|line| line.strip_prefix("    synod start ")).unwrap();
     let (directory, port) = (tempfile::tempdir().unwrap(), address::free());
     let line = format!(

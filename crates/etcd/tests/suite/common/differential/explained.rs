@@ -19,7 +19,7 @@ pub struct Rule {
     pub parts: bool,
 }
 
-/// Every difference is also a line in `docs/compatibility.md`.
+/// Every difference is also a line in `docs/reference/compatibility.md`.
 pub const RULES: &[Rule] = &[
     Rule {
         name: "undecodable",
