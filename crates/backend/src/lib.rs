@@ -1,9 +1,10 @@
 //! The interface through which every client protocol reaches the cluster.
 //!
 //! A protocol crate translates: it decodes requests, calls the cluster, and encodes the answers. A
-//! node implements [`Backend`] for its groups and [`Peers`] for the other nodes. Protocols reach the
-//! groups through [`AccessControl`], which decides who may do what: it turns the [`Credentials`] of a request
-//! into an [`Access`]. A protocol that needs more extends these types; it never defines its own.
+//! node implements [`Backend`] for its data, [`Administration`] for the cluster as a whole, and [`Peers`] for the
+//! other nodes. Protocols reach the first two through [`AccessControl`], which decides who may do what: it turns
+//! the [`Credentials`] of a request into an [`Access`]. A protocol that needs more extends these types; it
+//! never defines its own.
 //!
 //! # Invariants
 //! - Every call names a [`Context`]. Rights are decided here, never in a protocol.
@@ -17,14 +18,15 @@
 mod access;
 mod access_control;
 mod accounts;
+mod administration;
 mod alarms;
 mod audit;
 mod backups;
 mod broadcasts;
 mod context;
+mod data;
 mod events;
 mod failure;
-mod groups;
 mod jwt;
 mod key_spaces;
 mod limits;
@@ -42,6 +44,7 @@ mod tree;
 pub use access::{Access, Heard, Listener};
 pub use access_control::{AccessControl, Credentials, LoginOptions, draw};
 pub use accounts::SharedAccounts;
+pub use administration::Administration;
 pub use alarms::{
     ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
 };
@@ -49,9 +52,9 @@ pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited,
 pub use backups::{BackupSource, KeySpaceExport, KeySpaceRestore, StateChunks, chunks_of};
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;
+pub use data::{Answer, Backend, SharedBackend};
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
-pub use groups::{Answer, Backend, SharedBackend};
 pub use jwt::{JwtKey, JwtKeyError};
 pub use key_spaces::{
     KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,

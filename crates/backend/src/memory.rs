@@ -5,9 +5,10 @@
 
 use crate::access::denied;
 use crate::{
-    AlarmChange, Answer, Backend, BroadcastMessage, ClusterVersions, Context, Failure, Identity,
-    Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics, Refused, Route,
-    SharedAccounts, SharedAlarms, Status, draw,
+    Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
+    ClusterVersions, Context, Failure, Identity, KeySpaceChange, KeySpaceExport, KeySpaceRestore,
+    Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics, NodeView,
+    PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
 };
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -39,6 +40,9 @@ const IDENTITY: Identity = Identity { cluster_id: 0x5d0c, member_id: 0x5d0d };
 
 /// The only term.
 const TERM: u64 = 1;
+
+/// The response to calls that need other nodes or key spaces.
+const NO_CLUSTER: Failure = Failure::Refused(Refused::KeySpaceOnly);
 
 /// See the module's documentation. Clones share one key space.
 #[derive(Clone)]
@@ -339,29 +343,9 @@ impl Backend for MemoryBackend {
         }]
     }
 
-    /// The only member stays alone.
-    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
-        let refusal = match change {
-            MemberChange::Add { .. } => MemberRefusal::TooManyVoters,
-            MemberChange::Remove { id } if id == IDENTITY.member_id => MemberRefusal::TooFewStarted,
-            MemberChange::Promote { id } if id == IDENTITY.member_id => MemberRefusal::NotLearner,
-            _ => MemberRefusal::NotFound,
-        };
-        answer(Err(Failure::Refused(Refused::Members(refusal))))
-    }
-
     fn cluster_versions(&self, _context: &Context) -> Answer<ClusterVersions> {
         let state = self.shared.lock();
         answer(state.check().map(|()| state.versions.clone()))
-    }
-
-    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
-        let mut state = self.shared.lock();
-        let checked = state.check();
-        if checked.is_ok() && state.versions.can_be_raised() {
-            state.versions.version = state.versions.newest;
-        }
-        answer(checked.map(|()| state.versions.clone()))
     }
 
     fn accounts(&self) -> SharedAccounts {
@@ -393,16 +377,6 @@ impl Backend for MemoryBackend {
         }))
     }
 
-    fn broadcast(&self, message: BroadcastMessage, _route: Route) -> Answer<()> {
-        // An error means that nobody listens.
-        let _ = self.shared.broadcasts.send(message);
-        answer(Ok(()))
-    }
-
-    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
-        Ok(self.shared.broadcasts.subscribe())
-    }
-
     fn leadership(&self, _context: &Context) -> Leadership {
         let leaderless = self.shared.lock().failure == Some(Failure::Refused(Refused::NoLeader));
         Leadership { leader: (!leaderless).then_some(IDENTITY.member_id), term: TERM }
@@ -426,5 +400,77 @@ impl Backend for MemoryBackend {
 
     fn identity(&self) -> Identity {
         IDENTITY
+    }
+
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        Ok(None)
+    }
+
+    fn administration(&self) -> Result<&dyn Administration, Failure> {
+        Ok(self)
+    }
+}
+
+impl Administration for MemoryBackend {
+    /// The only member stays alone.
+    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
+        let refusal = match change {
+            MemberChange::Add { .. } => MemberRefusal::TooManyVoters,
+            MemberChange::Remove { id } if id == IDENTITY.member_id => MemberRefusal::TooFewStarted,
+            MemberChange::Promote { id } if id == IDENTITY.member_id => MemberRefusal::NotLearner,
+            _ => MemberRefusal::NotFound,
+        };
+        answer(Err(Failure::Refused(Refused::Members(refusal))))
+    }
+
+    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
+        let mut state = self.shared.lock();
+        let checked = state.check();
+        if checked.is_ok() && state.versions.can_be_raised() {
+            state.versions.version = state.versions.newest;
+        }
+        answer(checked.map(|()| state.versions.clone()))
+    }
+
+    fn broadcast(&self, message: BroadcastMessage, _route: Route) -> Answer<()> {
+        // An error means that nobody listens.
+        let _ = self.shared.broadcasts.send(message);
+        answer(Ok(()))
+    }
+
+    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
+        Ok(self.shared.broadcasts.subscribe())
+    }
+
+    fn key_spaces(&self) -> Answer<Vec<crate::KeySpace>> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn export_key_space(&self, _name: String) -> Answer<KeySpaceExport> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn change_key_spaces(&self, _change: KeySpaceChange) -> Answer<()> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn plan_placement(&self, _begins: bool) -> Answer<PlacementPlan> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn drain_member(&self, _member: u64, _drains: bool) -> Answer<()> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn events(&self) -> Answer<Vec<ClusterEvent>> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
+        Err(NO_CLUSTER)
     }
 }

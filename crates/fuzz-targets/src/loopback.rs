@@ -1,7 +1,7 @@
 //! Runs a server for one input, so that no input depends on an earlier one.
 
 use std::time::Duration;
-use synod_backend::{Backend, MemoryBackend};
+use synod_backend::{Administration, MemoryBackend};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
 

@@ -10,11 +10,11 @@ use crate::shared_status::SharedGroup;
 use std::future::Future;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent, ClusterVersions,
-    Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange, KeySpaceExport,
-    KeySpaceRestore, Leadership, Member, MemberChange, NodeMetrics, NodeView, Opening, Peers,
-    PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, Unknown,
-    adds_data,
+    Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
+    ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange,
+    KeySpaceExport, KeySpaceRestore, Leadership, Member, MemberChange, NodeMetrics, NodeView,
+    Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
+    Unknown, adds_data,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -221,16 +221,8 @@ impl Backend for NodeHandle {
         roster.list()
     }
 
-    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
-        self.explained(in_task(self.clone().carry_out_on_members(change)))
-    }
-
     fn cluster_versions(&self, _context: &Context) -> Answer<ClusterVersions> {
         self.explained(self.clone().survey_versions())
-    }
-
-    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
-        self.explained(self.clone().raise_version())
     }
 
     fn accounts(&self) -> SharedAccounts {
@@ -253,54 +245,8 @@ impl Backend for NodeHandle {
         self.explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
     }
 
-    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
-        self.explained(self.clone().list_key_spaces())
-    }
-
     fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
         self.describe_for_backup().map(Some)
-    }
-
-    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
-        self.explained(self.clone().export_named(name))
-    }
-
-    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
-        let (waiting, caller) = oneshot::channel();
-        let restored = in_task(self.clone().carry_out_restore(restore, caller));
-        self.explained(async move {
-            let _waiting = waiting;
-            restored.await
-        })
-    }
-
-    fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {
-        self.explained(in_task(self.clone().carry_out_on_key_spaces(change)))
-    }
-
-    fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan> {
-        self.explained(in_task(self.clone().make_plan(begins)))
-    }
-
-    fn events(&self) -> Answer<Vec<ClusterEvent>> {
-        let collected = self.clone().collect_events();
-        Box::pin(async move { Ok(collected.await) })
-    }
-
-    fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()> {
-        self.explained(self.clone().send_broadcast(message, route))
-    }
-
-    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
-        Ok(self.listen_to_broadcasts())
-    }
-
-    fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
-        Ok(self.view_nodes())
-    }
-
-    fn drain_member(&self, member: u64, drains: bool) -> Answer<()> {
-        self.explained(in_task(self.clone().set_member_draining(member, drains)))
     }
 
     fn leadership(&self, context: &Context) -> Leadership {
@@ -359,6 +305,66 @@ impl Backend for NodeHandle {
 
     fn identity(&self) -> Identity {
         Identity { cluster_id: self.cluster().0, member_id: self.store().0 }
+    }
+
+    fn administration(&self) -> Result<&dyn Administration, Failure> {
+        Ok(self)
+    }
+}
+
+impl Administration for NodeHandle {
+    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
+        self.explained(in_task(self.clone().carry_out_on_members(change)))
+    }
+
+    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
+        self.explained(self.clone().raise_version())
+    }
+
+    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
+        self.explained(self.clone().list_key_spaces())
+    }
+
+    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
+        self.explained(self.clone().export_named(name))
+    }
+
+    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
+        let (waiting, caller) = oneshot::channel();
+        let restored = in_task(self.clone().carry_out_restore(restore, caller));
+        self.explained(async move {
+            let _waiting = waiting;
+            restored.await
+        })
+    }
+
+    fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {
+        self.explained(in_task(self.clone().carry_out_on_key_spaces(change)))
+    }
+
+    fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan> {
+        self.explained(in_task(self.clone().make_plan(begins)))
+    }
+
+    fn drain_member(&self, member: u64, drains: bool) -> Answer<()> {
+        self.explained(in_task(self.clone().set_member_draining(member, drains)))
+    }
+
+    fn events(&self) -> Answer<Vec<ClusterEvent>> {
+        let collected = self.clone().collect_events();
+        Box::pin(async move { Ok(collected.await) })
+    }
+
+    fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
+        Ok(self.view_nodes())
+    }
+
+    fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()> {
+        self.explained(self.clone().send_broadcast(message, route))
+    }
+
+    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
+        Ok(self.listen_to_broadcasts())
     }
 }
 

@@ -103,7 +103,7 @@ impl NodeHandle {
         self.shared.events.lock().iter().cloned().collect()
     }
 
-    /// See [`synod_backend::Backend::events`].
+    /// See [`synod_backend::Administration::events`].
     pub(crate) async fn collect_events(self) -> Vec<ClusterEvent> {
         let mut asked = JoinSet::new();
         if self.cluster_version() == ClusterVersion::V1 {

@@ -210,7 +210,7 @@ impl NodeHandle {
         name.unwrap_or_else(|| format!("{:x}", store.0))
     }
 
-    /// See [`synod_backend::Backend::nodes`].
+    /// See [`synod_backend::Administration::nodes`].
     pub(crate) fn view_nodes(&self) -> Vec<NodeView> {
         let (roster, known) = (self.roster().unwrap_or_default(), self.shared.neighbours.lock());
         let own = self.store();

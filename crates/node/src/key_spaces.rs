@@ -98,7 +98,7 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// See [`Backend::change_key_spaces`].
+    /// See [`synod_backend::Administration::change_key_spaces`].
     pub(crate) async fn carry_out_on_key_spaces(
         self,
         change: KeySpaceChange,

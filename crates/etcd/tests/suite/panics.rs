@@ -7,8 +7,8 @@ use crate::failures::{everything, watch};
 use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Answer, Backend, ClusterVersions, Context, Failure, Identity, Leadership, Member, MemberChange,
-    MemoryBackend, NodeMetrics, SharedAccounts, Status,
+    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure,
+    Identity, Leadership, Member, MemoryBackend, NodeMetrics, SharedAccounts, SharedAlarms, Status,
 };
 use synod_consensus::StoreId;
 use synod_etcd::Limits;
@@ -67,16 +67,8 @@ impl Backend for Panicking {
         self.0.members(context)
     }
 
-    fn change_members(&self, context: &Context, change: MemberChange) -> Answer<u64> {
-        self.0.change_members(context, change)
-    }
-
     fn cluster_versions(&self, context: &Context) -> Answer<ClusterVersions> {
         self.0.cluster_versions(context)
-    }
-
-    fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions> {
-        self.0.upgrade_cluster(context)
     }
 
     fn accounts(&self) -> SharedAccounts {
@@ -105,6 +97,22 @@ impl Backend for Panicking {
 
     fn identity(&self) -> Identity {
         self.0.identity()
+    }
+
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
+        self.0.backup_source()
+    }
+
+    fn alarms(&self) -> SharedAlarms {
+        self.0.alarms()
+    }
+
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+        self.0.change_alarm(context, change)
+    }
+
+    fn administration(&self) -> Result<&dyn Administration, Failure> {
+        self.0.administration()
     }
 }
 

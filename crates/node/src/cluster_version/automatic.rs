@@ -3,7 +3,7 @@
 use super::ClusterVersion;
 use crate::handle::NodeHandle;
 use std::time::Duration;
-use synod_backend::{Backend, Context};
+use synod_backend::{Administration, Context};
 use synod_consensus::GroupId;
 use tokio::time::sleep;
 use tracing::debug;

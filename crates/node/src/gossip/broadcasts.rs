@@ -95,7 +95,7 @@ fn refused(reason: BroadcastRefusal) -> Failure {
 }
 
 impl NodeHandle {
-    /// See [`synod_backend::Backend::broadcast`].
+    /// See [`synod_backend::Administration::broadcast`].
     pub(crate) async fn send_broadcast(
         self,
         message: BroadcastMessage,
@@ -117,7 +117,7 @@ impl NodeHandle {
         }
     }
 
-    /// See [`synod_backend::Backend::listen`].
+    /// See [`synod_backend::Administration::listen`].
     pub(crate) fn listen_to_broadcasts(&self) -> broadcast::Receiver<BroadcastMessage> {
         self.shared.broadcasts.heard.subscribe()
     }

@@ -61,7 +61,7 @@ impl NodeHandle {
         }
     }
 
-    /// See [`Backend::plan_placement`].
+    /// See [`synod_backend::Administration::plan_placement`].
     pub(crate) async fn make_plan(self, begins: bool) -> Result<PlacementPlan, Failure> {
         if self.cluster_version() == ClusterVersion::V1 {
             return Err(refused(PlanRefusal::OldCluster));
@@ -82,7 +82,7 @@ impl NodeHandle {
         }
     }
 
-    /// See [`Backend::drain_member`].
+    /// See [`synod_backend::Administration::drain_member`].
     pub(crate) async fn set_member_draining(
         self,
         member: u64,

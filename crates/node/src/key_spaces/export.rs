@@ -64,7 +64,7 @@ impl NodeHandle {
         backup_source(self.bootstrap_record(), self.cluster_version(), &meta).map_err(unreadable)
     }
 
-    /// See [`Backend::export_key_space`].
+    /// See [`synod_backend::Administration::export_key_space`].
     pub(crate) async fn export_named(self, name: String) -> Result<KeySpaceExport, Failure> {
         self.linearize(&META).await?;
         let mut spaces = self.describe_for_backup()?.key_spaces.into_iter();

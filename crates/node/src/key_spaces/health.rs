@@ -78,7 +78,7 @@ impl Report {
 }
 
 impl NodeHandle {
-    /// See [`synod_backend::Backend::key_spaces`].
+    /// See [`synod_backend::Administration::key_spaces`].
     pub(crate) async fn list_key_spaces(self) -> Result<Vec<KeySpace>, Failure> {
         let spaces = self.read_key_spaces()?;
         if spaces.iter().next().is_none() {

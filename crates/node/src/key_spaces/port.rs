@@ -9,8 +9,8 @@ use crate::handle::NodeHandle;
 use std::sync::Arc;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure, Identity,
-    Leadership, Member, MemberChange, NodeMetrics, Refused, SharedAccounts, SharedAlarms, Status,
+    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure,
+    Identity, Leadership, Member, NodeMetrics, Refused, SharedAccounts, SharedAlarms, Status,
 };
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
@@ -27,10 +27,6 @@ pub struct KeySpacePort {
 }
 
 const NOT_HERE: Failure = Failure::Refused(Refused::KeySpaceOnly);
-
-fn refuse<T: Send + 'static>() -> Answer<T> {
-    Box::pin(std::future::ready(Err(NOT_HERE)))
-}
 
 impl KeySpacePort {
     pub(super) fn new(
@@ -74,7 +70,7 @@ impl KeySpacePort {
     ) -> Answer<T> {
         match self.check(context) {
             Ok(()) => ask(&self.node),
-            Err(_) => refuse(),
+            Err(failure) => Box::pin(std::future::ready(Err(failure))),
         }
     }
 }
@@ -134,16 +130,8 @@ impl Backend for KeySpacePort {
         self.node.members(context).into_iter().map(here).collect()
     }
 
-    fn change_members(&self, _context: &Context, _change: MemberChange) -> Answer<u64> {
-        refuse()
-    }
-
     fn cluster_versions(&self, context: &Context) -> Answer<ClusterVersions> {
         self.node.cluster_versions(context)
-    }
-
-    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
-        refuse()
     }
 
     /// A team sees nothing of the other key spaces.
@@ -191,5 +179,9 @@ impl Backend for KeySpacePort {
     fn identity(&self) -> Identity {
         let Identity { cluster_id, member_id } = self.node.identity();
         Identity { cluster_id: (cluster_id ^ (self.group.0 << 32)).max(1), member_id }
+    }
+
+    fn administration(&self) -> Result<&dyn Administration, Failure> {
+        Err(NOT_HERE)
     }
 }

@@ -35,7 +35,7 @@ impl Drop for Restoring {
 }
 
 impl NodeHandle {
-    /// See [`Backend::restore_key_space`]. Gives the restore up once the sender of `caller` is dropped.
+    /// See [`synod_backend::Administration::restore_key_space`]. Gives the restore up once the sender of `caller` is dropped.
     pub(crate) async fn carry_out_restore(
         self,
         restore: KeySpaceRestore,

@@ -23,7 +23,7 @@ impl NodeHandle {
         Roster::read(self.bootstrap_record(), &self.shared.status.meta().reader())
     }
 
-    /// See [`Backend::change_members`].
+    /// See [`synod_backend::Administration::change_members`].
     pub(crate) async fn carry_out_on_members(self, change: MemberChange) -> Result<u64, Failure> {
         self.check_members_can_change()?;
         let store = loop {

@@ -6,7 +6,7 @@ use crate::common::{TestEnv, get, put, put_command, until_done, with_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_backend::{Backend, ClusterVersions, Context};
+use synod_backend::{Administration, Backend, ClusterVersions, Context};
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_mvcc::{Command, Delete, KeyRange, Range, Revision};
 use synod_node::identity::{IDENTITY_FILE, Identity};

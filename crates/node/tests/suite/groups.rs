@@ -6,7 +6,7 @@ use crate::common::transactions::until_hosted;
 use crate::common::{TestEnv, put_command, until_done, with_timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use synod_backend::{Backend, Context, Failure, MemberChange, Refused};
+use synod_backend::{Administration, Backend, Context, Failure, MemberChange, Refused};
 use synod_catalog::GroupRecords;
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_mvcc::{KeyRange, Range, Reply};

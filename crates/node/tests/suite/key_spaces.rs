@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_auth::{Caller, Change, Denied, HashCost, Password};
 use synod_backend::{
-    AccessControl, Backend, Context, Credentials, Failure, KeySpaceChange, KeySpaceRefusal,
-    MemberChange, Refused,
+    AccessControl, Administration, Backend, Context, Credentials, Failure, KeySpaceChange,
+    KeySpaceRefusal, MemberChange, Refused,
 };
 use synod_consensus::Protocol;
 use synod_mvcc::{Command, KeyRange, Range};
@@ -153,11 +153,12 @@ async fn the_port_of_a_key_space_leads_nowhere_else() {
     assert_eq!(port.reader(&other).unwrap_err(), refused);
     assert_eq!(port.propose(&other, &put_command("key", "value")).await.unwrap_err(), refused);
     let removal = MemberChange::Remove { id: node.handle().store().0 };
-    assert_eq!(port.change_members(&own, removal).await.unwrap_err(), refused);
-    assert_eq!(port.upgrade_cluster(&own).await.unwrap_err(), refused);
-    assert_eq!(port.key_spaces().await.unwrap_err(), refused);
+    let access = AccessControl::from(port).as_node(own);
+    assert_eq!(access.change_members(removal).await.unwrap_err(), refused);
+    assert_eq!(access.upgrade_cluster().await.unwrap_err(), refused);
+    assert_eq!(access.key_spaces().await.unwrap_err(), refused);
     let deletion = KeySpaceChange::Delete { name: "orders".into() };
-    assert_eq!(port.change_key_spaces(deletion).await.unwrap_err(), refused);
+    assert_eq!(access.change_key_spaces(deletion).await.unwrap_err(), refused);
     node.stop().await;
 }
 

@@ -5,7 +5,9 @@
 use crate::common::{TEST_TIMEOUT, TestEnv, get, get_stale, put, until_done, with_timeout};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_backend::{Backend, Context, Failure, MemberChange, MemberRefusal, Refused};
+use synod_backend::{
+    Administration, Backend, Context, Failure, MemberChange, MemberRefusal, Refused,
+};
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_node::{
     ClusterVersion, JoinTarget, Node, NodeConfig, StartError, StopReason, create_cluster_without,

@@ -6,7 +6,7 @@ use crate::common::{TestEnv, until_done, with_timeout};
 use crate::groups::{create, read, stop_all, write};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_backend::{Backend, Context, MemberChange};
+use synod_backend::{Administration, Backend, Context, MemberChange};
 use synod_consensus::{GroupId, Protocol};
 use synod_node::{Node, NodeConfig, Replicas};
 use tokio::time::sleep;

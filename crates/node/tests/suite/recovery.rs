@@ -5,7 +5,7 @@
 use crate::common::{TestEnv, get, put, put_command, until_done, with_timeout};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_backend::{Backend, Context, KeySpaceChange, MemberChange};
+use synod_backend::{Administration, Backend, Context, KeySpaceChange, MemberChange};
 use synod_catalog::KeySpaces;
 use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{KeyRange, Range};

@@ -6,7 +6,7 @@ use crate::common::abandoned::abandon_before;
 use crate::common::transactions::{read, until_hosted, value, write};
 use crate::common::{TestEnv, until_done, with_timeout};
 use std::collections::BTreeMap;
-use synod_backend::{Backend, Context, MemberChange};
+use synod_backend::{Administration, Backend, Context, MemberChange};
 use synod_consensus::{GroupId, Protocol};
 use synod_node::{Node, NodeConfig, Replicas};
 use synod_transaction::{Effect, Outcome, Part, SnapshotOutcome, Spec};

@@ -11,7 +11,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_auth::Accounts;
 use synod_backend::{
-    Answer, Backend, Context, Failure, KeySpaceRefusal, KeySpaceRestore, MemberChange, Refused,
+    Administration, Answer, Backend, Context, Failure, KeySpaceRefusal, KeySpaceRestore,
+    MemberChange, Refused,
 };
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{

@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
-use synod_backend::{AccessControl, Audit, AuditEvents, Backend, LoginOptions, MemoryBackend};
+use synod_backend::{
+    AccessControl, Administration, Audit, AuditEvents, LoginOptions, MemoryBackend,
+};
 use synod_zookeeper::Options;
 use synod_zookeeper_server::{OpenPorts, Zookeeper};
 use tokio::net::TcpListener;

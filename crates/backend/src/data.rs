@@ -1,18 +1,16 @@
-//! Replicated groups, as a protocol uses them.
+//! The calls that every client port serves: replicated data, with its leases, users, alarms and status.
 
 use crate::{
-    AlarmChange, BackupSource, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
-    Identity, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, Leadership, Member,
-    MemberChange, NodeMetrics, NodeView, PlacementPlan, Refused, Route, SharedAccounts,
-    SharedAlarms, Status,
+    Administration, AlarmChange, BackupSource, ClusterVersions, Context, Failure, Identity,
+    Leadership, Member, NodeMetrics, SharedAccounts, SharedAlarms, Status,
 };
-use std::future::{Future, ready};
+use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use synod_auth::{Caller, Change};
 use synod_consensus::StoreId;
 use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
-use tokio::sync::{broadcast, watch};
+use tokio::sync::watch;
 
 /// A backend behind a pointer.
 pub type SharedBackend = Arc<dyn Backend>;
@@ -20,7 +18,8 @@ pub type SharedBackend = Arc<dyn Backend>;
 /// An answer that arrives later.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send>>;
 
-/// The groups of a cluster, through one of its nodes.
+/// The data that a client port serves, through one node. Calls that concern the whole cluster are in
+/// [`Administration`].
 pub trait Backend: Send + Sync + 'static {
     /// Replicates a command and applies it. The proposal is submitted before this returns; dropping
     /// the future abandons the answer, not the proposal.
@@ -71,84 +70,14 @@ pub trait Backend: Send + Sync + 'static {
     /// The cluster's members, as this node knows them.
     fn members(&self, context: &Context) -> Vec<Member>;
 
-    /// Changes the members, and returns the id of the one that changed. Completes once every group
-    /// has followed, except for new members, which are part of a group when they have caught up.
-    /// Fails with [`crate::Refused::Members`] in addition to what any request may meet. After an
-    /// unknown outcome the change may still happen.
-    fn change_members(&self, context: &Context, change: MemberChange) -> Answer<u64>;
-
     /// The cluster's version, and what each member supports.
     fn cluster_versions(&self, context: &Context) -> Answer<ClusterVersions>;
-
-    /// Raises the cluster's version to the newest one that this node supports, unless a member is
-    /// not ready for it, and returns the versions afterwards. Can be repeated.
-    fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions>;
-
-    /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
-    /// replicas. Fails with [`crate::Refused::KeySpaceOnly`] on the port of one.
-    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
 
     /// What a backup must know of the cluster, as this node knows it; `None` if there is no cluster.
     ///
     /// # Errors
     /// Group 0 cannot be read.
-    fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
-        Ok(None)
-    }
-
-    /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
-    /// request may meet.
-    fn export_key_space(&self, _name: String) -> Answer<KeySpaceExport> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
-    /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
-    fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
-    fn change_key_spaces(&self, _change: KeySpaceChange) -> Answer<()> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// Plans on which members the key spaces should be. If the plan `begins`, the cluster carries it out. Otherwise returns what
-    /// is left of the one that has begun, if there is one. Fails with [`crate::Refused::Plan`] in addition to what any request
-    /// may meet.
-    fn plan_placement(&self, _begins: bool) -> Answer<PlacementPlan> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// Lets plans empty a member, or use it again. Fails with [`crate::Refused::Plan`] in addition to what any request may
-    /// meet.
-    fn drain_member(&self, _member: u64, _drains: bool) -> Answer<()> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// What the members that this one reaches have noticed of the cluster, the oldest first. They forget it when they stop.
-    fn events(&self) -> Answer<Vec<ClusterEvent>> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// The members, as this one sees them, without asking others. Fails with [`crate::Refused::KeySpaceOnly`] on the port of a
-    /// key space.
-    fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
-        Err(Failure::Refused(Refused::KeySpaceOnly))
-    }
-
-    /// Sends a message to all members. Completes once it is on its way. Fails with [`crate::Refused::Broadcast`] in addition to what
-    /// any request may meet.
-    fn broadcast(&self, _message: BroadcastMessage, _route: Route) -> Answer<()> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
-
-    /// The messages that arrive at this member from now on. Fails with [`crate::Refused::KeySpaceOnly`] on the port of a key space.
-    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
-        Err(Failure::Refused(Refused::KeySpaceOnly))
-    }
+    fn backup_source(&self) -> Result<Option<BackupSource>, Failure>;
 
     /// This node's copy of the users, roles and rights.
     fn accounts(&self) -> SharedAccounts;
@@ -161,15 +90,11 @@ pub trait Backend: Send + Sync + 'static {
     fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()>;
 
     /// This node's copy of the alarms that were raised.
-    fn alarms(&self) -> SharedAlarms {
-        SharedAlarms::default()
-    }
+    fn alarms(&self) -> SharedAlarms;
 
     /// Raises or disarms an alarm, and returns whether that changed anything. Completes once [`Backend::alarms`] shows it; other
     /// nodes follow as they apply group 0. Fails with [`crate::Refused::Alarm`] in addition to what any request may meet.
-    fn change_alarm(&self, _context: &Context, _change: AlarmChange) -> Answer<bool> {
-        Box::pin(ready(Err(Failure::Refused(Refused::KeySpaceOnly))))
-    }
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool>;
 
     /// The leader that this node believes in; none for an unknown group. Called for every answer,
     /// so it must be cheap.
@@ -183,4 +108,10 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The cluster and the node that answer. Constant while the process runs.
     fn identity(&self) -> Identity;
+
+    /// The calls that concern the whole cluster.
+    ///
+    /// # Errors
+    /// [`crate::Refused::KeySpaceOnly`] on the port of a team's key space.
+    fn administration(&self) -> Result<&dyn Administration, Failure>;
 }

@@ -1,0 +1,137 @@
+//! The calls of [`Administration`], each with the check of its rights.
+
+use super::{Access, Listener};
+use crate::{
+    Administration, BroadcastMessage, ClusterEvent, ClusterVersions, Failure, KeySpace,
+    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PlacementPlan, Route,
+};
+#[cfg(doc)]
+use synod_auth::Denied;
+use synod_auth::Need;
+use synod_mvcc::KeyRange;
+
+/// For rights, a topic of broadcasts counts as the key of this prefix and its name.
+const TOPIC_PREFIX: &str = "broadcast:";
+
+impl Access {
+    fn administration(&self) -> Result<&dyn Administration, Failure> {
+        self.backend().administration()
+    }
+
+    /// See [`Administration::change_members`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn change_members(&self, change: MemberChange) -> Result<u64, Failure> {
+        self.require_root().await?;
+        self.administration()?.change_members(&self.context, change).await
+    }
+
+    /// See [`Administration::upgrade_cluster`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn upgrade_cluster(&self) -> Result<ClusterVersions, Failure> {
+        self.require_root().await?;
+        self.administration()?.upgrade_cluster(&self.context).await
+    }
+
+    /// See [`Administration::key_spaces`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
+        self.require_login().await?;
+        self.administration()?.key_spaces().await
+    }
+
+    /// See [`Administration::export_key_space`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn export_key_space(&self, name: String) -> Result<KeySpaceExport, Failure> {
+        self.require_root().await?;
+        self.administration()?.export_key_space(name).await
+    }
+
+    /// See [`Administration::restore_key_space`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn restore_key_space(&self, restore: KeySpaceRestore) -> Result<(), Failure> {
+        self.require_root().await?;
+        self.administration()?.restore_key_space(restore).await
+    }
+
+    /// See [`Administration::change_key_spaces`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn change_key_spaces(&self, change: KeySpaceChange) -> Result<(), Failure> {
+        self.require_root().await?;
+        self.administration()?.change_key_spaces(change).await
+    }
+
+    /// See [`Administration::plan_placement`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn plan_placement(&self, begins: bool) -> Result<PlacementPlan, Failure> {
+        if begins {
+            self.require_root().await?;
+        } else {
+            self.require_login().await?;
+        }
+        self.administration()?.plan_placement(begins).await
+    }
+
+    /// See [`Administration::drain_member`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn drain_member(&self, member: u64, drains: bool) -> Result<(), Failure> {
+        self.require_root().await?;
+        self.administration()?.drain_member(member, drains).await
+    }
+
+    /// See [`Administration::events`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn events(&self) -> Result<Vec<ClusterEvent>, Failure> {
+        self.require_login().await?;
+        self.administration()?.events().await
+    }
+
+    /// See [`Administration::nodes`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
+        self.require_login().await?;
+        self.administration()?.nodes()
+    }
+
+    /// See [`Administration::broadcast`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition, unless the caller may write the key of the topic.
+    pub async fn broadcast(&self, message: BroadcastMessage, route: Route) -> Result<(), Failure> {
+        self.require(Need::Write(topic_key(&message.topic))).await?;
+        self.confirm_dependencies().await?;
+        self.administration()?.broadcast(message, route).await
+    }
+
+    /// The messages of a topic that arrive at this member from now on: see [`Administration::listen`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition, unless the caller may read the key of the topic.
+    pub async fn listen(&self, topic: String) -> Result<Listener, Failure> {
+        self.require(Need::Read(topic_key(&topic))).await?;
+        Ok(Listener::new(self.clone(), topic, self.administration()?.listen()?))
+    }
+}
+
+fn topic_key(topic: &str) -> KeyRange {
+    KeyRange::single(format!("{TOPIC_PREFIX}{topic}").into())
+}

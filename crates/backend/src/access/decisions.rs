@@ -1,0 +1,192 @@
+//! Decides what a caller may do, by this node's copy of the rights and alarms.
+
+use super::{Access, denied};
+use crate::limits::RIGHTS_CONFIRMED_FOR;
+use crate::{Failure, Refused, Unknown};
+use bytes::Bytes;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use synod_auth::{Caller, Denied, Need, Rights};
+use synod_mvcc::{Command, KeyRange, KeyUse, LeaseId, ReadError, Reader, RightsCheck};
+
+/// The rights of a caller at one moment.
+pub(super) struct Authority {
+    /// `None` for everything.
+    pub(super) rights: Option<Arc<Rights>>,
+    pub(super) check: RightsCheck,
+}
+
+impl Access {
+    /// Refuses an invalid token, for calls that need no user.
+    ///
+    /// # Errors
+    /// [`Denied::InvalidToken`].
+    pub fn refuse_bad_token(&self) -> Result<(), Failure> {
+        match self.authority() {
+            Err(Denied::InvalidToken) => Err(denied(self.refuse_with(Denied::InvalidToken))),
+            _ => Ok(()),
+        }
+    }
+
+    /// The version of the users, roles and rights that this node knows.
+    #[must_use]
+    pub fn accounts_version(&self) -> u64 {
+        self.access_control.0.accounts.version()
+    }
+
+    /// Whether authentication is enabled, as far as this node knows.
+    #[must_use]
+    pub fn checks_rights(&self) -> bool {
+        self.access_control.0.accounts.open_check().is_none()
+    }
+
+    pub(super) fn authority(&self) -> Result<Authority, Denied> {
+        if let Caller::Node = self.caller {
+            return Ok(Authority { rights: None, check: RightsCheck::BY_NODE });
+        }
+        if let Some(check) = self.access_control.0.accounts.open_check() {
+            return Ok(Authority { rights: None, check });
+        }
+        let accounts = self.access_control.0.accounts.read();
+        let rights = accounts.authorize(&self.caller)?;
+        Ok(Authority { rights: Some(rights), check: RightsCheck::at(accounts.settings().version) })
+    }
+
+    /// Decides, and once more by confirmed rights and alarms if the answer is no.
+    pub(super) async fn decide<T>(
+        &self,
+        decision: impl Fn() -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        match decision() {
+            Err(Failure::Refused(Refused::Denied(_) | Refused::DiskFull | Refused::Corrupt)) => {
+                self.confirm_rights().await?;
+                decision().map_err(|failure| self.audited(failure))
+            }
+            decided => decided,
+        }
+    }
+
+    /// Decides by the rights that this node knows.
+    pub(super) fn meets(&self, need: &Need) -> Result<(), Denied> {
+        let is_met = self.authority()?.rights.is_none_or(|rights| rights.meet(need));
+        if is_met { Ok(()) } else { Err(Denied::NotPermitted) }
+    }
+
+    /// Refuses a caller who lacks something now, and makes the request depend on it.
+    pub(super) async fn require(&self, need: Need) -> Result<(), Failure> {
+        self.depend_on(need.clone());
+        self.decide(|| self.meets(&need).map_err(denied)).await
+    }
+
+    /// Refuses a caller who has not logged in.
+    ///
+    /// # Errors
+    /// [`Denied`].
+    pub async fn require_login(&self) -> Result<(), Failure> {
+        self.require(Need::Login).await
+    }
+
+    /// Refuses everybody but administrators.
+    ///
+    /// # Errors
+    /// [`Denied`], or group 0 cannot confirm who they are.
+    pub async fn require_root(&self) -> Result<(), Failure> {
+        // First, so that the audit log also gets a request that fails here.
+        self.depend_on(Need::Root);
+        self.confirm_rights().await?;
+        self.meets(&Need::Root).map_err(|reason| denied(self.refuse_with(reason)))
+    }
+
+    /// The same as far as this node knows, for what must work without the others and changes nothing.
+    ///
+    /// # Errors
+    /// [`Denied`].
+    pub async fn require_known_root(&self) -> Result<(), Failure> {
+        self.require(Need::Root).await
+    }
+
+    /// Whether the command attaches keys to leases whose other keys the caller may have no right to.
+    pub(super) fn needs_newest_leases(&self, command: &Command) -> bool {
+        let is_restricted =
+            |authority: Authority| authority.rights.is_some_and(|rights| !rights.is_root());
+        let mut attaches = |used: KeyUse<'_>| match used {
+            KeyUse::Attach(_) => Err(()),
+            _ => Ok(()),
+        };
+        self.authority().is_ok_and(is_restricted) && command.each_use(&mut attaches).is_err()
+    }
+
+    pub(super) fn check(&self, command: &Command) -> Result<RightsCheck, Failure> {
+        let check = self.check_rights(command)?;
+        // A node still ends what its clients have begun, such as claims and sessions.
+        if self.caller != Caller::Node {
+            self.access_control.0.alarms.check(command).map_err(Failure::Refused)?;
+        }
+        Ok(check)
+    }
+
+    fn check_rights(&self, command: &Command) -> Result<RightsCheck, Failure> {
+        let Authority { rights, check } = self.authority().map_err(denied)?;
+        let Some(rights) = rights.filter(|rights| !rights.is_root()) else { return Ok(check) };
+        let reader = self.backend().reader(&self.context)?;
+        rights
+            .check(command, &|lease| attached(&reader, lease).map_err(Refusing))
+            .map_err(|it| it.0)?;
+        let ends = matches!(command, Command::LeaseRevoke { .. });
+        Ok(RightsCheck { attached_through: ends.then_some(reader.revision()), ..check })
+    }
+
+    /// Waits until this node knows the rights that its state requires.
+    ///
+    /// # Errors
+    /// [`Refused::OldRights`] if it cannot find out in time.
+    pub async fn reach_rights(&self) -> Result<(), Failure> {
+        let required = self.backend().reader(&self.context)?.required_rights();
+        self.access_control.reach(required).await
+    }
+
+    /// Whether the caller may read a key, whose parts these are.
+    #[must_use]
+    pub fn may_read(&self, key: &[&[u8]]) -> bool {
+        let Ok(Authority { rights, .. }) = self.authority() else { return false };
+        let Some(rights) = rights else { return true };
+        let Some(keys) = rights.readable() else { return true };
+        keys.contains(&KeyRange::single(key.concat().into()))
+    }
+
+    /// Whether the rights may have been withdrawn too long ago to go on by them.
+    pub(super) fn needs_confirmation(&self) -> bool {
+        // If authentication was never enabled, there is nothing to confirm.
+        let never_enabled = self.access_control.0.accounts.open_check() == Some(RightsCheck::at(0));
+        let is_checked = self.caller != Caller::Node && !never_enabled;
+        let confirmed =
+            Duration::from_millis(self.access_control.0.confirmed_ms.load(Ordering::Relaxed));
+        is_checked && self.access_control.0.started.elapsed() > confirmed + RIGHTS_CONFIRMED_FOR
+    }
+
+    /// Makes sure that the next decision knows every change of rights that returned before this call.
+    ///
+    /// # Errors
+    /// Group 0 cannot confirm it.
+    pub async fn confirm_rights(&self) -> Result<(), Failure> {
+        self.backend().confirm_accounts().await
+    }
+}
+
+/// A failure that [`Rights::check`] can pass on.
+struct Refusing(Failure);
+
+impl From<Denied> for Refusing {
+    fn from(reason: Denied) -> Self {
+        Self(denied(reason))
+    }
+}
+
+/// The keys of a lease.
+pub(super) fn attached(reader: &Reader, lease: LeaseId) -> Result<Vec<Bytes>, Failure> {
+    reader.lease_keys(lease).map_err(|error| match error {
+        ReadError::Fatal(fatal) => Failure::Fatal(fatal.to_string()),
+        ReadError::Refused(_) => Failure::Unknown(Unknown::LeaderLost),
+    })
+}

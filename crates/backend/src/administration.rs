@@ -1,0 +1,60 @@
+//! The calls that concern the whole cluster.
+
+use crate::{
+    Answer, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, KeySpace,
+    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PlacementPlan, Route,
+};
+use tokio::sync::broadcast;
+
+/// The members, version, key spaces and placement of a cluster, through one of its nodes.
+///
+/// [`Backend::administration`](crate::Backend::administration) returns it. The port of a team's key
+/// space has none, so it refuses every call that is added here.
+pub trait Administration: Send + Sync + 'static {
+    /// Changes the members, and returns the id of the one that changed. Completes once every group
+    /// has followed, except for new members, which are part of a group when they have caught up.
+    /// Fails with [`crate::Refused::Members`] in addition to what any request may meet. After an
+    /// unknown outcome the change may still happen.
+    fn change_members(&self, context: &Context, change: MemberChange) -> Answer<u64>;
+
+    /// Raises the cluster's version to the newest one that this node supports, unless a member is
+    /// not ready for it, and returns the versions afterwards. Can be repeated.
+    fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions>;
+
+    /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
+    /// replicas.
+    fn key_spaces(&self) -> Answer<Vec<KeySpace>>;
+
+    /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
+    /// request may meet.
+    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport>;
+
+    /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
+    /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
+    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()>;
+
+    /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
+    fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()>;
+
+    /// Plans on which members the key spaces should be. If the plan `begins`, the cluster carries it out. Otherwise returns what
+    /// is left of the one that has begun, if there is one. Fails with [`crate::Refused::Plan`] in addition to what any request
+    /// may meet.
+    fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan>;
+
+    /// Lets plans empty a member, or use it again. Fails with [`crate::Refused::Plan`] in addition to what any request may
+    /// meet.
+    fn drain_member(&self, member: u64, drains: bool) -> Answer<()>;
+
+    /// What the members that this one reaches have noticed of the cluster, the oldest first. They forget it when they stop.
+    fn events(&self) -> Answer<Vec<ClusterEvent>>;
+
+    /// The members, as this one sees them, without asking others.
+    fn nodes(&self) -> Result<Vec<NodeView>, Failure>;
+
+    /// Sends a message to all members. Completes once it is on its way. Fails with [`crate::Refused::Broadcast`] in addition to what
+    /// any request may meet.
+    fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()>;
+
+    /// The messages that arrive at this member from now on.
+    fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure>;
+}
