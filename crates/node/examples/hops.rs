@@ -131,7 +131,7 @@ async fn start(protocol: Protocol, directory: &std::path::Path) -> Vec<Node> {
 async fn leader_of(nodes: &[Node]) -> usize {
     let handle = nodes[0].handle();
     handle.linearize(&Context::new(GroupId::DEFAULT)).await.expect("a leader is found");
-    let status = handle.group_status(GroupId::DEFAULT);
+    let status = handle.host().group_status(GroupId::DEFAULT);
     let leader = status.soft_state.leader;
     nodes.iter().position(|node| Some(node.handle().store()) == leader).expect("it is one of them")
 }

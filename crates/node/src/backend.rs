@@ -1,12 +1,8 @@
 //! Implements the interface through which client protocols use a node.
 
-use crate::StopReason;
-use crate::durations::histogram;
 use crate::handle::NodeHandle;
-use crate::limits::LOG_QUEUE_BYTES_MAX;
 use crate::members::Roster;
-use crate::requests::{Waiter, proposal_result, read_only_result};
-use crate::shared_status::SharedGroup;
+use crate::streams::open_stream;
 use std::future::Future;
 use synod_auth::{Caller, Change};
 use synod_backend::{
@@ -14,84 +10,21 @@ use synod_backend::{
     ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange,
     KeySpaceExport, KeySpaceRestore, Leadership, Member, MemberChange, NodeMetrics, NodeView,
     Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
-    Unknown, adds_data,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
-use synod_group::Proposal;
 use synod_mvcc::{
-    Applied, Command, IntentOwner, LeaseId, LeaseQuestion, LeaseTime, Reader, RenewAll, Renewals,
-    RightsCheck,
+    Applied, Command, IntentOwner, LeaseId, LeaseQuestion, LeaseTime, Reader, Renewals,
 };
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tracing::warn;
 
 impl NodeHandle {
-    fn begin_propose(
-        &self,
-        context: &Context,
-        command: &Command,
-    ) -> Result<oneshot::Receiver<Result<Applied, Failure>>, Failure> {
-        let group = context.group();
-        let hosted = self.hosted(group)?;
-        let permit = self.permit()?;
-        if self.shared.log.bytes() > LOG_QUEUE_BYTES_MAX {
-            return Err(Failure::Refused(Refused::TooManyRequests));
-        }
-        // Group 0 stays small, and rights must be withdrawn from whoever has filled the disk.
-        if group != GroupId::META && adds_data(command) && self.is_over_quota(group) {
-            return Err(Failure::Refused(Refused::DiskFull));
-        }
-        let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Propose(sender, permit))?;
-        let payload = command.encode_checked(check_to_state(context, &hosted));
-        let deadline = self.deadline();
-        self.shared.inbox.propose(group, Proposal { request, payload, deadline });
-        Ok(receiver)
-    }
-
-    fn begin_read(
-        &self,
-        group: GroupId,
-    ) -> Result<oneshot::Receiver<Result<(), Failure>>, Failure> {
-        let permit = self.admit(group)?;
-        let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Read(sender, permit))?;
-        self.shared.inbox.read(group, request, self.deadline());
-        Ok(receiver)
-    }
-
-    fn ask_lessor(&self, context: &Context, question: LeaseQuestion) -> Answer<Option<LeaseTime>> {
-        let asked = self.ask(context.group(), question.encode());
-        self.explained(async move {
-            // An answer that cannot be decoded comes from a node that this one does not understand.
-            let unreadable = |_| Failure::Unknown(Unknown::LeaderLost);
-            LeaseTime::decode(asked.await?).map_err(unreadable)
-        })
-    }
-
-    fn ask_renewals(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
-        let asked = self.ask(context.group(), RenewAll(leases).encode());
-        self.explained(async move {
-            let unreadable = |_| Failure::Unknown(Unknown::LeaderLost);
-            Renewals::decode(asked.await?).map_err(unreadable)
-        })
-    }
-
-    /// Passes on the answer. If the node has stopped by itself, a failure says why.
-    fn explained<T: Send + 'static>(
-        &self,
-        answer: impl Future<Output = Result<T, Failure>> + Send + 'static,
-    ) -> Answer<T> {
-        let node = self.clone();
-        Box::pin(async move { answer.await.map_err(|failure| node.explain(failure)) })
-    }
-
     /// Whether a group counts on this node's vote and does not have it yet. Operators wait for that before they take the next
     /// member down. A key space that moves here has enough votes elsewhere.
     fn has_yet_to_vote(&self) -> bool {
         let votes = |membership: &Membership| membership.has_full_vote(self.store());
-        let mut others = self.shared.status.memberships();
+        let mut others = self.host().status().memberships();
         others.retain(|_, membership| !votes(membership));
         if others.is_empty() {
             return false;
@@ -113,41 +46,28 @@ impl NodeHandle {
         change: Change,
         caller: Caller,
     ) -> Answer<()> {
-        self.explained(in_task(self.clone().carry_out_accounts(group, change, caller)))
-    }
-
-    fn explain(&self, failure: Failure) -> Failure {
-        let stopped = matches!(
-            failure,
-            Failure::Refused(Refused::Stopped) | Failure::Unknown(Unknown::ConnectionLost)
-        );
-        match self.stop_reason() {
-            Some(reason) if stopped && reason != StopReason::Requested => {
-                Failure::Fatal(reason.to_string())
-            }
-            _ => failure,
-        }
+        self.host().explained(in_task(self.clone().carry_out_accounts(group, change, caller)))
     }
 
     /// Transfers every group that this node leads, and `last` after the others: when `to` leads it,
     /// this node leads nothing.
     async fn transfer_all(self, last: GroupId, to: StoreId) -> Result<(), Failure> {
         let own = self.store();
-        let leads = |group: &GroupId| self.leader_of(*group) == Some(own);
-        self.hosted(last)?;
+        let leads = |group: &GroupId| self.host().leader_of(*group) == Some(own);
+        self.host().hosted(last)?;
         if !leads(&last) {
             return Err(Failure::Refused(Refused::NotLeader));
         }
-        for (group, membership) in self.shared.status.memberships() {
+        for (group, membership) in self.host().status().memberships() {
             if group == last || !leads(&group) {
                 continue;
             }
             // A group on few members may not be on that one.
             let other = || membership.voters.iter().find(|it| **it != own && self.reaches(**it));
             let next = if membership.voters.contains(&to) { Some(&to) } else { other() };
-            self.transfer(group, *next.unwrap_or(&to)).await?;
+            self.host().transfer(group, *next.unwrap_or(&to)).await?;
         }
-        self.transfer(last, to).await
+        self.host().transfer(last, to).await
     }
 }
 
@@ -159,58 +79,47 @@ fn in_task<T: Send + 'static>(
     async move { task.await.expect("it is never aborted, and a panic must not be hidden") }
 }
 
-/// What a command says of its check. One of the node itself says nothing until the group requires
-/// something: the first release could not read it.
-fn check_to_state(context: &Context, group: &SharedGroup) -> RightsCheck {
-    match context.check() {
-        RightsCheck::BY_NODE if group.reader().required_rights() == 0 => RightsCheck::NONE,
-        check => check,
-    }
-}
-
 impl Backend for NodeHandle {
     fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
-        let begun = self.begin_propose(context, command);
-        self.explained(async move { proposal_result(begun?).await })
+        self.host().propose(context, command)
     }
 
     fn linearize(&self, context: &Context) -> Answer<()> {
-        let begun = self.begin_read(context.group());
-        self.explained(async move { read_only_result(begun?).await })
+        self.host().linearize(context.group())
     }
 
     fn reader(&self, context: &Context) -> Result<Reader, Failure> {
-        Ok(self.hosted(context.group())?.reader())
+        Ok(self.host().hosted(context.group())?.reader())
     }
 
     fn revision_changed(&self, context: &Context) -> Result<watch::Receiver<u64>, Failure> {
-        Ok(self.hosted(context.group())?.revision_changed())
+        Ok(self.host().hosted(context.group())?.revision_changed())
     }
 
     fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()> {
-        let resolution = self.resolve_intent_in(context.group(), owner);
-        self.explained(resolution)
+        let resolution = self.transactions().resolve_intent(context.group(), owner);
+        self.host().explained(resolution)
     }
 
     fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
-        self.ask_lessor(context, LeaseQuestion::Renew(lease))
+        self.host().ask_lessor(context.group(), LeaseQuestion::Renew(lease))
     }
 
     fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
-        self.ask_renewals(context, leases)
+        self.host().ask_renewals(context.group(), leases)
     }
 
     fn time_to_live(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
-        self.ask_lessor(context, LeaseQuestion::TimeToLive(lease))
+        self.host().ask_lessor(context.group(), LeaseQuestion::TimeToLive(lease))
     }
 
     fn move_leader(&self, context: &Context, to: StoreId) -> Answer<()> {
-        self.explained(self.clone().transfer_all(context.group(), to))
+        self.host().explained(self.clone().transfer_all(context.group(), to))
     }
 
     fn defragment(&self, context: &Context) -> Answer<()> {
         // A client that gives up early can ask again for the result.
-        self.explained(in_task(self.clone().free_history(context.group())))
+        self.host().explained(in_task(self.host().clone().free_history(context.group())))
     }
 
     fn members(&self, _context: &Context) -> Vec<Member> {
@@ -222,7 +131,7 @@ impl Backend for NodeHandle {
     }
 
     fn cluster_versions(&self, _context: &Context) -> Answer<ClusterVersions> {
-        self.explained(self.clone().survey_versions())
+        self.host().explained(self.clone().survey_versions())
     }
 
     fn accounts(&self) -> SharedAccounts {
@@ -230,7 +139,7 @@ impl Backend for NodeHandle {
     }
 
     fn confirm_accounts(&self) -> Answer<()> {
-        self.explained(self.clone().catch_up_accounts(GroupId::META))
+        self.host().explained(self.clone().catch_up_accounts(GroupId::META))
     }
 
     fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
@@ -242,7 +151,7 @@ impl Backend for NodeHandle {
     }
 
     fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
-        self.explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
+        self.host().explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
     }
 
     fn backup_source(&self) -> Result<Option<BackupSource>, Failure> {
@@ -250,12 +159,7 @@ impl Backend for NodeHandle {
     }
 
     fn leadership(&self, context: &Context) -> Leadership {
-        let Ok(group) = self.hosted(context.group()) else { return Leadership::default() };
-        group.with_status(|status| {
-            let soft_state = status.group.soft_state;
-            let leader = soft_state.leader.map(|leader| leader.0);
-            Leadership { leader, term: soft_state.ballot.round }
-        })
+        self.host().leadership(context.group())
     }
 
     fn status(&self, context: &Context) -> Status {
@@ -263,17 +167,17 @@ impl Backend for NodeHandle {
             Protocol::Raft => "raft",
             Protocol::Paxos => "paxos",
         };
-        let bytes = self.size_of(context.group());
+        let bytes = self.host().size_of(context.group());
         let node = Status {
             database_bytes: bytes,
             database_used_bytes: bytes,
-            is_over_quota: self.is_over_quota(context.group()),
+            is_over_quota: self.host().is_over_quota(context.group()),
             cluster_version: self.cluster_version().number(),
             protocol,
             errors: self.stop_reason().map(|reason| reason.to_string()).into_iter().collect(),
             ..Status::default()
         };
-        let group = match self.hosted(context.group()) {
+        let group = match self.host().hosted(context.group()) {
             Ok(group) => group.with_status(|status| status.group.clone()),
             Err(failure) => return Status { errors: vec![failure.to_string()], ..node },
         };
@@ -292,15 +196,7 @@ impl Backend for NodeHandle {
     }
 
     fn metrics(&self, context: &Context) -> NodeMetrics {
-        let group = self.hosted(context.group());
-        let (proposals_pending, proposals_failed) = self.shared.requests.proposals();
-        NodeMetrics {
-            leader_changes: group.map_or(0, |group| group.leader_changes()),
-            proposals_pending,
-            proposals_failed,
-            log_queue_bytes: self.shared.log.bytes() as u64,
-            log_syncs: histogram(&self.shared.log_syncs),
-        }
+        self.host().metrics(context.group())
     }
 
     fn identity(&self) -> Identity {
@@ -314,40 +210,40 @@ impl Backend for NodeHandle {
 
 impl Administration for NodeHandle {
     fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
-        self.explained(in_task(self.clone().carry_out_on_members(change)))
+        self.host().explained(in_task(self.clone().carry_out_on_members(change)))
     }
 
     fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
-        self.explained(self.clone().raise_version())
+        self.host().explained(self.clone().raise_version())
     }
 
     fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
-        self.explained(self.clone().list_key_spaces())
+        self.host().explained(self.clone().list_key_spaces())
     }
 
     fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
-        self.explained(self.clone().export_named(name))
+        self.host().explained(self.clone().export_named(name))
     }
 
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
         let (waiting, caller) = oneshot::channel();
         let restored = in_task(self.clone().carry_out_restore(restore, caller));
-        self.explained(async move {
+        self.host().explained(async move {
             let _waiting = waiting;
             restored.await
         })
     }
 
     fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {
-        self.explained(in_task(self.clone().carry_out_on_key_spaces(change)))
+        self.host().explained(in_task(self.clone().carry_out_on_key_spaces(change)))
     }
 
     fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan> {
-        self.explained(in_task(self.clone().make_plan(begins)))
+        self.host().explained(in_task(self.clone().make_plan(begins)))
     }
 
     fn drain_member(&self, member: u64, drains: bool) -> Answer<()> {
-        self.explained(in_task(self.clone().set_member_draining(member, drains)))
+        self.host().explained(in_task(self.clone().set_member_draining(member, drains)))
     }
 
     fn events(&self) -> Answer<Vec<ClusterEvent>> {
@@ -360,7 +256,7 @@ impl Administration for NodeHandle {
     }
 
     fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()> {
-        self.explained(self.clone().send_broadcast(message, route))
+        self.host().explained(self.clone().send_broadcast(message, route))
     }
 
     fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure> {
@@ -370,18 +266,18 @@ impl Administration for NodeHandle {
 
 impl Peers for NodeHandle {
     fn store(&self) -> StoreId {
-        self.shared.store
+        self.host().config().store
     }
 
     fn leader(&self) -> watch::Receiver<Option<StoreId>> {
-        self.shared.status.meta().leader_changed()
+        self.host().status().meta().leader_changed()
     }
 
     fn open_stream(&self, to: StoreId, service: Service) -> Opening {
-        Box::pin(self.shared.streams.open(self.shared.store, to, service))
+        Box::pin(open_stream(self.shared.transport.clone(), self.store(), to, service))
     }
 
     fn take_streams(&self, service: Service) -> mpsc::Receiver<(StoreId, InboundStream)> {
-        self.shared.streams.services().offer(service)
+        self.shared.transport.local().services().offer(service)
     }
 }

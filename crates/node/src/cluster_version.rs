@@ -22,6 +22,7 @@ mod upgrade;
 pub(crate) use adopt::adopt_raised_version;
 pub(crate) use automatic::upgrade_automatically;
 pub(crate) use records::{SUPPORT_PREFIX, Support};
+pub(crate) use upgrade::publish_later;
 
 /// A version of the cluster, with what it brings. A feature that an older release cannot read adds a
 /// line to the newest version, or a new one if that was released.

@@ -2,11 +2,11 @@
 
 use crate::bootstrap::BootstrapError;
 use crate::identity::IdentityError;
-use crate::recovery::AbsentKeySpace;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use synod_consensus::{GroupId, LogIndex};
+use synod_host::HostError;
 use synod_mvcc::Fatal;
 use synod_storage::{EngineError, LockError, LogError, OpenError};
 
@@ -71,6 +71,19 @@ pub enum StartErrorCause {
     Recording(io::Error),
     /// The operating system provided no randomness or no thread.
     System(io::Error),
+}
+
+impl From<HostError> for StartErrorCause {
+    fn from(error: HostError) -> Self {
+        match error {
+            HostError::Engine(error) => Self::Engine(error),
+            HostError::EngineLost { group, engine, log } => Self::EngineLost { group, engine, log },
+            HostError::State(fatal) => Self::State(fatal),
+            HostError::Stopped => Self::Stopped,
+            HostError::Recording(error) => Self::Recording(error),
+            HostError::System(error) => Self::System(error),
+        }
+    }
 }
 
 impl StartError {
@@ -185,3 +198,21 @@ impl fmt::Display for StartError {
 }
 
 impl std::error::Error for StartError {}
+
+/// A key space of which a member has no replica.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AbsentKeySpace {
+    /// Its name.
+    pub name: String,
+    /// The names of the other members that have one, as far as this one knows.
+    pub hosts: Vec<String>,
+    /// Whether it was moving to these members, so that others may have it instead.
+    pub was_moving: bool,
+}
+
+impl fmt::Display for AbsentKeySpace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "key space {} is stored on {}", self.name, self.hosts.join(", "))?;
+        f.write_str(if self.was_moving { " (or on others: it was still moving there)" } else { "" })
+    }
+}

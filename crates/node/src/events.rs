@@ -88,7 +88,7 @@ impl NodeHandle {
 
     /// What a group is, for people.
     pub(crate) fn describe_group(&self, group: GroupId) -> String {
-        let spaces = KeySpaces::read(&self.shared.status.meta().reader());
+        let spaces = KeySpaces::read(&self.host().status().meta().reader());
         let is_it = |(_, record, _): &(&str, &KeySpaceRecord, _)| record.group == group;
         let space = spaces.as_ref().ok().and_then(|spaces| spaces.iter().find(is_it));
         match (group, space) {

@@ -51,7 +51,7 @@ impl NodeHandle {
     /// Group 0 cannot be read.
     pub fn key_spaces_to_serve(&self) -> Result<Vec<KeySpacePort>, Failure> {
         let spaces = self.read_key_spaces()?;
-        let serves = |group| self.shared.status.group(group).is_some_and(|group| group.serves());
+        let serves = |group| self.host().status().group(group).is_some_and(|group| group.serves());
         let running = spaces.iter().filter(|(_, record, runs)| *runs && serves(record.group));
         running
             .map(|(name, record, _)| {
@@ -68,7 +68,7 @@ impl NodeHandle {
         let spaces = self.read_key_spaces()?;
         let mut relays = Vec::new();
         for (name, record, runs) in spaces.iter() {
-            let serves = self.shared.status.group(record.group).is_some_and(|it| it.serves());
+            let serves = self.host().status().group(record.group).is_some_and(|it| it.serves());
             let hosts = self.group_record(record.group)?.and_then(|record| record.hosts);
             let Some(mut hosts) = hosts.filter(|_| runs && !serves) else { continue };
             hosts.remove(&self.store());
@@ -85,13 +85,13 @@ impl NodeHandle {
     }
 
     fn read_key_spaces(&self) -> Result<KeySpaces, Failure> {
-        KeySpaces::read(&self.shared.status.meta().reader()).map_err(unreadable)
+        KeySpaces::read(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
     /// Tells the groups that this node hosts how large they may become.
     pub(crate) fn follow_quotas(&self) -> Result<(), Failure> {
         for (_, record, _) in self.read_key_spaces()?.iter() {
-            if let Some(shared) = self.shared.status.group(record.group) {
+            if let Some(shared) = self.host().status().group(record.group) {
                 shared.set_quota(record.quota_bytes);
             }
         }
@@ -124,7 +124,7 @@ impl NodeHandle {
                 }
                 KeySpaceChange::Delete { name } => (spaces.delete(name).map_err(refused)?, None),
             };
-            if self.change_meta(&command).await? {
+            if self.host().change_meta(&command).await? {
                 return match founded {
                     Some(group) => self.await_first_leader(group).await,
                     None => Ok(()),
@@ -151,17 +151,17 @@ impl NodeHandle {
             CreateGroupError::OldCluster => refused(KeySpaceRefusal::OldCluster),
             CreateGroupError::MemberSilent => refused(KeySpaceRefusal::MemberSilent),
         })?;
-        let Some(shared) = self.shared.status.group(group) else { return Ok(()) };
+        let Some(shared) = self.host().status().group(group) else { return Ok(()) };
         let mut leader = shared.leader_changed();
         // Without a leader in time, the key space is there all the same, and its clients wait for one.
         let known = leader.wait_for(Option::is_some);
-        let _ = tokio::time::timeout(self.shared.request_timeout, known).await;
+        let _ = tokio::time::timeout(self.host().config().request_timeout, known).await;
         Ok(())
     }
 
     /// Where each member serves a port, as far as that is known, in the order of their names.
     fn urls_on(&self, port: u16) -> Result<Vec<(StoreId, String)>, Failure> {
-        let meta = self.shared.status.meta().reader();
+        let meta = self.host().status().meta().reader();
         let found = meta.range(&Range::of(KeyRange::prefix(HOST_PREFIX))).map_err(unreadable)?.keys;
         let hosts = found.into_iter().filter_map(|found| {
             let host = String::from_utf8(found.value.to_vec()).ok()?;

@@ -1,16 +1,16 @@
 //! Logs changes of each group's leader: what operators look for first.
 //!
-//! A task does it, because the core thread must not wait for whoever reads the log. Changes that follow
+//! A task does it, because the core thread must not wait for the log's reader. Changes that follow
 //! each other faster than the task runs are logged as one.
 
 use crate::handle::NodeHandle;
-use crate::shared_status::CoreStatus;
 use synod_consensus::{GroupId, Role, SoftState, StoreId};
+use synod_host::CoreStatus;
 use tracing::info;
 
 /// Runs as long as the node.
 pub(crate) async fn log_leader_changes(node: NodeHandle, group: GroupId) {
-    let Some(shared) = node.shared.status.group(group) else { return };
+    let Some(shared) = node.host().status().group(group) else { return };
     let status = || shared.with_status(CoreStatus::clone);
     let mut changed = shared.leader_changed();
     let mut old_role = status().group.soft_state.role;
@@ -38,7 +38,7 @@ fn log_change(node: &NodeHandle, group: GroupId, old_role: Role, status: &CoreSt
         _ if status.promised > ballot => Some("another node has a higher term"),
         _ => Some("no quorum answered in time, or the disk stalled"),
     };
-    // Who follows a new leader has done nothing.
+    // Following a new leader is no event.
     if role == Role::Leader {
         let (name, term) = (node.describe_group(group), ballot.round);
         node.note("leader", &name, format!("leads {name} in term {term}"));

@@ -1,89 +1,8 @@
 //! The node's limits, with their reasons.
 
+pub use synod_host::limits::*;
+
 use std::time::Duration;
-
-/// A client's request fails after this time: longer than an election, shorter than people wait.
-pub const REQUEST_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
-
-/// The maximum number of client requests in progress. Further ones are refused: when ten thousand
-/// wait, one more only makes each wait longer.
-pub const REQUESTS_IN_FLIGHT_MAX: usize = 16 << 10;
-
-/// The maximum number of peers' messages that wait for the core. It takes its whole inbox at once,
-/// so more wait only while it is stalled. Dropped messages are sent again.
-pub const INBOX_MESSAGES_MAX: usize = 32 << 10;
-
-/// The maximum size of peers' messages that wait for the core: two peers' windows of appends.
-pub const INBOX_BYTES_MAX: usize = 128 << 20;
-
-/// While more than this many bytes wait for the log, clients' proposals are refused. The leader's
-/// window (64 MiB) and a batch of proposals (64 MiB) fit.
-pub const LOG_QUEUE_BYTES_MAX: usize = 192 << 20;
-
-/// The core takes about this many bytes of clients' commands of a group at a time. It sends each to all followers, which
-/// takes some milliseconds for a MiB, and heartbeats wait meanwhile.
-pub const PROPOSE_TURN_BYTES: usize = 1 << 20;
-
-/// Records are appended to the log in batches of about this many bytes: far below a batch's limit,
-/// and large enough to make its overhead negligible.
-pub const LOG_APPEND_BYTES: usize = 4 << 20;
-
-/// A sync covers about this many bytes of each group at most. Others wait for it, and a disk writes so much in
-/// some hundredths of a second.
-pub const LOG_TURN_BYTES: usize = LOG_APPEND_BYTES;
-
-/// Committed entries of a group are taken for applying while fewer than this many bytes of it wait. What is
-/// not taken stays in the group, which bounds it.
-pub const APPLY_GROUP_BYTES_MAX: usize = 32 << 20;
-
-/// While this many bytes wait for being applied, other groups take only one batch at a time.
-pub const APPLY_QUEUE_BYTES_MAX: usize = 4 * APPLY_GROUP_BYTES_MAX;
-
-/// Entries are applied in batches of about this many bytes. Readers see a batch as a whole, and
-/// clients are answered after it.
-pub const APPLY_BATCH_BYTES: usize = 1 << 20;
-
-/// Steps of garbage collection, and of counting keys, at a time, when nothing waits to be applied:
-/// some milliseconds.
-pub const BACKGROUND_STEPS: usize = 512;
-
-/// The engine is flushed when it holds this many bytes in memory, or fewer: each store has its own
-/// threshold, at least half of this. A flush keeps a disk busy for a moment, and if all stores
-/// flushed at once, no quorum would be fast.
-pub const FLUSH_BYTES: u64 = 32 << 20;
-
-/// The engine is also flushed after this time, which limits what a restart applies again.
-pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
-
-/// How often the flush thread checks whether to flush.
-pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-/// While all engines together hold this many bytes in memory, the largest ones are flushed, whatever their size.
-pub const FLUSH_TOTAL_BYTES: u64 = 2 * FLUSH_BYTES;
-
-/// Groups whose engines hold much in memory stop applying while all engines together hold more than this, so a
-/// slow flush slows writes down instead of filling the memory. Heartbeats continue.
-pub const ENGINE_MEMORY_BYTES_MAX: u64 = 256 << 20;
-
-/// How long applying waits before it looks again whether a flush has made room: short beside a flush.
-pub const FULL_ENGINE_DELAY: Duration = Duration::from_millis(5);
-
-/// The log keeps this many bytes of applied entries for followers that lag: half a minute of a
-/// busy group, which is cheaper than a snapshot.
-pub const TRAILING_BYTES: usize = 32 << 20;
-
-/// At most about this many bytes of a group's applied entries stay in memory: seconds of a busy
-/// group, so that only followers that really were away cost reads of the disk.
-pub const LOG_MEMORY_BYTES: usize = 8 << 20;
-
-/// The maximum number of snapshots that are sent at once. A further one ends one of them.
-pub const SNAPSHOT_SESSIONS_MAX: usize = 8;
-
-/// The size of a snapshot's chunks: well below the limit of a frame.
-pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
-
-/// The pause before a node tries again to publish its own record.
-pub const PUBLISH_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The maximum number of members that vote: more cost every write a message and a sync, and the
 /// cluster already survives the loss of three. Further members follow without a vote.
@@ -134,17 +53,6 @@ pub const JOIN_MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// How long the founders of a new group have to confirm it: a few syncs of a busy disk.
 pub const FOUNDING_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often the readers of all groups are replaced, idle ones too: an old reader keeps the engine
-/// from reclaiming what it sees.
-pub const READER_REFRESH_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Records of an unused generation that are removed in one batch: some milliseconds of writing.
-pub const DROP_RECORDS: usize = 4096;
-
-/// How many generations before and after the one in use are dropped at a start. A crash usually
-/// leaves one old and one incomplete generation; more need several crashes in a row.
-pub const GENERATIONS_SWEPT: u64 = 4;
-
 /// The maximum number of byte streams that wait for a service to take them: what a service takes in
 /// a moment. Peers that open further ones are told to try again.
 pub const STREAMS_WAITING_MAX: usize = 64;
@@ -152,32 +60,6 @@ pub const STREAMS_WAITING_MAX: usize = 64;
 /// The longest introduction of a client that another node passes on, in bytes: the longest common name that
 /// certificates have, and an address.
 pub const INTRODUCTION_BYTES_MAX: usize = 4 << 10;
-
-/// The longest request to a group that the node does not host, and the longest answer, in bytes: the largest log entry,
-/// or what a transaction reads at a time.
-pub const GROUP_MESSAGE_BYTES_MAX: usize = 16 << 20;
-
-/// So many requests of one other node are in progress at a time. It has as many transactions, which make a few requests
-/// each, and the rest waits.
-pub const GROUP_REQUESTS_IN_PROGRESS_MAX: usize = 1 << 10;
-
-/// The lease of a transaction's coordinator, from the transaction's start. Afterwards any node may
-/// end the transaction, so a dead coordinator's intents block others for this long. A commit takes
-/// milliseconds, or an election (about a second) and a few more tries. etcd's clients give up after
-/// five seconds, and must be served before that.
-pub const TRANSACTION_LEASE: Duration = Duration::from_secs(3);
-
-/// The maximum number of transactions in progress, reads of several groups included. Each makes a
-/// few requests at a time, so this leaves most of [`REQUESTS_IN_FLIGHT_MAX`] to others.
-pub const TRANSACTIONS_IN_FLIGHT_MAX: usize = 2 << 10;
-
-/// The maximum number of questions for timestamps that wait for a reservation in progress; further
-/// ones are asked again. As many as there may be transactions on a cluster's other nodes.
-pub const PARKED_QUESTIONS_MAX: usize = 16 << 10;
-
-/// The maximum number of intents, met by expiries of leases, that wait to be resolved. Further ones
-/// are met again.
-pub const INTENTS_MET_MAX: usize = 64;
 
 /// Packets of gossip that wait for being read: far more than come in a second. Others are dropped, as by a network.
 pub const GOSSIP_PACKETS_MAX: usize = 4096;

@@ -1,42 +1,27 @@
-//! A running node: its threads, and how it stops them.
+//! A running node: its background tasks, and how it stops them and its host.
 
 use crate::accounts::follow_accounts;
-use crate::cluster_version::{Support, adopt_raised_version, upgrade_automatically};
+use crate::cluster_version::{Support, adopt_raised_version, publish_later, upgrade_automatically};
 use crate::config::NodeConfig;
-use crate::core::Inbox;
-use crate::error::{StartError, StartErrorCause};
-use crate::failure::StopReason;
-use crate::flush_thread::FlushSignal;
 use crate::gossip::{NodeFacts, run_gossip};
 use crate::groups::follow_groups;
 use crate::handle::NodeHandle;
 use crate::identity::{IdentityFile, SharedIdentityFile};
 use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
-use crate::log_thread::LogTask;
 use crate::members::{NodeRecord, follow_members, watch_members};
-use crate::peer_admission::PeerAdmission;
-use crate::publish::{publish, publish_later};
-use crate::queue::Queue;
-use crate::requests::Requests;
-use crate::snapshot_thread::SnapshotTask;
-use crate::stop_signal::StopSignal;
-use crate::{apply::ApplyTask, start};
-use std::net::TcpListener;
 use std::sync::Arc;
-use std::thread::JoinHandle;
+use synod_backend::{Peers, Service};
 use synod_catalog::PlaceSettings;
-use synod_consensus::StoreId;
+use synod_host::{Host, StopReason, publish};
 use synod_storage::DirectoryLock;
-use synod_transport::Transport;
 use tokio::task::AbortHandle;
 
 /// A running node. [`Node::stop`] stops it and waits for its threads; dropping it does not wait.
 #[derive(Debug)]
 pub struct Node {
     handle: NodeHandle,
-    transport: Transport<PeerAdmission>,
-    threads: Threads,
+    host: Host,
     background: Vec<AbortHandle>,
     identity: SharedIdentityFile,
     /// Released last.
@@ -44,23 +29,9 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node on the current tokio runtime. Returns once the cluster is bootstrapped and the
-    /// node's groups run, which may be before they have a leader. Accepts peers on `peer_listeners`
-    /// from the beginning.
-    ///
-    /// # Errors
-    /// See [`StartError`]. The next start continues from the last step that became durable.
-    pub async fn start(
-        config: NodeConfig,
-        peer_listeners: Vec<TcpListener>,
-    ) -> Result<Self, StartError> {
-        start::start(config, peer_listeners).await
-    }
-
     pub(crate) fn new(
         handle: NodeHandle,
-        transport: Transport<PeerAdmission>,
-        threads: Threads,
+        host: Host,
         lock: DirectoryLock,
         identity: IdentityFile,
         config: &NodeConfig,
@@ -81,18 +52,22 @@ impl Node {
             release: config.release.clone(),
             ..NodeFacts::default()
         };
-        let tasks = &threads.stop_signal;
-        let publishing = |key, value| publish(handle.clone(), key, value);
+        let tasks = handle.host().stop_signal();
+        let publishing = |key, value| publish(handle.host().clone(), key, value);
         let realm = Arc::clone(handle.shared.realms.cluster());
         let place = PlaceSettings::key(store);
+        let requests = handle.take_streams(Service::GROUP);
         let mut background = vec![
             tasks.spawn("publishing", publishing(NodeRecord::key(store), own.encode())),
             tasks.spawn("publishing", publishing(Support::key(store), support.encode())),
             tasks.spawn("version", adopt_raised_version(handle.clone(), identity.clone())),
-            tasks.spawn("membership", watch_membership(transport.clone(), handle.clone())),
+            tasks.spawn("membership", watch_membership(handle.clone())),
             tasks.spawn("members", follow_members(handle.clone(), config.initial_cluster.clone())),
             tasks.spawn("join", answer_joining_nodes(handle.clone())),
-            tasks.spawn("groups of others", handle.clone().answer_other_nodes()),
+            tasks.spawn(
+                "groups of others",
+                handle.transactions().clone().answer_other_nodes(requests),
+            ),
             tasks.spawn("accounts", follow_accounts(handle.clone(), realm)),
             tasks.spawn("publishing", publish_later(handle.clone(), place, config.place.encode())),
             tasks.spawn("absences", watch_members(handle.clone(), config.repair_after)),
@@ -108,7 +83,7 @@ impl Node {
         if config.auto_upgrade {
             background.push(tasks.spawn("upgrade", upgrade_automatically(handle.clone())));
         }
-        Self { handle, transport, threads, background, identity, lock: Some(lock) }
+        Self { handle, host, background, identity, lock: Some(lock) }
     }
 
     /// The handle for client protocols.
@@ -121,7 +96,7 @@ impl Node {
     /// be lost.
     pub async fn stop(mut self) {
         self.end();
-        let threads = std::mem::take(&mut self.threads.running);
+        let threads = self.host.take_threads();
         let lock = self.lock.take();
         let joining = tokio::task::spawn_blocking(move || {
             threads.into_iter().for_each(|thread| {
@@ -135,11 +110,11 @@ impl Node {
     }
 
     fn end(&self) {
-        self.threads.stop_signal.send(StopReason::Requested);
+        self.host.handle().stop_signal().send(StopReason::Requested);
         self.background.iter().for_each(AbortHandle::abort);
-        self.transport.local().services().withdraw_all();
-        self.transport.close();
-        self.threads.inputs.close();
+        self.handle.shared.transport.local().services().withdraw_all();
+        self.handle.shared.transport.close();
+        self.host.close();
         self.identity.close();
     }
 }
@@ -151,87 +126,19 @@ impl Drop for Node {
 }
 
 /// Stops a member that its cluster refuses for good, because its disk lost what it had promised.
-async fn watch_membership(transport: Transport<PeerAdmission>, handle: NodeHandle) {
-    let admission = transport.local().clone();
+async fn watch_membership(handle: NodeHandle) {
+    let admission = handle.shared.transport.local().clone();
     loop {
         let failure = admission.bootstrap().failure().cloned();
         if let Some(failure) = failure {
             let reason = if failure.is_removal() {
                 StopReason::Removed
             } else {
-                StopReason::Bootstrap(failure)
+                StopReason::Bootstrap(failure.to_string())
             };
-            handle.shared.stop_signal.send(reason);
+            handle.host().stop_signal().send(reason);
             return;
         }
         admission.progressed().await;
-    }
-}
-
-/// The node's threads, and what stops them.
-#[derive(Debug)]
-pub(crate) struct Threads {
-    store: StoreId,
-    running: Vec<JoinHandle<()>>,
-    stop_signal: StopSignal,
-    inputs: ThreadInputs,
-}
-
-/// What the threads wait for. Closing it stops them.
-#[derive(Debug)]
-pub(crate) struct ThreadInputs {
-    pub(crate) inbox: Arc<Inbox>,
-    pub(crate) log: Arc<Queue<LogTask>>,
-    pub(crate) apply: Arc<Queue<ApplyTask>>,
-    pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
-    pub(crate) flush: Arc<FlushSignal>,
-    pub(crate) requests: Arc<Requests>,
-}
-
-impl Threads {
-    pub(crate) fn new(store: StoreId, stop_signal: StopSignal, inputs: ThreadInputs) -> Self {
-        Self { store, running: Vec::new(), stop_signal, inputs }
-    }
-
-    /// Adds a thread that runs already, and stops when the inbox says so.
-    pub(crate) fn add(&mut self, thread: JoinHandle<()>) {
-        self.running.push(thread);
-    }
-
-    pub(crate) fn spawn(
-        &mut self,
-        name: &'static str,
-        work: impl FnOnce() + Send + 'static,
-    ) -> Result<(), StartErrorCause> {
-        let stop_signal = self.stop_signal.clone();
-        let store = self.store;
-        let guarded = move || {
-            crate::trace_point::set_node(store);
-            let _guard = stop_signal.watch_thread(name);
-            work();
-        };
-        let builder = std::thread::Builder::new().name(format!("synod-{name}"));
-        match builder.spawn(guarded) {
-            Ok(thread) => {
-                self.running.push(thread);
-                Ok(())
-            }
-            Err(error) => {
-                self.inputs.close();
-                Err(StartErrorCause::System(error))
-            }
-        }
-    }
-}
-
-impl ThreadInputs {
-    /// Stops every thread, and ends every pending request.
-    fn close(&self) {
-        self.inbox.stop();
-        self.log.close();
-        self.apply.close();
-        self.snapshots.close();
-        self.flush.end();
-        self.requests.close();
     }
 }

@@ -1,17 +1,16 @@
-//! Peer admission: admits or refuses peers, and passes their messages to the core's inbox.
+//! Peer admission: admits or refuses peers, and passes their messages to the hosted groups.
 
 use crate::bootstrap::Bootstrap;
 use crate::cluster_version::ClusterVersion;
-use crate::core::{Inbox, PeerMessage};
 use crate::gossip::{BROADCAST, GOSSIP, Packets};
-use crate::shared_status::SharedStatus;
-use crate::streams::Services;
+use crate::services::Services;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use synod_consensus::{GroupId, MEMBERS_MAX, StoreId};
 use synod_group::decode_message;
+use synod_host::HostHandle;
 use synod_transport::{Hello, LocalPeer, Refusal, Service, TakeStream};
 use tokio::sync::{Notify, watch};
 use tracing::warn;
@@ -33,7 +32,7 @@ struct Shared {
     /// Notified when the bootstrap may have progressed.
     progressed: Notify,
     /// Set once the groups run. Messages that arrive before are dropped.
-    running: OnceLock<Running>,
+    running: OnceLock<HostHandle>,
     unreadable: AtomicU64,
     services: Services,
     gossip: Packets,
@@ -49,12 +48,6 @@ pub(crate) struct ConnectedMember {
     pub(crate) name: String,
     /// Where it can be reached; none from the first release.
     pub(crate) peer_urls: Vec<String>,
-}
-
-#[derive(Debug)]
-struct Running {
-    inbox: Arc<Inbox>,
-    status: Arc<SharedStatus>,
 }
 
 impl PeerAdmission {
@@ -98,9 +91,9 @@ impl PeerAdmission {
         &self.shared.gossip
     }
 
-    /// Passes the messages of members to `inbox` from now on.
-    pub(crate) fn start_delivery(&self, inbox: Arc<Inbox>, status: Arc<SharedStatus>) {
-        let set = self.shared.running.set(Running { inbox, status });
+    /// Passes the messages of members to `host` from now on.
+    pub(crate) fn start_delivery(&self, host: HostHandle) {
+        let set = self.shared.running.set(host);
         assert!(set.is_ok(), "a node starts its groups once");
     }
 
@@ -140,7 +133,7 @@ impl PeerAdmission {
             bootstrap.roster().is_some_and(|roster| roster.removed.contains_key(&store))
         };
         let running = self.shared.running.get();
-        if is_removed && !running.is_some_and(|running| running.status.has_member(store)) {
+        if is_removed && !running.is_some_and(|host| host.status().has_member(store)) {
             let mut members = self.shared.members.write().unwrap_or_else(PoisonError::into_inner);
             members.remove(&store);
             return Err(Refusal::removed(store));
@@ -184,7 +177,7 @@ impl LocalPeer for PeerAdmission {
     }
 
     fn deliver(&self, from: StoreId, group: GroupId, body: Bytes) {
-        let Some(running) = self.shared.running.get() else { return };
+        let Some(host) = self.shared.running.get() else { return };
         if !self.has_admitted(from) {
             return;
         }
@@ -193,10 +186,7 @@ impl LocalPeer for PeerAdmission {
         }
         let bytes = body.len();
         match decode_message(body) {
-            Ok(message) => {
-                // A message that finds no room is dropped, as the network might have.
-                let _ = running.inbox.message(PeerMessage { group, from, message, bytes });
-            }
+            Ok(message) => host.deliver(from, group, message, bytes),
             Err(error) => {
                 if self.shared.unreadable.fetch_add(1, Ordering::Relaxed) == 0 {
                     warn!(%from, %group, "dropped a peer's message that cannot be read: {error}");

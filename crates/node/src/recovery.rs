@@ -13,22 +13,22 @@
 
 mod stopped;
 
+pub use crate::error::AbsentKeySpace;
 pub use stopped::StoppedMember;
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord};
 use crate::cluster_version::ClusterVersion;
 use crate::config::NodeConfig;
+use crate::data::{Data, make_only_voter, newest_membership};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::limits::ANSWER_TIMEOUT;
 use crate::members::host_port;
-use crate::random;
-use crate::start::{Data, make_only_voter, newest_membership};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{TcpStream, ToSocketAddrs};
 use synod_catalog::LeftGroup;
 use synod_consensus::{GroupId, LogIndex};
+use synod_host::random;
 use synod_storage::{GroupLog, RealDisk};
 use synod_transport::ClusterId;
 use tracing::{info, warn};
@@ -64,24 +64,6 @@ pub struct GroupPosition {
     pub last: LogIndex,
     /// The last entry that the member knows to be committed.
     pub committed: LogIndex,
-}
-
-/// A key space of which a member has no replica.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AbsentKeySpace {
-    /// Its name.
-    pub name: String,
-    /// The names of the other members that have one, as far as this one knows.
-    pub hosts: Vec<String>,
-    /// Whether it was moving to these members, so that others may have it instead.
-    pub was_moving: bool,
-}
-
-impl fmt::Display for AbsentKeySpace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "key space {} is stored on {}", self.name, self.hosts.join(", "))?;
-        f.write_str(if self.was_moving { " (or on others: it was still moving there)" } else { "" })
-    }
 }
 
 /// Another member of the cluster.

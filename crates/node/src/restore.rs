@@ -22,10 +22,7 @@ pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};
 use crate::cluster_version::ClusterVersion;
-use crate::engines::Engines;
 use crate::identity::{Identity, IdentityFile};
-use crate::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
-use crate::random;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -33,6 +30,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_auth::{Accounts, Realm};
 use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId};
+use synod_host::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
+use synod_host::{Engines, random};
 use synod_mvcc::KeySpace;
 use synod_storage::{
     DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, OPEN_FILES_DEFAULT, RealDisk,

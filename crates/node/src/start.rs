@@ -8,60 +8,45 @@
 //! - Before a restored node first serves, it has asked the listed peers whether they are restores, too.
 
 mod bootstrap;
-mod data;
 mod members;
-mod only_voter;
 
 use crate::accounts::Realms;
-use crate::apply::ApplyThread;
-use crate::clock::Clock;
+use crate::bootstrap::BootstrapRecord;
 use crate::config::NodeConfig;
-use crate::core::{Core, CoreThread, EffectRouter, Inbox};
-use crate::defragment::FreedHistory;
-use crate::durations::DurationCounter;
-use crate::engines::Engines;
+use crate::data::{Data, install};
 use crate::error::{StartError, StartErrorCause};
 use crate::events::EventLog;
-use crate::flush_thread::{FlushSignal, FlushThread, flush_bytes};
 use crate::gossip::{Broadcasts, Neighbours};
+use crate::groups::MemberLocator;
 use crate::handle::{HandleShared, NodeHandle};
-use crate::hosting::GroupSettings;
-use crate::identity::IdentityFile;
+use crate::identity::Identity;
 use crate::join;
 use crate::key_spaces::LocalKeySpaces;
-use crate::limits::{INTENTS_MET_MAX, REQUESTS_IN_FLIGHT_MAX};
-use crate::log_thread::LogThread;
-use crate::node::{Node, ThreadInputs, Threads};
+use crate::node::Node;
 use crate::peer_admission::PeerAdmission;
-use crate::peer_sender::PeerSender;
-use crate::queue::Queue;
-use crate::random;
 use crate::recovery;
-use crate::requests::Requests;
-use crate::shared_status::SharedStatus;
-use crate::snapshot_thread::SnapshotThread;
-use crate::stop_signal::StopSignal;
-use crate::streams::Streams;
-use crate::transactions::Transactions;
-pub(crate) use data::{BOOTSTRAP_GROUPS, Data};
-pub(crate) use only_voter::{has_replica, make_only_voter, newest_membership};
-use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;
-use synod_catalog::LeftGroup;
-use synod_consensus::GroupId;
-use synod_storage::{DirectoryLock, GroupLog, Log};
+use synod_consensus::Protocol;
+use synod_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
 use synod_transport::Transport;
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::watch;
 
-/// Starts a node. Returns once the cluster is bootstrapped and the node's groups run.
-pub(crate) async fn start(
-    config: NodeConfig,
-    peer_listeners: Vec<TcpListener>,
-) -> Result<Node, StartError> {
-    let directory = config.data_directory.clone();
-    let failed = |cause| StartError { data_directory: directory, cause };
-    start_node(config, peer_listeners).await.map_err(failed)
+impl Node {
+    /// Starts a node on the current tokio runtime. Returns once the cluster is bootstrapped and the
+    /// node's groups run, which may be before they have a leader. Accepts peers on `peer_listeners`
+    /// from the beginning.
+    ///
+    /// # Errors
+    /// See [`StartError`]. The next start continues from the last step that became durable.
+    pub async fn start(
+        config: NodeConfig,
+        peer_listeners: Vec<TcpListener>,
+    ) -> Result<Self, StartError> {
+        let directory = config.data_directory.clone();
+        let failed = |cause| StartError { data_directory: directory, cause };
+        start_node(config, peer_listeners).await.map_err(failed)
+    }
 }
 
 /// Starts a node, which joins a running cluster first if that is what its configuration means.
@@ -120,25 +105,65 @@ async fn start_member(
     } else if is_new_restore {
         members::rule_out_other_restores(&admission, &config).await?;
     }
-    let Data { mut identity, lock, mut log, mut groups, engines } = data;
-    data::install(&mut identity, &mut log, &mut groups, &record)?;
-    let parts = Parts {
-        core_thread,
-        config,
-        admission,
-        transport,
-        lock,
-        log,
-        groups,
-        engines,
-        store: identity.identity().store,
-        incarnation: identity.identity().incarnation,
-        identity,
-        bootstrap: record,
-    };
-    let node = parts.run()?;
+    install(&mut data.identity, &mut data.log, &mut data.groups, &record)?;
+    let node = run(&config, data, record, core_thread, transport)?;
     closer.keep_open();
     Ok(node)
+}
+
+/// Starts the groups, and then the tasks that manage the cluster.
+fn run(
+    config: &NodeConfig,
+    data: Data,
+    bootstrap: BootstrapRecord,
+    core_thread: CoreThread,
+    transport: Transport<PeerAdmission>,
+) -> Result<Node, StartErrorCause> {
+    let Data { lock, identity, log, groups, engines } = data;
+    let host_config = host_config(config, identity.identity(), bootstrap.consensus);
+    let host = OpenHost::open(host_config, engines, groups)?;
+    let realms =
+        Realms::load(&host.status().meta().reader()).map_err(StartErrorCause::Unreadable)?;
+    let locator = MemberLocator {
+        store: identity.identity().store,
+        bootstrap: bootstrap.clone(),
+        transport: transport.clone(),
+    };
+    let host =
+        host.start(log, core_thread, PeerSender::over(transport.clone()), Box::new(locator))?;
+    transport.local().start_delivery(host.handle().clone());
+    let shared = HandleShared {
+        host: host.handle().clone(),
+        transactions: host.transactions().clone(),
+        name: config.name.clone(),
+        data_directory: config.data_directory.clone(),
+        bootstrap,
+        transport,
+        realms,
+        neighbours: Neighbours::default(),
+        broadcasts: Broadcasts::default(),
+        relay_policy: config.relay_policy,
+        events: EventLog::default(),
+        key_spaces: LocalKeySpaces::new(config.key_space_listen_hosts.clone()),
+        serving: watch::Sender::new(0),
+    };
+    Ok(Node::new(NodeHandle { shared: Arc::new(shared) }, host, lock, identity, config))
+}
+
+fn host_config(config: &NodeConfig, identity: &Identity, consensus: Protocol) -> HostConfig {
+    HostConfig {
+        store: identity.store,
+        incarnation: identity.incarnation,
+        consensus,
+        election_timeout: config.election_timeout,
+        heartbeat_interval: config.heartbeat_interval,
+        request_timeout: config.request_timeout,
+        quota_bytes: config.quota_bytes,
+        trailing_bytes: config.trailing_bytes,
+        log_memory_bytes: config.log_memory_bytes,
+        journal: config.journal.clone(),
+        flush_interval: config.flush_interval,
+    }
 }
 
 fn start_transport(
@@ -171,157 +196,5 @@ impl Drop for TransportCloser {
         if let Some(transport) = &self.0 {
             transport.close();
         }
-    }
-}
-
-/// The parts of a node, before its threads run.
-struct Parts {
-    core_thread: CoreThread,
-    config: NodeConfig,
-    admission: PeerAdmission,
-    transport: Transport<PeerAdmission>,
-    lock: DirectoryLock,
-    log: Log,
-    groups: BTreeMap<GroupId, GroupLog>,
-    engines: Arc<Engines>,
-    identity: IdentityFile,
-    store: synod_consensus::StoreId,
-    incarnation: u64,
-    bootstrap: crate::bootstrap::BootstrapRecord,
-}
-
-impl Parts {
-    fn run(self) -> Result<Node, StartErrorCause> {
-        let clock = Clock::start();
-        let stop_signal = StopSignal::new();
-        let inbox = Arc::new(Inbox::default());
-        let requests = Arc::new(Requests::default());
-        let (log_queue, apply_queue) = (Arc::new(Queue::default()), Arc::new(Queue::default()));
-        let snapshot_queue = Arc::new(Queue::default());
-        let flush = Arc::new(FlushSignal::default());
-        let sender = PeerSender::over(self.transport.clone());
-        let identity = (self.store, self.incarnation);
-        let settings = GroupSettings::new(&self.config, self.bootstrap.consensus, clock, identity);
-        let left = |(group, log): (&GroupId, &GroupLog)| Some((*group, LeftGroup::in_log(log)?));
-        let left: BTreeMap<GroupId, LeftGroup> = self.groups.iter().filter_map(left).collect();
-        let logs = self.groups.into_iter().filter(|(group, _)| !left.contains_key(group));
-        let (mut newest, mut shared) = (BTreeMap::new(), BTreeMap::new());
-        let (mut machines, mut groups) = (BTreeMap::new(), BTreeMap::new());
-        for (group, log) in logs {
-            let opened = settings.open(&self.engines, group, log, 0)?;
-            newest.insert(group, opened.generation);
-            shared.insert(group, Arc::clone(&opened.core.shared));
-            machines.insert(group, opened.machine);
-            groups.insert(group, opened.core);
-        }
-        for group in BOOTSTRAP_GROUPS {
-            shared[&group].set_serving(true);
-        }
-        let status = Arc::new(SharedStatus::new(shared, left.clone()));
-        let realms = Realms::load(&status.meta().reader()).map_err(StartErrorCause::Unreadable)?;
-        let core = Core::new(
-            clock,
-            Arc::clone(&inbox),
-            groups,
-            EffectRouter {
-                sender: sender.clone(),
-                log: Arc::clone(&log_queue),
-                apply: Arc::clone(&apply_queue),
-                snapshots: Arc::clone(&snapshot_queue),
-                requests: Arc::clone(&requests),
-            },
-        );
-        let log_syncs = Arc::new(DurationCounter::default());
-        let log_thread = LogThread {
-            log: self.log,
-            queue: Arc::clone(&log_queue),
-            inbox: Arc::clone(&inbox),
-            sender,
-            stop_signal: stop_signal.clone(),
-            syncs: Arc::clone(&log_syncs),
-        };
-        let (intents_met, intents_to_resolve) = mpsc::channel(INTENTS_MET_MAX);
-        let apply_thread = ApplyThread {
-            clock,
-            engines: Arc::clone(&self.engines),
-            queue: Arc::clone(&apply_queue),
-            inbox: Arc::clone(&inbox),
-            requests: Arc::clone(&requests),
-            flush: Arc::clone(&flush),
-            snapshots: Arc::clone(&snapshot_queue),
-            stop_signal: stop_signal.clone(),
-            groups: machines,
-            intents_met,
-            history_waiters: Vec::new(),
-            is_counting: false,
-        };
-        let snapshot_thread = SnapshotThread {
-            engines: Arc::clone(&self.engines),
-            queue: Arc::clone(&snapshot_queue),
-            status: Arc::clone(&status),
-            inbox: Arc::clone(&inbox),
-            stop_signal: stop_signal.clone(),
-            newest,
-            left: left.iter().map(|(group, left)| (*group, left.generation)).collect(),
-        };
-        let flush_thread = FlushThread {
-            engines: Arc::clone(&self.engines),
-            status: Arc::clone(&status),
-            inbox: Arc::clone(&inbox),
-            signal: Arc::clone(&flush),
-            stop_signal: stop_signal.clone(),
-            interval: self.config.flush_interval,
-            bytes: flush_bytes(self.store),
-        };
-        let handle = NodeHandle {
-            shared: Arc::new(HandleShared {
-                name: self.config.name.clone(),
-                data_directory: self.config.data_directory.clone(),
-                clock,
-                store: self.store,
-                bootstrap: self.bootstrap.clone(),
-                inbox: Arc::clone(&inbox),
-                requests: Arc::clone(&requests),
-                status: Arc::clone(&status),
-                log: Arc::clone(&log_queue),
-                log_syncs,
-                apply: Arc::clone(&apply_queue),
-                snapshots: Arc::clone(&snapshot_queue),
-                group_settings: settings,
-                freed_history: FreedHistory::default(),
-                engines: Arc::downgrade(&self.engines),
-                stop_signal: stop_signal.clone(),
-                in_flight: Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)),
-                request_timeout: self.config.request_timeout,
-                quota_bytes: self.config.quota_bytes,
-                transport: self.transport.clone(),
-                streams: Streams::over(self.transport.clone()),
-                transactions: Transactions::default(),
-                realms,
-                neighbours: Neighbours::default(),
-                broadcasts: Broadcasts::default(),
-                relay_policy: self.config.relay_policy,
-                events: EventLog::default(),
-                key_spaces: LocalKeySpaces::new(self.config.key_space_listen_hosts.clone()),
-                serving: watch::Sender::new(0),
-            }),
-        };
-        let inputs = ThreadInputs {
-            inbox: Arc::clone(&inbox),
-            log: log_queue,
-            apply: apply_queue,
-            snapshots: snapshot_queue,
-            flush,
-            requests,
-        };
-        let mut threads = Threads::new(self.store, stop_signal.clone(), inputs);
-        threads.spawn("log", move || log_thread.run())?;
-        threads.spawn("apply", move || apply_thread.run())?;
-        threads.spawn("snapshot", move || snapshot_thread.run())?;
-        threads.spawn("flush", move || flush_thread.run())?;
-        threads.add(self.core_thread.begin(core, self.store, stop_signal.clone()));
-        self.admission.start_delivery(inbox, status);
-        stop_signal.spawn("intents", handle.clone().resolve_met_intents(intents_to_resolve));
-        Ok(Node::new(handle, self.transport, threads, self.lock, self.identity, &self.config))
     }
 }

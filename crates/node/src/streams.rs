@@ -1,90 +1,24 @@
-//! Byte streams between the services of nodes.
-//!
-//! # Invariants
-//! - A stream that is accepted has a place in the queue of its service.
-//! - A node that stops offers no service.
+//! Opens byte streams to the services of every node.
 
-use crate::limits::STREAMS_WAITING_MAX;
 use crate::peer_admission::PeerAdmission;
-use std::collections::BTreeMap;
-use std::future::Future;
+use crate::services::Services;
 use std::io;
 use std::net::Ipv4Addr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::StoreId;
-use synod_transport::{
-    InboundStream, Refusal, RefusalCode, Service, Stream, TakeStream, Transport,
-};
+use synod_transport::{InboundStream, Refusal, RefusalCode, Service, Stream, Transport};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc::{self, error::TrySendError};
 
-type Sender = mpsc::Sender<(StoreId, InboundStream)>;
-
-/// The services that this node offers, and where their streams go.
-#[derive(Debug, Default)]
-pub(crate) struct Services {
-    offered: Mutex<BTreeMap<Service, Sender>>,
-}
-
-impl Services {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Service, Sender>> {
-        self.offered.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Offers `service` for as long as the receiver lives.
-    pub(crate) fn offer(&self, service: Service) -> mpsc::Receiver<(StoreId, InboundStream)> {
-        let (sender, receiver) = mpsc::channel(STREAMS_WAITING_MAX);
-        self.lock().insert(service, sender);
-        receiver
-    }
-
-    /// Withdraws all services, and closes their queues.
-    pub(crate) fn withdraw_all(&self) {
-        self.lock().clear();
-    }
-
-    /// Reserves a place for a stream of `from`.
-    pub(crate) fn accept(&self, from: StoreId, service: Service) -> Result<TakeStream, Refusal> {
-        let offered = self.lock().get(&service).cloned();
-        let sender = offered.ok_or_else(|| Refusal::unknown_service(service))?;
-        match sender.try_reserve_owned() {
-            Ok(place) => Ok(Box::new(move |stream| drop(place.send((from, stream))))),
-            Err(TrySendError::Full(_)) => Err(Refusal::busy(service)),
-            Err(TrySendError::Closed(_)) => Err(Refusal::unknown_service(service)),
-        }
-    }
-}
-
-/// Opens streams to the services of every node.
-#[derive(Debug)]
-pub(crate) struct Streams {
+/// Opens a stream from `own` to `store`, which may be the same node.
+pub(crate) async fn open_stream(
     transport: Transport<PeerAdmission>,
-}
-
-impl Streams {
-    pub(crate) fn over(transport: Transport<PeerAdmission>) -> Self {
-        Self { transport }
-    }
-
-    pub(crate) fn services(&self) -> &Services {
-        self.transport.local().services()
-    }
-
-    /// Opens a stream from `own` to `store`, which may be the same node.
-    pub(crate) fn open(
-        &self,
-        own: StoreId,
-        store: StoreId,
-        service: Service,
-    ) -> impl Future<Output = io::Result<Stream>> + Send + 'static + use<> {
-        let transport = self.transport.clone();
-        async move {
-            if own == store {
-                open_own(transport.local().services(), own, service).await
-            } else {
-                transport.open_stream(store, service).await
-            }
-        }
+    own: StoreId,
+    store: StoreId,
+    service: Service,
+) -> io::Result<Stream> {
+    if own == store {
+        open_own(transport.local().services(), own, service).await
+    } else {
+        transport.open_stream(store, service).await
     }
 }
 

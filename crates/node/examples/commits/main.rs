@@ -185,7 +185,10 @@ async fn measure(
 
 /// How many entries all groups have committed, as one node knows.
 fn entries(handle: &NodeHandle) -> u64 {
-    [GroupId::META, FIRST, SECOND].map(|group| handle.group_status(group).committed.0).iter().sum()
+    [GroupId::META, FIRST, SECOND]
+        .map(|group| handle.host().group_status(group).committed.0)
+        .iter()
+        .sum()
 }
 
 fn cell(times: &mut [f64], elapsed: f64, counts: Counts) -> Cell {
@@ -232,7 +235,7 @@ async fn once(handle: &NodeHandle, work: Work, key: Bytes) {
         Work::WithReads => {
             // As a client's transaction goes: the start timestamp is drawn while it reads.
             let (start, first, second) = tokio::join!(
-                handle.draw_timestamp(),
+                handle.transactions().draw_timestamp(),
                 read(handle, FIRST, &key),
                 read(handle, SECOND, &key)
             );
@@ -284,7 +287,7 @@ fn part(read: Option<Revision>, key: &Bytes) -> Part {
 }
 
 async fn commit(handle: &NodeHandle, spec: Spec) {
-    let outcome = handle.commit(spec).await.expect("there is room for it");
+    let outcome = handle.transactions().commit(spec).await.expect("there is room for it");
     assert!(matches!(outcome, Outcome::Committed { .. }), "nobody is in the way: {outcome:?}");
 }
 

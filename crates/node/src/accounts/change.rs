@@ -4,11 +4,11 @@ use super::AccountsCopy;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
-use crate::read_key::read_key;
 use std::sync::Arc;
 use synod_auth::{Caller, Change, ChangeRefusal, Realm, settings_key};
 use synod_backend::{Backend, Context, Failure, Refused, Unknown, draw};
 use synod_consensus::GroupId;
+use synod_host::read_key;
 use synod_mvcc::{Reply, Revision};
 use tokio::time::timeout;
 
@@ -17,7 +17,7 @@ const META: Context = Context::new(GroupId::META);
 impl NodeHandle {
     /// The accounts that count for a group.
     pub(crate) fn accounts_of(&self, group: GroupId) -> Result<Arc<AccountsCopy>, Failure> {
-        let copy = self.shared.realms.of(group, &self.shared.status.meta().reader());
+        let copy = self.shared.realms.of(group, &self.host().status().meta().reader());
         copy.map_err(Failure::Fatal)
     }
 
@@ -32,7 +32,7 @@ impl NodeHandle {
         copy: &AccountsCopy,
         revision: Revision,
     ) -> Result<(), Failure> {
-        let reached = timeout(self.shared.request_timeout, copy.reach(revision));
+        let reached = timeout(self.host().config().request_timeout, copy.reach(revision));
         reached.await.map_err(|_| Failure::Unknown(Unknown::Timeout))
     }
 

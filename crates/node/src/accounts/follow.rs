@@ -1,15 +1,14 @@
 //! Keeps the node's copies of the accounts, and of the alarms beside them, up to date.
 
 use crate::alarms::read_alarms;
-use crate::failure::StopReason;
 use crate::handle::NodeHandle;
-use crate::start::BOOTSTRAP_GROUPS;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_backend::{SharedAccounts, SharedAlarms};
 use synod_consensus::GroupId;
+use synod_host::{BOOTSTRAP_GROUPS, StopReason};
 use synod_mvcc::{
     Event, KeyRange, Range, Reader, Revision, WatchLimits, WatchMessage, WatchPoll, WatchRequest,
     WatchStream,
@@ -141,13 +140,13 @@ impl AccountsCopy {
 /// go on by old rights.
 pub(crate) async fn follow_accounts(node: NodeHandle, copy: Arc<AccountsCopy>) {
     if let Err(error) = follow(&node, &copy).await {
-        node.shared.stop_signal.send(StopReason::State(format!("the users and roles: {error}")));
+        node.host().stop_signal().send(StopReason::State(format!("the users and roles: {error}")));
     }
 }
 
 async fn follow(node: &NodeHandle, copy: &AccountsCopy) -> Result<(), Unreadable> {
-    let mut changed = node.shared.status.meta().revision_changed();
-    let meta = || node.shared.status.meta().reader();
+    let mut changed = node.host().status().meta().revision_changed();
+    let meta = || node.host().status().meta().reader();
     loop {
         let loaded = meta();
         copy.reload(&loaded)?;

@@ -37,7 +37,7 @@ async fn continue_after(node: &NodeHandle, group: GroupId, required: u64) {
 /// Completes, while this node leads `group`, the changes of rights that another node has begun. Runs as
 /// long as the node.
 pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
-    let Some(shared) = node.shared.status.group(group) else { return };
+    let Some(shared) = node.host().status().group(group) else { return };
     let Ok(copy) = node.accounts_of(group) else { return };
     let accounts = &copy.accounts;
     loop {
@@ -53,7 +53,7 @@ pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
         }
         if known >= required {
             // After a start, the group may learn only later what it requires.
-            let pause = node.shared.clock.until_check(RIGHTS_CHECK_INTERVAL);
+            let pause = node.host().clock().until_check(RIGHTS_CHECK_INTERVAL);
             let _ = timeout(pause, accounts.reach(seen + 1)).await;
             continue;
         }

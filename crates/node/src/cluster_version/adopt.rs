@@ -2,17 +2,17 @@
 
 use super::ClusterVersion;
 use super::upgrade::raised_version;
-use crate::failure::StopReason;
 use crate::handle::NodeHandle;
 use crate::identity::SharedIdentityFile;
+use synod_host::StopReason;
 use tracing::info;
 
 /// Adopts every version that group 0 shows, as long as the node runs. Stops the node if it cannot.
 pub(crate) async fn adopt_raised_version(node: NodeHandle, identity: SharedIdentityFile) {
-    let mut changed = node.shared.status.meta().revision_changed();
+    let mut changed = node.host().status().meta().revision_changed();
     loop {
         if let Err(reason) = adopt(&node, &identity).await {
-            node.shared.stop_signal.send(reason);
+            node.host().stop_signal().send(reason);
             return;
         }
         if changed.changed().await.is_err() {
@@ -22,7 +22,7 @@ pub(crate) async fn adopt_raised_version(node: NodeHandle, identity: SharedIdent
 }
 
 async fn adopt(node: &NodeHandle, identity: &SharedIdentityFile) -> Result<(), StopReason> {
-    let reader = node.shared.status.meta().reader();
+    let reader = node.host().status().meta().reader();
     let (number, _) =
         raised_version(&reader).map_err(|error| StopReason::State(error.to_string()))?;
     if number <= node.cluster_version().number() {

@@ -5,9 +5,10 @@ use super::survey::{Survey, SurveyedMember};
 use super::{ClusterVersion, Support};
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
-use crate::read_key::read_key;
+use bytes::Bytes;
 use synod_backend::{Backend, ClusterVersions, Context, Failure, Refused};
 use synod_consensus::{GroupId, StoreId};
+use synod_host::{publish, read_key};
 use synod_mvcc::{Fatal, ReadError, Reader, Revision};
 
 const META: Context = Context::new(GroupId::META);
@@ -67,7 +68,7 @@ impl NodeHandle {
         if store == self.store() || self.cluster_version() >= version {
             return true;
         }
-        let found = read_key(&self.shared.status.meta().reader(), Support::key(store));
+        let found = read_key(&self.host().status().meta().reader(), Support::key(store));
         let published = found.ok().flatten().and_then(|found| Support::decode(found.value).ok());
         published.is_some_and(|support| {
             support.version >= version.number()
@@ -78,7 +79,7 @@ impl NodeHandle {
     /// The incarnation in which `store` runs, by its last hello; `None` if it is not connected.
     fn running_incarnation(&self, store: StoreId) -> Option<u64> {
         let transport = &self.shared.transport;
-        let is_connected = store == self.shared.store || transport.is_connected(store);
+        let is_connected = store == self.store() || transport.is_connected(store);
         transport.local().bootstrap().incarnation(store).filter(|_| is_connected)
     }
 
@@ -99,4 +100,12 @@ pub(super) fn raised_version(meta: &Reader) -> Result<(u32, Revision), ReadError
     };
     let damaged = |error| ReadError::Fatal(Fatal::Corrupt(format!("the cluster version: {error}")));
     Ok((decode_version(found.value).map_err(damaged)?, found.mod_revision))
+}
+
+/// Like [`publish`], once the cluster's version allows records that the first release does not know.
+pub(crate) async fn publish_later(handle: NodeHandle, key: Bytes, value: Bytes) {
+    let mut version = handle.shared.transport.local().cluster_version().subscribe();
+    // The sender lives as long as the node.
+    let _ = version.wait_for(|version| *version != ClusterVersion::V1).await;
+    publish(handle.host().clone(), key, value).await;
 }

@@ -1,5 +1,6 @@
 //! Creates and deletes groups.
 
+use super::locate::wanted_members;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::FOUNDING_TIMEOUT;
@@ -9,7 +10,6 @@ use std::fmt;
 use synod_backend::{Backend, Context, Failure, Refused};
 use synod_catalog::{
     GroupRecord, GroupRecords, GroupState, NoNewGroup, Places, REPLICAS, Replicas, Service,
-    learners_vote,
 };
 use synod_consensus::{GroupId, Instant, StoreId};
 use synod_mvcc::Command;
@@ -65,7 +65,7 @@ impl NodeHandle {
             let (voting, reachable) = self.voters(replicas)?;
             let new = self.group_records()?.create(replicas, voting.len(), &reachable);
             let new = new.map_err(CreateGroupError::Refused)?;
-            if self.change_meta(&new.change.command()).await? {
+            if self.host().change_meta(&new.change.command()).await? {
                 self.await_founding(new.group).await?;
                 return Ok(new.group);
             }
@@ -81,7 +81,7 @@ impl NodeHandle {
         loop {
             self.linearize(&META).await?;
             let Some(command) = self.group_records()?.delete(group) else { return Ok(()) };
-            if self.change_meta(&command).await? {
+            if self.host().change_meta(&command).await? {
                 return Ok(());
             }
         }
@@ -89,12 +89,12 @@ impl NodeHandle {
 
     /// The records as this node knows them.
     pub(crate) fn group_records(&self) -> Result<GroupRecords, Failure> {
-        GroupRecords::read(&self.shared.status.meta().reader()).map_err(unreadable)
+        GroupRecords::read(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
     /// The record of a group as this node knows it; none for a group of every cluster.
     pub(crate) fn group_record(&self, group: GroupId) -> Result<Option<GroupRecord>, Failure> {
-        GroupRecord::read(&self.shared.status.meta().reader(), group).map_err(unreadable)
+        GroupRecord::read(&self.host().status().meta().reader(), group).map_err(unreadable)
     }
 
     /// The members that vote in groups with these replicas, and those of them that can be reached. Members without a vote in
@@ -114,13 +114,8 @@ impl NodeHandle {
 
     /// The members that should have a replica of a group.
     pub(crate) fn wanted_members(&self, group: GroupId) -> Result<Roster, Failure> {
-        let mut roster = self.roster().map_err(unreadable)?;
-        if let Some(hosts) = self.group_record(group)?.and_then(|record| record.hosts) {
-            let all_vote = learners_vote(&roster.wanted(), &hosts);
-            roster.members.retain(|store, _| hosts.contains(store));
-            roster.members.values_mut().for_each(|member| member.learner &= !all_vote);
-        }
-        Ok(roster)
+        let meta = self.host().status().meta().reader();
+        wanted_members(self.bootstrap_record(), &meta, group).map_err(unreadable)
     }
 
     /// Whether this node should vote in a group that it hosts, as far as it can tell.
@@ -141,7 +136,7 @@ impl NodeHandle {
         let members: BTreeSet<StoreId> =
             self.roster().map_err(unreadable)?.members.into_keys().collect();
         // Each group asks after each change of group 0, so this must not read the records of all.
-        let places = Places::read(&self.shared.status.meta().reader()).map_err(unreadable)?;
+        let places = Places::read(&self.host().status().meta().reader()).map_err(unreadable)?;
         let is_there = |host: &StoreId| members.contains(host) && !places.is_away(*host);
         if hosts.len() == REPLICAS && hosts.iter().all(is_there) {
             return Ok(None);
@@ -159,17 +154,17 @@ impl NodeHandle {
         }
         let mut exist = true;
         for service in Service::ALL {
-            if service.group(&self.shared.status.meta().reader()).map_err(unreadable)?.is_some() {
+            if service.group(&self.host().status().meta().reader()).map_err(unreadable)?.is_some() {
                 continue;
             }
             exist = false;
             self.linearize(&META).await?;
             let (voting, reachable) = self.voters(Replicas::Everywhere)?;
-            let meta = self.shared.status.meta().reader();
+            let meta = self.host().status().meta().reader();
             let new = service.create(&meta, voting.len(), &reachable).map_err(unreadable)?;
             if let Some(Ok(new)) = new {
                 // Without effect if the leader before this one was faster.
-                self.change_meta(&new.change.command()).await?;
+                self.host().change_meta(&new.change.command()).await?;
             }
         }
         Ok(exist)
@@ -190,7 +185,7 @@ impl NodeHandle {
             }
             // Without effect if another founder has confirmed it meanwhile.
             if let Some(command) = records.delete(group) {
-                self.change_meta(&command).await?;
+                self.host().change_meta(&command).await?;
             }
         }
     }
@@ -201,7 +196,7 @@ impl NodeHandle {
         &self,
         since: &mut BTreeMap<GroupId, Instant>,
     ) -> Result<bool, Failure> {
-        let (records, now) = (self.group_records()?, self.shared.clock.now());
+        let (records, now) = (self.group_records()?, self.host().clock().now());
         let is_founding = |group: GroupId| {
             records.get(group).is_some_and(|record| match record.state {
                 GroupState::Deleted => false,
@@ -220,7 +215,7 @@ impl NodeHandle {
             if (is_hopeless || now.since(began) > 2 * FOUNDING_TIMEOUT)
                 && let Some(command) = records.delete(group)
             {
-                self.change_meta(&command).await?;
+                self.host().change_meta(&command).await?;
             }
         }
         let mut existing = records.iter().filter(|(_, it)| it.state != GroupState::Deleted);
@@ -228,7 +223,7 @@ impl NodeHandle {
     }
 
     async fn await_end_of_founding(&self, group: GroupId) -> Result<(), CreateGroupError> {
-        let mut changed = self.shared.status.meta().revision_changed();
+        let mut changed = self.host().status().meta().revision_changed();
         loop {
             changed.mark_unchanged();
             match self.group_records()?.get(group).map(|record| &record.state) {

@@ -2,9 +2,7 @@
 //! hosted group.
 
 use crate::accounts::{follow_accounts, require_rights};
-use crate::auto_compaction::compact_automatically;
 use crate::error::{StartError, StartErrorCause};
-use crate::failure::StopReason;
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
 use crate::limits::{MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
@@ -14,6 +12,7 @@ use synod_auth::Realm;
 use synod_backend::{Failure, Refused};
 use synod_catalog::{Duty, GroupRecords, GroupState};
 use synod_consensus::{GroupId, Instant};
+use synod_host::{StopReason, compact_automatically};
 use synod_mvcc::Retention;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -30,23 +29,23 @@ enum Followed {
 
 /// Runs as long as the node. The groups' tasks end with it.
 pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>) {
-    let mut changed = node.shared.status.meta().revision_changed();
+    let mut changed = node.host().status().meta().revision_changed();
     let (mut tasks, mut foundings) = (BTreeMap::new(), BTreeMap::new());
     // The state of group 0 that asks for nothing more, and whether this node led then.
     let (mut done, mut moves) = (None, false);
     let mut told = None;
     loop {
         changed.mark_unchanged();
-        let leads = node.shared.status.meta().leader() == Some(node.store());
-        let state = (node.shared.status.meta().reader().revision(), leads);
+        let leads = node.host().status().meta().leader() == Some(node.store());
+        let state = (node.host().status().meta().reader().revision(), leads);
         if told != Some(state.0) {
             // Members that do not store a key space have a port for it, too.
             node.tell_key_spaces();
             told = Some(state.0);
         }
         if done != Some(state) {
-            tasks.retain(|group, _| node.shared.status.group(*group).is_some());
-            for group in node.groups() {
+            tasks.retain(|group, _| node.host().status().group(*group).is_some());
+            for group in node.host().groups() {
                 tasks.entry(group).or_insert_with(|| begin_tasks(&node, group, retention));
             }
             let managed = if leads { node.see_to_groups(&mut foundings).await } else { Ok(true) };
@@ -75,7 +74,7 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
 /// Runs the tasks of a group on this node until the set is dropped.
 fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
-    let stop_signal = &node.shared.stop_signal;
+    let stop_signal = node.host().stop_signal();
     tasks.spawn(stop_signal.guard("leader log", log_leader_changes(node.clone(), group)));
     tasks.spawn(stop_signal.guard("members", reconcile(node.clone(), group)));
     // Group 0 has a few records of the cluster itself, which rarely change. It has the rights.
@@ -90,7 +89,7 @@ fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) 
         }
         tasks.spawn(stop_signal.guard("rights", require_rights(node.clone(), group)));
         if let Some(retention) = retention {
-            let compacting = compact_automatically(node.clone(), group, retention);
+            let compacting = compact_automatically(node.host().clone(), group, retention);
             tasks.spawn(stop_signal.guard("automatic compaction", compacting));
         }
     }
@@ -115,11 +114,11 @@ impl NodeHandle {
         let mut waits = self.serve_clients(&records);
         for (group, record) in records.iter() {
             waits |= self.end_abandoned_restore(group, record).await?;
-            match record.duty(self.store(), self.shared.status.holding(group)) {
+            match record.duty(self.store(), self.host().status().holding(group)) {
                 Duty::Nothing => continue,
                 Duty::Begin => {
-                    let hosted = self.host(group, record.first()).await;
-                    if !hosted.map_err(|cause| self.give_up(cause))? {
+                    let hosted = self.host().begin_hosting(group, record.first()).await;
+                    if !hosted.map_err(|cause| self.give_up(cause.into()))? {
                         waits = true;
                         continue;
                     }
@@ -127,17 +126,18 @@ impl NodeHandle {
                 }
                 Duty::Confirm => {
                     if let Some(confirmed) = record.confirmed_by(self.store()) {
-                        self.change_meta(&records.replace(group, &confirmed)).await?;
+                        self.host().change_meta(&records.replace(group, &confirmed)).await?;
                         return Ok(Followed::One);
                     }
                     continue;
                 }
                 Duty::Leave(removed) => {
-                    let left = self.leave(group, removed).await;
-                    if !left.map_err(|cause| self.give_up(cause))? {
+                    let left = self.host().leave(group, removed).await;
+                    if !left.map_err(|cause| self.give_up(cause.into()))? {
                         waits = true;
                         continue;
                     }
+                    self.shared.realms.forget(group);
                     info!(%group, "this node has left a group");
                 }
                 Duty::Stop => {
@@ -153,7 +153,7 @@ impl NodeHandle {
     fn serve_clients(&self, records: &GroupRecords) -> bool {
         let (mut has_changed, mut moves) = (false, false);
         for (group, record) in records.iter().filter(|(_, it)| it.state == GroupState::Running) {
-            let Some(shared) = self.shared.status.group(group) else { continue };
+            let Some(shared) = self.host().status().group(group) else { continue };
             let serves = record.hosts.is_none() || shared.is_up_to_date();
             has_changed |= shared.serves() != serves;
             let awaits_vote = || !serves && self.should_vote(group);
@@ -182,7 +182,7 @@ impl NodeHandle {
         } else {
             StopReason::State(error.to_string())
         };
-        self.shared.stop_signal.send(reason);
+        self.host().stop_signal().send(reason);
         Failure::Fatal(error.to_string())
     }
 }

@@ -22,7 +22,7 @@ fn refused(reason: PlanRefusal) -> Failure {
 impl NodeHandle {
     /// Takes the next step of the plan that an operator has begun. Returns whether there is none.
     pub(super) async fn carry_out_plan(&self) -> Result<bool, Failure> {
-        let plan = || Plan::read(&self.shared.status.meta().reader()).map_err(unreadable);
+        let plan = || Plan::read(&self.host().status().meta().reader()).map_err(unreadable);
         if self.cluster_version() == ClusterVersion::V1 {
             return Ok(true);
         }
@@ -36,7 +36,7 @@ impl NodeHandle {
         if let Some(step) =
             plan()?.and_then(|it| it.next_step(&self.group_records().ok()?, &members))
         {
-            self.change_meta(&step).await?;
+            self.host().change_meta(&step).await?;
         }
         Ok(false)
     }
@@ -45,7 +45,7 @@ impl NodeHandle {
     async fn move_slots(&self, has_plan: bool) -> Result<bool, Failure> {
         let (members, _) = self.voters(Replicas::Few)?;
         let records = self.group_records()?;
-        let table = SlotTable::read(&self.shared.status.meta().reader()).map_err(unreadable)?;
+        let table = SlotTable::read(&self.host().status().meta().reader()).map_err(unreadable)?;
         let next = match table {
             None => SlotTable::create(&records, &members, SLOTS),
             // No member has a chunk yet.
@@ -56,7 +56,7 @@ impl NodeHandle {
         };
         match next {
             // Without effect if the table has changed since.
-            Some(next) => self.change_meta(&next).await.map(|_| false),
+            Some(next) => self.host().change_meta(&next).await.map(|_| false),
             None => Ok(true),
         }
     }
@@ -69,14 +69,14 @@ impl NodeHandle {
         loop {
             self.linearize(&META).await?;
             let (members, records) = (self.voters(Replicas::Few)?.0, self.group_records()?);
-            let running = Plan::read(&self.shared.status.meta().reader()).map_err(unreadable)?;
+            let running = Plan::read(&self.host().status().meta().reader()).map_err(unreadable)?;
             let has_begun = running.is_some();
             if let Some(running) = running.filter(|_| !begins) {
                 return self.describe(&records, &members, &running, has_begun);
             }
             let plan = records.plan(&members).map_err(|it| refused(PlanRefusal::NoPlan(it)))?;
             // Another change may have come first.
-            if !begins || self.change_meta(&plan.begin(&records)).await? {
+            if !begins || self.host().change_meta(&plan.begin(&records)).await? {
                 return self.describe(&records, &members, &plan, begins);
             }
         }
@@ -95,7 +95,7 @@ impl NodeHandle {
         if !self.roster().map_err(unreadable)?.members.contains_key(&StoreId(member)) {
             return Err(refused(PlanRefusal::NoMember));
         }
-        self.change_meta(&set_draining(StoreId(member), drains)).await.map(drop)
+        self.host().change_meta(&set_draining(StoreId(member), drains)).await.map(drop)
     }
 
     fn describe(
@@ -105,7 +105,7 @@ impl NodeHandle {
         plan: &Plan,
         has_begun: bool,
     ) -> Result<PlacementPlan, Failure> {
-        let meta = self.shared.status.meta().reader();
+        let meta = self.host().status().meta().reader();
         let spaces = KeySpaces::read(&meta).map_err(unreadable)?;
         let names: BTreeMap<GroupId, &str> =
             spaces.iter().map(|(name, record, _)| (record.group, name)).collect();

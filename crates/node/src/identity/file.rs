@@ -18,7 +18,7 @@ pub const IDENTITY_FILE: &str = "IDENTITY";
 const PREPARED_FILE: &str = "IDENTITY.new";
 
 /// The log's directory. If it holds files, there must be an identity.
-const LOG_DIRECTORY: &str = crate::paths::LOG_DIRECTORY;
+const LOG_DIRECTORY: &str = synod_host::paths::LOG_DIRECTORY;
 
 /// Larger than any identity: a bootstrap record of 64 members, each with a name and a URL.
 const FILE_BYTES_MAX: u64 = 128 << 10;

@@ -6,10 +6,10 @@ use crate::handle::NodeHandle;
 use crate::limits::{JOIN_MESSAGE_BYTES_MAX, JOIN_TIMEOUT, VOTERS_MAX};
 use crate::members::{MemberRecord, MemberState, Roster, unreadable};
 use crate::message::{receive, send};
-use crate::random;
 use std::io;
 use synod_backend::{Backend, Context, Failure, InboundStream, Peers, Service};
 use synod_consensus::{GroupId, StoreId};
+use synod_host::random;
 use tokio::time::timeout;
 use tracing::{debug, info};
 

@@ -8,13 +8,13 @@ use crate::identity::IdentityFile;
 use crate::limits::{JOIN_MESSAGE_BYTES_MAX, JOIN_RETRY_DELAY, JOIN_TIMEOUT};
 use crate::members::host_port;
 use crate::message::{receive, send};
-use crate::paths::LOG_DIRECTORY;
-use crate::random;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use synod_consensus::{GroupId, Protocol, StoreId};
+use synod_host::paths::LOG_DIRECTORY;
+use synod_host::random;
 use synod_storage::{DirectoryLock, Disk, RealDisk};
 use synod_transport::{
     ClusterId, Hello, LocalPeer, PROTOCOL_VERSION, PeerAddress, Refusal, Service, Transport,

@@ -3,12 +3,12 @@
 //! A token is `ID.SECRET`, both hexadecimal. The file `join-tokens/ID` has the secret, the time at which
 //! the token expires, in seconds since 1970, and `learner` or `voter`.
 
-use crate::random;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use synod_host::random;
 
 const DIRECTORY: &str = "join-tokens";
 

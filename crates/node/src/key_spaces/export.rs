@@ -60,7 +60,7 @@ pub(crate) fn accounts_in(realm: Realm, meta: &Reader) -> Result<Accounts, ReadE
 impl NodeHandle {
     /// See [`Backend::backup_source`].
     pub(crate) fn describe_for_backup(&self) -> Result<BackupSource, Failure> {
-        let meta = self.shared.status.meta().reader();
+        let meta = self.host().status().meta().reader();
         backup_source(self.bootstrap_record(), self.cluster_version(), &meta).map_err(unreadable)
     }
 

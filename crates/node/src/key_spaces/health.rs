@@ -6,7 +6,6 @@ use crate::alarms::read_alarms;
 use crate::handle::NodeHandle;
 use crate::limits::{REPORT_TIMEOUT, REPORTS_VALID_FOR};
 use crate::members::unreadable;
-use crate::shared_status::SharedGroup;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +14,7 @@ use synod_backend::{AlarmKind, Failure, KeySpace, KeySpaceReplica};
 use synod_catalog::{GROUPS_MAX, KeySpaceRecord, ReplicaState, group_size, is_available};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{GroupId, StoreId};
+use synod_host::SharedGroup;
 use synod_mvcc::Revision;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -120,10 +120,10 @@ impl NodeHandle {
             Some(format!("{} {}", name_of(store), report.as_ref()?.port_problems.get(&group)?))
         });
         let sized = replica(&self.store()).or_else(|| reports.keys().find_map(replica));
-        let noted = || group_size(&self.shared.status.meta().reader(), group).unwrap_or_default();
-        let raised = read_alarms(Realm::KeySpace(group), &self.shared.status.meta().reader())
+        let noted = || group_size(&self.host().status().meta().reader(), group).unwrap_or_default();
+        let raised = read_alarms(Realm::KeySpace(group), &self.host().status().meta().reader())
             .map_err(unreadable)?;
-        let quota = quota_bytes.or(self.shared.quota_bytes).unwrap_or(u64::MAX);
+        let quota = quota_bytes.or(self.host().config().quota_bytes).unwrap_or(u64::MAX);
         let is_full = reports.keys().filter_map(replica).any(|replica| replica.bytes > quota);
         let alarms =
             raised.into_iter().map(|alarm| alarm.kind).chain(is_full.then_some(AlarmKind::NoSpace));
@@ -144,7 +144,7 @@ impl NodeHandle {
 
     async fn reports(&self) -> Result<Arc<ByMember>, Failure> {
         let mut last = self.shared.key_spaces.reports.lock().await;
-        let revision = self.shared.status.meta().reader().revision();
+        let revision = self.host().status().meta().reader().revision();
         let is_valid =
             |it: &&Reports| it.revision == revision && it.received.elapsed() < REPORTS_VALID_FOR;
         let mut by_member = match last.as_ref().filter(is_valid) {
@@ -183,10 +183,11 @@ impl NodeHandle {
     }
 
     pub(super) fn own_report(&self) -> Report {
-        let created = self.groups().into_iter().filter(|group| *group >= GroupId::FIRST_CREATED);
+        let created =
+            self.host().groups().into_iter().filter(|group| *group >= GroupId::FIRST_CREATED);
         let replicas = created.filter_map(|group| {
-            let works = self.replica_works(&*self.shared.status.group(group)?)?;
-            Some((group, ReplicaReport { works, bytes: self.size_of(group) }))
+            let works = self.replica_works(&*self.host().status().group(group)?)?;
+            Some((group, ReplicaReport { works, bytes: self.host().size_of(group) }))
         });
         Report {
             replicas: replicas.collect(),

@@ -112,7 +112,7 @@ impl Backend for KeySpacePort {
 
     fn move_leader(&self, _context: &Context, to: StoreId) -> Answer<()> {
         let (node, group) = (self.node.clone(), self.group);
-        Box::pin(async move { node.transfer(group, to).await })
+        Box::pin(async move { node.host().transfer(group, to).await })
     }
 
     fn defragment(&self, context: &Context) -> Answer<()> {

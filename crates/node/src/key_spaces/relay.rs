@@ -206,7 +206,7 @@ impl NodeHandle {
     /// Reads the introduction of a client, and takes the client if this node serves the key space.
     async fn meet(&self, stream: &mut Stream) -> io::Result<Introduction> {
         let introduction = Introduction::read(stream).await?;
-        let group = self.shared.status.group(introduction.group);
+        let group = self.host().status().group(introduction.group);
         let is_taken = group.is_some_and(|group| group.serves());
         stream.write_u8(if is_taken { TAKEN } else { 0 }).await?;
         stream.flush().await?;

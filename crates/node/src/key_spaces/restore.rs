@@ -49,12 +49,13 @@ impl NodeHandle {
         let record = KeySpaceRecord { group, port: restore.port, quota_bytes: restore.quota_bytes };
         // Before any replica runs, so that each begins with all of them.
         for command in account_commands(Realm::KeySpace(group), &restore.accounts)? {
-            self.change_meta(&command).await?;
+            self.host().change_meta(&command).await?;
         }
         let index = self.import_restored(group, restore).await?;
         let founding = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::RestoreGivenUp))?;
-        let hosted = self.host(group, SnapshotMeta { index, ..founding.first() }).await;
-        hosted.map_err(|cause| self.give_up(cause))?;
+        let hosted =
+            self.host().begin_hosting(group, SnapshotMeta { index, ..founding.first() }).await;
+        hosted.map_err(|cause| self.give_up(cause.into()))?;
         // The steps before are not interrupted: they end by themselves when the records do.
         tokio::select! {
             biased;
@@ -77,7 +78,7 @@ impl NodeHandle {
             // Marked before the record exists, which would otherwise count as abandoned. If another restore has marked
             // this id, it is about to take it.
             let Some(restoring) = self.mark_restoring(new.group)? else { continue };
-            if self.change_meta(&new.change.command()).await? {
+            if self.host().change_meta(&new.change.command()).await? {
                 return Ok(restoring);
             }
         }
@@ -97,7 +98,7 @@ impl NodeHandle {
         group: GroupId,
         restore: KeySpaceRestore,
     ) -> Result<LogIndex, Failure> {
-        let engines = self.shared.engines.upgrade().ok_or(Failure::Refused(Refused::Stopped))?;
+        let engines = self.host().engines().ok_or(Failure::Refused(Refused::Stopped))?;
         let KeySpaceRestore { applied, policy, mut records, .. } = restore;
         let importing = tokio::task::spawn_blocking(move || {
             let engine = engines.of(group).map_err(RestoreError::engine)?;
@@ -117,13 +118,13 @@ impl NodeHandle {
 
     /// Waits until the group has reached its hosts, and makes it a key space.
     async fn name_restored(&self, name: &str, record: &KeySpaceRecord) -> Result<(), Failure> {
-        let mut changed = self.shared.status.meta().revision_changed();
+        let mut changed = self.host().status().meta().revision_changed();
         loop {
             changed.mark_unchanged();
             if let Some(command) =
                 self.read_key_spaces()?.end_restore(name, record).map_err(refused)?
             {
-                if self.change_meta(&command).await? {
+                if self.host().change_meta(&command).await? {
                     return Ok(());
                 }
                 continue;
@@ -168,12 +169,12 @@ impl NodeHandle {
             let records = self.group_records()?;
             let is_abandoned = records.get(group).is_some_and(|it| it.is_restoring);
             if let Some(command) = records.delete(group).filter(|_| is_abandoned) {
-                self.change_meta(&command).await?;
+                self.host().change_meta(&command).await?;
             }
             return Ok(true);
         }
-        if self.shared.status.holding(group) == Holding::Nothing
-            && let Some(engines) = self.shared.engines.upgrade()
+        if self.host().status().holding(group) == Holding::Nothing
+            && let Some(engines) = self.host().engines()
             && let Err(error) = engines.delete(group)
         {
             warn!(%group, "cannot remove the data of an interrupted restore: {error}");

@@ -7,11 +7,11 @@ use super::{Roster, member_record};
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_STEP_INTERVAL;
-use crate::random;
 use bytes::Bytes;
 use synod_backend::{Backend, Context, Failure, MemberChange, MemberRefusal, Refused, Unknown};
 use synod_catalog::{GroupRecord, GroupRecords, GroupState, write_if_unchanged};
 use synod_consensus::{GroupId, Membership, StoreId};
+use synod_host::random;
 use synod_mvcc::{KeyRange, ReadError, Revision};
 use tokio::time::{sleep, timeout};
 
@@ -20,7 +20,7 @@ const META: Context = Context::new(GroupId::META);
 impl NodeHandle {
     /// The members as of this node's state of group 0.
     pub(crate) fn roster(&self) -> Result<Roster, ReadError> {
-        Roster::read(self.bootstrap_record(), &self.shared.status.meta().reader())
+        Roster::read(self.bootstrap_record(), &self.host().status().meta().reader())
     }
 
     /// See [`synod_backend::Administration::change_members`].
@@ -49,7 +49,7 @@ impl NodeHandle {
                 sleep(MEMBERS_STEP_INTERVAL).await;
             }
         };
-        if timeout(self.shared.request_timeout, following).await.is_err() {
+        if timeout(self.host().config().request_timeout, following).await.is_err() {
             return Err(match change {
                 MemberChange::Promote { .. } => refused(MemberRefusal::NotInSync),
                 _ => Failure::Unknown(Unknown::Timeout),
@@ -69,7 +69,7 @@ impl NodeHandle {
     /// The revision of the last change of a member.
     pub(crate) fn last_member_change(&self) -> Result<Revision, Failure> {
         self.check_settled()?;
-        last_change(&self.shared.status.meta().reader()).map_err(unreadable)
+        last_change(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
     /// Writes a record in group 0 if no member has changed since `seen`. Returns whether it did.
@@ -80,7 +80,7 @@ impl NodeHandle {
         value: Bytes,
     ) -> Result<bool, Failure> {
         let unchanged = (KeyRange::prefix(member_record::PREFIX), seen);
-        self.change_meta(&write_if_unchanged(unchanged, key, value)).await
+        self.host().change_meta(&write_if_unchanged(unchanged, key, value)).await
     }
 
     /// Whether `store` votes in every group of this node that should have it.
@@ -88,14 +88,14 @@ impl NodeHandle {
         let is_wanted = |group| {
             self.wanted_members(group).is_ok_and(|wanted| wanted.members.contains_key(&store))
         };
-        let memberships = self.shared.status.memberships();
+        let memberships = self.host().status().memberships();
         memberships.into_iter().all(|(group, it)| it.voters.contains(&store) || !is_wanted(group))
     }
 
     /// Whether a group that can change its members still has `store`. One without a quorum keeps it until it is
     /// recovered.
     fn is_in_a_working_group(&self, store: StoreId) -> bool {
-        let Ok(records) = GroupRecords::read(&self.shared.status.meta().reader()) else {
+        let Ok(records) = GroupRecords::read(&self.host().status().meta().reader()) else {
             return true;
         };
         let exists = |(_, record): &(_, &GroupRecord)| record.state != GroupState::Deleted;
@@ -111,7 +111,7 @@ impl NodeHandle {
     }
 
     fn memberships(&self) -> Vec<Membership> {
-        self.shared.status.memberships().into_values().collect()
+        self.host().status().memberships().into_values().collect()
     }
 }
 

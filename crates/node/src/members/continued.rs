@@ -7,12 +7,12 @@ use super::{MemberRecord, MemberState, member_record, node_record};
 use crate::bootstrap::BootstrapRecord;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
-use crate::read_key::read_key;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_backend::{Backend, Context, Failure, Refused};
 use synod_catalog::{GroupRecord, GroupState};
 use synod_consensus::{GroupId, StoreId};
+use synod_host::read_key;
 use synod_mvcc::{Command, Delete, KeyRange, Put, Range, ReadError, Reader, Txn, TxnOperation};
 use synod_transport::ClusterId;
 
@@ -38,14 +38,14 @@ fn value_of(cluster: ClusterId) -> Bytes {
 impl NodeHandle {
     /// Refuses changes of members until the old ones are removed.
     pub(super) fn check_settled(&self) -> Result<(), Failure> {
-        let meta = self.shared.status.meta().reader();
+        let meta = self.host().status().meta().reader();
         let settled = is_settled(self.bootstrap_record(), &meta).map_err(unreadable)?;
         if settled { Ok(()) } else { Err(Failure::Refused(Refused::LeaderChanged)) }
     }
 
     /// Whether this node has the state of a group, and the only vote.
     fn continues_alone(&self, group: GroupId) -> bool {
-        let membership = self.shared.status.memberships().remove(&group);
+        let membership = self.host().status().memberships().remove(&group);
         membership.is_some_and(|it| it.voters.iter().eq([&self.store()]))
     }
 

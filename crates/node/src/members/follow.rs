@@ -3,29 +3,29 @@
 
 use super::{Roster, published_starts};
 use crate::cluster_version::ClusterVersion;
-use crate::failure::StopReason;
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_CHECK_INTERVAL;
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, StoreId};
+use synod_host::StopReason;
 use synod_transport::PeerAddress;
 use tokio::time::timeout;
 use tracing::debug;
 
 /// Runs as long as the node. `configured` has the peer URLs of nodes from this node's command line.
 pub(crate) async fn follow_members(node: NodeHandle, configured: BTreeMap<String, String>) {
-    let mut changed = node.shared.status.meta().revision_changed();
+    let mut changed = node.host().status().meta().revision_changed();
     let mut peers = Vec::new();
     loop {
         changed.mark_unchanged();
-        if let Ok(starts) = published_starts(&node.shared.status.meta().reader()) {
+        if let Ok(starts) = published_starts(&node.host().status().meta().reader()) {
             let mut bootstrap = node.shared.transport.local().bootstrap();
             starts.into_iter().for_each(|(store, start)| bootstrap.note_start(store, start));
         }
         match node.roster() {
             Ok(roster) => {
                 if node.is_removed(&roster) {
-                    return node.shared.stop_signal.send(StopReason::Removed);
+                    return node.host().stop_signal().send(StopReason::Removed);
                 }
                 let wanted = node.peer_addresses(&roster, &configured);
                 if wanted != peers {
@@ -38,7 +38,7 @@ pub(crate) async fn follow_members(node: NodeHandle, configured: BTreeMap<String
                 }
             }
             Err(error) => {
-                return node.shared.stop_signal.send(StopReason::State(error.to_string()));
+                return node.host().stop_signal().send(StopReason::State(error.to_string()));
             }
         }
         // Memberships of groups change without a new revision, too.
@@ -51,17 +51,17 @@ pub(crate) async fn follow_members(node: NodeHandle, configured: BTreeMap<String
 impl NodeHandle {
     /// Whether a group on this node still has `store` in its membership.
     pub(crate) fn is_in_a_group(&self, store: StoreId) -> bool {
-        self.shared.status.has_member(store)
+        self.host().status().has_member(store)
     }
 
     /// Whether this node was removed, and no group needs it any more. A leader that removes itself
     /// hands over first.
     fn is_removed(&self, roster: &Roster) -> bool {
         let own = self.store();
-        let leads = |group: &GroupId| self.leader_of(*group) == Some(own);
+        let leads = |group: &GroupId| self.host().leader_of(*group) == Some(own);
         roster.removed.contains_key(&own)
             && !self.is_in_a_group(own)
-            && !self.groups().iter().any(leads)
+            && !self.host().groups().iter().any(leads)
     }
 
     /// The other members that run, with those that were removed but are still in a group, and those

@@ -4,30 +4,27 @@ use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::{LEADER_RETURN_DELAY, MEMBERS_STEP_INTERVAL, SETTLED_CHECK_INTERVAL};
 use crate::members::unreadable;
-use crate::requests::{Waiter, proposal_result};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_backend::{Backend, Context, Failure};
 use synod_catalog::{
     GroupRecord, Step, group_size, keeps_copies, next_demotion, next_step, note_size,
 };
-use synod_consensus::{Change, GroupId, Instant, StoreId};
-use synod_group::Input;
-use tokio::sync::oneshot;
+use synod_consensus::{GroupId, Instant, StoreId};
 use tokio::time::sleep;
 use tracing::{debug, info};
 
 /// Runs as long as the node.
 pub(crate) async fn reconcile(node: NodeHandle, group: GroupId) {
-    let Some(shared) = node.shared.status.group(group) else { return };
-    let mut changed = node.shared.status.meta().revision_changed();
+    let Some(shared) = node.host().status().group(group) else { return };
+    let mut changed = node.host().status().meta().revision_changed();
     let mut leader = shared.leader_changed();
     let mut led_since = None;
     loop {
         changed.mark_unchanged();
         leader.mark_unchanged();
-        let leads = node.leader_of(group) == Some(node.store());
-        led_since = leads.then(|| led_since.unwrap_or_else(|| node.shared.clock.now()));
+        let leads = node.host().leader_of(group) == Some(node.store());
+        led_since = leads.then(|| led_since.unwrap_or_else(|| node.host().clock().now()));
         let pause = match node.take_steps(group).await {
             Some(pause) => pause,
             None => {
@@ -51,9 +48,9 @@ impl NodeHandle {
     /// node leads the group, and it has the wanted members.
     async fn take_steps(&self, group: GroupId) -> Option<Duration> {
         loop {
-            let leads = self.leader_of(group) == Some(self.store());
+            let leads = self.host().leader_of(group) == Some(self.store());
             if !leads || self.cluster_version() == ClusterVersion::V1 {
-                return Some(self.shared.clock.until_check(SETTLED_CHECK_INTERVAL));
+                return Some(self.host().clock().until_check(SETTLED_CHECK_INTERVAL));
             }
             match self.step(group).await {
                 Ok(Step::Settled) => return None,
@@ -73,7 +70,7 @@ impl NodeHandle {
             self.settle_members().await?;
         }
         let in_group = || -> BTreeSet<StoreId> {
-            let Some(shared) = self.shared.status.group(group) else { return BTreeSet::new() };
+            let Some(shared) = self.host().status().group(group) else { return BTreeSet::new() };
             shared.with_status(|status| status.group.membership.stores().collect())
         };
         let is_settled = self.next_step(group)? == Step::Settled;
@@ -85,11 +82,11 @@ impl NodeHandle {
         self.linearize(&Context::new(GroupId::META)).await?;
         if let Some(command) = self.repair_hosts(group, &in_group())? {
             // If the record has changed meanwhile, the next step sees that.
-            self.change_meta(&command).await?;
+            self.host().change_meta(&command).await?;
         }
         let step = self.next_step(group)?;
         if let Step::Change(change) = step {
-            self.change_membership(group, change).await?;
+            self.host().change_membership(group, change).await?;
         }
         if step == Step::Settled && !self.end_move(group).await? {
             return Ok(Step::Wait);
@@ -101,27 +98,27 @@ impl NodeHandle {
     async fn see_to_settled(&self, group: GroupId, led_since: Option<Instant>) {
         let record = self.group_record(group).ok().flatten();
         let Some(record) = record.filter(|record| record.hosts.is_some()) else { return };
-        let (noted, bytes) = (self.noted_size(group), self.size_of(group));
+        let (noted, bytes) = (self.noted_size(group), self.host().size_of(group));
         if let Some(note) = noted.and_then(|noted| note_size(group, noted, bytes))
-            && let Err(failure) = self.change_meta(&note).await
+            && let Err(failure) = self.host().change_meta(&note).await
         {
             debug!(%group, "cannot note the group's size yet: {failure}");
         }
-        let led_for = led_since.map(|since| self.shared.clock.now().since(since));
+        let led_for = led_since.map(|since| self.host().clock().now().since(since));
         if led_for.is_some_and(|time| time >= LEADER_RETURN_DELAY) {
             self.pass_leadership(group, &record).await;
         }
     }
 
     fn noted_size(&self, group: GroupId) -> Option<u64> {
-        group_size(&self.shared.status.meta().reader(), group).ok()
+        group_size(&self.host().status().meta().reader(), group).ok()
     }
 
     /// Has the member lead that should, if it can. Returns whether it does now.
     async fn pass_leadership(&self, group: GroupId, record: &GroupRecord) -> bool {
         let is_other = |leader: &StoreId| *leader != self.store() && self.reaches(*leader);
         let Some(next) = record.leader.filter(is_other) else { return false };
-        let passed = self.transfer(group, next).await;
+        let passed = self.host().transfer(group, next).await;
         if let Err(failure) = &passed {
             debug!(%group, to = %next, "cannot pass on the leadership yet: {failure}");
         }
@@ -135,7 +132,7 @@ impl NodeHandle {
         let Some(record) = records.get(group).filter(|record| record.is_moving()) else {
             return Ok(true);
         };
-        let Some(shared) = self.shared.status.group(group) else { return Ok(false) };
+        let Some(shared) = self.host().status().group(group) else { return Ok(false) };
         // The members and the index belong together.
         let (membership, settled_at) =
             shared.with_status(|it| (it.group.membership.clone(), it.group.settled_at));
@@ -150,12 +147,12 @@ impl NodeHandle {
             return Ok(false);
         }
         let moved = GroupRecord { settled, ..record.clone() };
-        self.change_meta(&records.replace(group, &moved)).await
+        self.host().change_meta(&records.replace(group, &moved)).await
     }
 
     fn next_step(&self, group: GroupId) -> Result<Step, Failure> {
         let wanted = self.wanted_members(group)?.wanted();
-        let Some(shared) = self.shared.status.group(group) else { return Ok(Step::Wait) };
+        let Some(shared) = self.host().status().group(group) else { return Ok(Step::Wait) };
         let membership = shared.with_status(|status| status.group.membership.clone());
         let members = self.roster().map_err(unreadable)?.members.into_keys().collect();
         let reaches = |store| self.reaches(store);
@@ -172,24 +169,14 @@ impl NodeHandle {
     }
 
     fn is_in_another_group(&self, store: StoreId) -> bool {
-        let memberships = self.shared.status.memberships();
+        let memberships = self.host().status().memberships();
         let mut others = memberships.iter().filter(|(group, _)| **group != GroupId::META);
         others.any(|(_, membership)| membership.stores().any(|it| it == store))
-            || self.shared.status.is_host(store)
+            || self.host().status().is_host(store)
     }
 
     /// Whether this node is connected to `store`, or is it.
     pub(crate) fn reaches(&self, store: StoreId) -> bool {
         store == self.store() || self.shared.transport.is_connected(store)
-    }
-
-    /// Changes the membership of a group that this node leads.
-    async fn change_membership(&self, group: GroupId, change: Change) -> Result<(), Failure> {
-        let permit = self.admit(group)?;
-        let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Control(sender, permit))?;
-        let deadline = self.deadline();
-        self.shared.inbox.control(group, Input::ChangeMembership { request, change, deadline });
-        proposal_result(receiver).await
     }
 }

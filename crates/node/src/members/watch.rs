@@ -14,8 +14,8 @@ use tracing::{debug, info};
 pub(crate) async fn watch_members(node: NodeHandle, repair_after: Duration) {
     let mut absences = Absences::default();
     loop {
-        sleep(node.shared.clock.until_check(SETTLED_CHECK_INTERVAL)).await;
-        let leads = node.shared.status.meta().leader() == Some(node.store());
+        sleep(node.host().clock().until_check(SETTLED_CHECK_INTERVAL)).await;
+        let leads = node.host().status().meta().leader() == Some(node.store());
         if !leads || node.cluster_version() == ClusterVersion::V1 {
             absences = Absences::default();
         } else if let Err(failure) = node.note_absences(&mut absences, repair_after).await {
@@ -31,13 +31,13 @@ impl NodeHandle {
         repair_after: Duration,
     ) -> Result<(), Failure> {
         let (members, _) = self.voters(Replicas::Few)?;
-        let (records, now) = (self.group_records()?, self.shared.clock.now());
+        let (records, now) = (self.group_records()?, self.host().clock().now());
         let reach = self.shared.neighbours.reach();
         let reached = |store| reach.is_reached(self.store(), store, self.reaches(store));
         let seen = absences.see(now, &members, &reached, records.places(), repair_after);
         let Some((store, is_away)) = seen else { return Ok(()) };
         self.linearize(&Context::new(GroupId::META)).await?;
-        self.change_meta(&set_away(store, is_away)).await?;
+        self.host().change_meta(&set_away(store, is_away)).await?;
         if is_away {
             info!(%store, "a member is away: its replicas are recreated elsewhere");
             let name = self.name_of(store);

@@ -6,16 +6,17 @@
 use super::AbsentKeySpace;
 use crate::bootstrap::BootstrapRecord;
 use crate::config::NodeConfig;
+use crate::data::{Data, has_replica};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::key_spaces::{accounts_in, backup_source};
 use crate::members::Roster;
-use crate::start::{BOOTSTRAP_GROUPS, Data, has_replica};
 use std::path::Path;
 use synod_auth::{Accounts, Realm};
 use synod_backend::BackupSource;
 use synod_catalog::{GroupRecord, KeySpaces};
 use synod_consensus::GroupId;
+use synod_host::BOOTSTRAP_GROUPS;
 use synod_mvcc::{KeySpace, ReadError, Reader};
 use synod_storage::{GroupLog, RealDisk};
 

@@ -1,9 +1,9 @@
 //! What a node knows of the other members before it votes, and what they know of it.
 
-use super::data::Data;
 use crate::bootstrap::Bootstrap;
 use crate::cluster_version::ClusterVersion;
 use crate::config::NodeConfig;
+use crate::data::Data;
 use crate::error::StartErrorCause;
 use crate::limits::OTHER_RESTORES_TIMEOUT;
 use crate::members::{Roster, host_port, published_start, published_starts};

@@ -66,7 +66,7 @@ async fn leadership_goes_where_it_is_sent_and_only_from_who_has_it() {
                     }
                     let leads = |node: &&synod_node::Node| Some(node.handle().store()) == leader;
                     if let Some(from) = nodes.values().find(leads) {
-                        let _again = from.handle().transfer(GROUP, to.store()).await;
+                        let _again = from.handle().host().transfer(GROUP, to.store()).await;
                     }
                     tokio::task::yield_now().await;
                 }
@@ -74,7 +74,7 @@ async fn leadership_goes_where_it_is_sent_and_only_from_who_has_it() {
             .await;
             put(&nodes["a"], "key", "after").await;
             let nobody = StoreId(u64::MAX);
-            let refused = to.transfer(GROUP, nobody).await.unwrap_err();
+            let refused = to.host().transfer(GROUP, nobody).await.unwrap_err();
             assert!(matches!(refused, Failure::Refused(_)), "{refused}");
         }
         for node in nodes.into_values() {
@@ -165,7 +165,7 @@ async fn a_node_that_missed_what_the_log_forgot_gets_a_snapshot() {
         }
         // The others forget once their engines are flushed, which their flush threads do.
         let forgotten = || {
-            let first = |name: &str| nodes[name].handle().log_start(GROUP);
+            let first = |name: &str| nodes[name].handle().host().log_start(GROUP);
             first("a").0 > 100 && first("b").0 > 100
         };
         with_timeout(async {

@@ -44,9 +44,9 @@ async fn defragmentation_frees_the_compacted_history_of_every_node() {
     assert!(compacted.result.is_ok());
     for (name, node) in &nodes {
         // Others may be a little below the quota.
-        assert!(node.handle().size().engine_bytes > QUOTA_BYTES * 3 / 4, "{name}");
+        assert!(node.handle().host().size().engine_bytes > QUOTA_BYTES * 3 / 4, "{name}");
         with_timeout(node.handle().defragment(&CONTEXT)).await.unwrap();
-        assert!(node.handle().size().engine_bytes < QUOTA_BYTES / 4, "{name}");
+        assert!(node.handle().host().size().engine_bytes < QUOTA_BYTES / 4, "{name}");
         let written = node.handle().propose(&CONTEXT, &put_command(name, "accepted")).await;
         assert!(written.unwrap().result.is_ok());
         let rewritten = tables(&env.data(name));

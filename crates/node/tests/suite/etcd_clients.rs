@@ -112,7 +112,9 @@ async fn a_commit_reaches_etcds_watchers_as_one_response() {
     let mut responses = watch.watch(ReceiverStream::new(receiver)).await.unwrap().into_inner();
     assert!(with_timeout(responses.message()).await.unwrap().unwrap().created);
     let outcome =
-        with_timeout(nodes["a"].handle().commit(writes(&["1", "2", "3"], "theirs"))).await.unwrap();
+        with_timeout(nodes["a"].handle().transactions().commit(writes(&["1", "2", "3"], "theirs")))
+            .await
+            .unwrap();
     let Outcome::Committed { revision, .. } = outcome else { panic!("{outcome:?}") };
     let response = with_timeout(responses.message()).await.unwrap().unwrap();
     assert_eq!(response.events.len(), 3, "all of it at once");

@@ -41,7 +41,7 @@ pub(crate) async fn stop_all(nodes: BTreeMap<String, Node>) {
 /// Waits until a node hosts a group, or no longer does.
 async fn until_hosting(node: &Node, group: GroupId, hosts: bool) {
     with_timeout(async {
-        while node.handle().groups().contains(&group) != hosts {
+        while node.handle().host().groups().contains(&group) != hosts {
             sleep(Duration::from_millis(5)).await;
         }
     })
@@ -77,7 +77,7 @@ async fn a_group_of_three_is_on_three_members_only() {
     let hosts = |group: GroupId| -> BTreeSet<&String> {
         nodes
             .iter()
-            .filter(|(_, it)| it.handle().groups().contains(&group))
+            .filter(|(_, it)| it.handle().host().groups().contains(&group))
             .map(|it| it.0)
             .collect()
     };
@@ -91,7 +91,7 @@ async fn a_group_of_three_is_on_three_members_only() {
 }
 
 fn hosts_of(nodes: &BTreeMap<String, Node>, group: GroupId) -> BTreeSet<StoreId> {
-    let hosting = nodes.values().filter(|node| node.handle().groups().contains(&group));
+    let hosting = nodes.values().filter(|node| node.handle().host().groups().contains(&group));
     hosting.map(|node| node.handle().store()).collect()
 }
 
@@ -176,7 +176,7 @@ async fn a_deleted_group_leaves_every_node_and_never_comes_back() {
     stop_all(nodes).await;
     let nodes = env.start_all(|_| {}).await;
     until_hosted(&nodes["a"], next).await;
-    assert!(!nodes["a"].handle().groups().contains(&group));
+    assert!(!nodes["a"].handle().host().groups().contains(&group));
     stop_all(nodes).await;
 }
 

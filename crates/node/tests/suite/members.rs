@@ -58,11 +58,11 @@ async fn until_voters(node: &Node, stores: &[StoreId]) {
     wanted.sort();
     let handle = node.handle();
     let is_done = |group: &GroupId| {
-        let membership = handle.group_status(*group).membership;
+        let membership = handle.host().group_status(*group).membership;
         !membership.is_joint() && membership.voters.iter().copied().eq(wanted.iter().copied())
     };
     with_timeout(async {
-        while !handle.groups().iter().all(is_done) {
+        while !handle.host().groups().iter().all(is_done) {
             sleep(Duration::from_millis(10)).await;
         }
     })

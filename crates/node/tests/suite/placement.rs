@@ -28,7 +28,7 @@ async fn start(protocol: Protocol) -> (TestEnv, BTreeMap<String, Node>) {
 
 /// The groups that a node hosts, beside those of every member.
 fn hosted(node: &Node, groups: &[GroupId]) -> usize {
-    let hosted = node.handle().groups();
+    let hosted = node.handle().host().groups();
     groups.iter().filter(|group| hosted.contains(group)).count()
 }
 
@@ -40,7 +40,7 @@ async fn a_plan_empties_a_member_while_the_others_stay_ready() {
         let mut groups = Vec::new();
         for _ in 0..GROUPS {
             let group = create(&nodes["a"], Replicas::Few).await;
-            let is_host = |node: &&Node| node.handle().groups().contains(&group);
+            let is_host = |node: &&Node| node.handle().host().groups().contains(&group);
             write(nodes.values().find(is_host).unwrap(), group, &group.to_string()).await;
             groups.push(group);
         }
@@ -64,7 +64,8 @@ async fn a_plan_empties_a_member_while_the_others_stay_ready() {
         assert!(e.status(&META).learner, "it has no vote in the cluster");
         for group in groups {
             let context = Context::new(group);
-            for host in nodes.values().filter(|node| node.handle().groups().contains(&group)) {
+            for host in nodes.values().filter(|node| node.handle().host().groups().contains(&group))
+            {
                 assert!(!host.handle().status(&context).learner, "{group} counts on it");
                 assert_eq!(read(host, group).await, Some(group.to_string()));
             }

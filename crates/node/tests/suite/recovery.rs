@@ -64,7 +64,7 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         let a = env.start_with(joining).await.unwrap();
         assert_eq!(get(&a, "key").await.as_deref(), Some("alone"));
         with_timeout(async {
-            while c.handle().group_status(GroupId::DEFAULT).membership.voters.len() < 2 {
+            while c.handle().host().group_status(GroupId::DEFAULT).membership.voters.len() < 2 {
                 sleep(Duration::from_millis(10)).await;
             }
         })
@@ -89,7 +89,7 @@ async fn the_last_copy_of_a_key_space_continues_it() {
         let spaces = KeySpaces::read(&nodes["a"].handle().reader(&META).unwrap()).unwrap();
         let group = spaces.get("team").unwrap().group;
         let hosts = |nodes: &BTreeMap<String, Node>| -> Vec<String> {
-            let hosts = |node: &Node| node.handle().groups().contains(&group);
+            let hosts = |node: &Node| node.handle().host().groups().contains(&group);
             nodes.iter().filter(|(_, node)| hosts(node)).map(|(name, _)| name.clone()).collect()
         };
         let context = Context::new(group);

@@ -55,15 +55,16 @@ async fn a_node_commits_in_groups_that_it_does_not_host() {
     for protocol in [Protocol::Raft, Protocol::Paxos] {
         let (_env, nodes, groups) = start(protocol).await;
         let outsider = nodes["d"].handle();
-        assert!(groups.iter().all(|group| !outsider.groups().contains(group)));
-        let committed = with_timeout(outsider.commit(writes(&groups, "key", "of all"))).await;
+        assert!(groups.iter().all(|group| !outsider.host().groups().contains(group)));
+        let committed =
+            with_timeout(outsider.transactions().commit(writes(&groups, "key", "of all"))).await;
         assert!(matches!(committed, Ok(Outcome::Committed { .. })), "{committed:?}");
         for group in &groups {
             let found = value(&nodes["b"].handle(), *group, "key").await;
             assert_eq!(found.as_deref(), Some("of all"));
         }
         let keys = groups.iter().map(|group| (*group, vec!["key".into()])).collect();
-        let read = with_timeout(outsider.read_groups(keys)).await.unwrap();
+        let read = with_timeout(outsider.transactions().read_groups(keys)).await.unwrap();
         let SnapshotOutcome::Read(found) = read else { panic!("{read:?}") };
         assert!(found.values().all(|it| it.keys[0].1.as_ref().unwrap().value == "of all"));
         for node in nodes.into_values() {

@@ -132,7 +132,7 @@ async fn a_restored_cluster_has_the_whole_state_and_members_join_it() {
 
         // The new member votes, and both come back from their disks.
         with_timeout(async {
-            while node.handle().group_status(GROUP).membership.voters.len() < 2 {
+            while node.handle().host().group_status(GROUP).membership.voters.len() < 2 {
                 sleep(Duration::from_millis(10)).await;
             }
         })

@@ -29,7 +29,7 @@ async fn nodes_with_different_election_timeouts_form_one_cluster() {
             while slow.leadership(&Context::new(GROUP)).leader != Some(slow.store().0) {
                 for node in nodes.values() {
                     // Only the leader can, and another may be elected meanwhile.
-                    let _ = node.handle().transfer(GROUP, slow.store()).await;
+                    let _ = node.handle().host().transfer(GROUP, slow.store()).await;
                 }
             }
         })

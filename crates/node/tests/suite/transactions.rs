@@ -23,7 +23,9 @@ async fn a_commit_over_two_groups_is_seen_in_both_from_every_node() {
         for (name, node) in &nodes {
             let through = format!("through {name}");
             let outcome =
-                with_timeout(node.handle().commit(writes(&[name], &through))).await.unwrap();
+                with_timeout(node.handle().transactions().commit(writes(&[name], &through)))
+                    .await
+                    .unwrap();
             let Outcome::Committed { timestamp: Some(_), revision } = outcome else {
                 panic!("{outcome:?}")
             };
@@ -48,7 +50,7 @@ async fn timestamps_drawn_one_after_another_anywhere_ascend() {
     for _ in 0..50 {
         for node in nodes.values() {
             let handle = node.handle();
-            let drawn = until_done(|| handle.draw_timestamp()).await;
+            let drawn = until_done(|| handle.transactions().draw_timestamp()).await;
             assert!(last < Some(drawn), "{drawn} is not above {last:?}");
             last = Some(drawn);
         }
@@ -66,7 +68,7 @@ async fn a_transaction_is_aborted_when_what_it_read_has_changed() {
     let mut spec = writes(&["key"], "mine");
     let check = ReadCheck { key: Bytes::from_static(b"key"), mod_revision: seen };
     spec.parts.get_mut(&SECOND).unwrap().reads = vec![check];
-    let outcome = with_timeout(handle.commit(spec)).await.unwrap();
+    let outcome = with_timeout(handle.transactions().commit(spec)).await.unwrap();
     let expected = Outcome::Aborted(Reason::ReadChanged { group: SECOND });
     assert_eq!(outcome, expected);
     assert_eq!(value(&handle, SECOND, "key").await.as_deref(), Some("new"));
@@ -211,7 +213,7 @@ async fn a_commit_is_one_batch_of_events_to_a_watch() {
     stream
         .create(WatchRequest::new(KeyRange::all()), &handle.reader(&Context::new(GROUP)).unwrap());
     let spec = writes(&["k1", "k2", "k3"], "together");
-    let outcome = with_timeout(nodes["a"].handle().commit(spec)).await.unwrap();
+    let outcome = with_timeout(nodes["a"].handle().transactions().commit(spec)).await.unwrap();
     let Outcome::Committed { revision, .. } = outcome else { panic!("{outcome:?}") };
     let events = with_timeout(async {
         loop {

@@ -67,7 +67,7 @@ async fn transfer(
             part.reads.push(ReadCheck { key: found.key, mod_revision: found.mod_revision });
         }
     }
-    handle.commit(spec).await.unwrap()
+    handle.transactions().commit(spec).await.unwrap()
 }
 
 /// Every account at one moment.
@@ -76,7 +76,7 @@ async fn audit(handle: &NodeHandle) -> Option<i64> {
     for (group, name) in accounts() {
         keys.entry(group).or_default().push(Bytes::from(name));
     }
-    match handle.read_groups(keys).await.unwrap() {
+    match handle.transactions().read_groups(keys).await.unwrap() {
         SnapshotOutcome::Read(groups) => {
             let found = groups.values().flat_map(|snapshot| &snapshot.keys);
             Some(found.map(|(_, found)| money(found.as_ref().unwrap())).sum())

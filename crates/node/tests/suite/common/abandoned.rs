@@ -56,7 +56,7 @@ pub(crate) async fn abandon_before(
                 if is_last(&effect) {
                     return false;
                 }
-                let answer = node.carry_out(effect).await;
+                let answer = node.transactions().carry_out(effect).await;
                 coordinator.handle(now(), answer);
             }
             if coordinator.is_done() {

@@ -31,7 +31,7 @@ pub(crate) async fn create_second(nodes: &BTreeMap<String, Node>) {
     let handle = nodes["a"].handle();
     until_done(|| handle.linearize(&Context::new(GroupId::META))).await;
     with_timeout(async {
-        while handle.groups().len() < 3 {
+        while handle.host().groups().len() < 3 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     })

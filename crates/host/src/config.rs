@@ -1,0 +1,33 @@
+//! The configuration of a host.
+
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_consensus::{Protocol, StoreId};
+
+/// What the groups on one node have in common.
+#[derive(Clone, Debug)]
+pub struct HostConfig {
+    /// The node's store.
+    pub store: StoreId,
+    /// The store's incarnation, which must be durable.
+    pub incarnation: u64,
+    /// The consensus protocol.
+    pub consensus: Protocol,
+    /// See [`synod_consensus::Config::election_timeout`].
+    pub election_timeout: Duration,
+    /// See [`synod_consensus::Config::heartbeat_interval`].
+    pub heartbeat_interval: Duration,
+    /// A request fails after this time.
+    pub request_timeout: Duration,
+    /// Commands that add data are refused above this size of their group's engine, unless the group has
+    /// its own quota.
+    pub quota_bytes: Option<u64>,
+    /// How much of the applied log is kept for followers that lag, in bytes.
+    pub trailing_bytes: usize,
+    /// How much of each group's applied log stays in memory, in bytes.
+    pub log_memory_bytes: usize,
+    /// Where recordings of the groups' inputs are written; `None` records nothing.
+    pub journal: Option<PathBuf>,
+    /// How often the engines are flushed when little is written.
+    pub flush_interval: Duration,
+}

@@ -1,0 +1,250 @@
+//! The core: owns every group of the node. Only the links to peers share its thread.
+//!
+//! # Invariants
+//! - The core never waits for a disk, a peer or a state machine, so heartbeats leave in time.
+//! - Groups change only through `RecordedGroup`, so that their inputs can be recorded and replayed.
+
+mod proposal_turns;
+mod route;
+mod thread;
+
+use proposal_turns::ProposalTurns;
+pub(crate) use route::EffectRouter;
+use route::committed_bytes;
+pub use thread::CoreThread;
+
+use crate::clock::Clock;
+use crate::core_group::CoreGroup;
+use crate::departure::Departure;
+use crate::inbox::{Inbox, InboxBatch};
+use crate::limits::{APPLY_BATCH_BYTES, APPLY_GROUP_BYTES_MAX, APPLY_QUEUE_BYTES_MAX};
+use crate::recording::Recording;
+use crate::trace_point;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use synod_consensus::{Body, GroupId, Instant};
+use synod_group::{Awaited, GroupEffects, GroupMessage, Input};
+use tokio::task::yield_now;
+
+/// See the module's documentation.
+pub(crate) struct Core {
+    clock: Clock,
+    inbox: Arc<Inbox>,
+    groups: BTreeMap<GroupId, CoreGroup>,
+    /// What each group waits for, as of its last turn.
+    waiting: BTreeMap<GroupId, Waiting>,
+    /// The groups that may have effects or entries to pass on. The cost of a turn depends on them, and hardly on
+    /// how many groups there are.
+    active: BTreeSet<GroupId>,
+    proposals: ProposalTurns,
+    router: EffectRouter,
+    effects: GroupEffects,
+}
+
+/// What a group waits for.
+#[derive(Clone, Copy, Debug)]
+struct Waiting {
+    until: Instant,
+    awaited: Awaited,
+}
+
+impl Core {
+    pub(crate) fn new(
+        clock: Clock,
+        inbox: Arc<Inbox>,
+        groups: BTreeMap<GroupId, CoreGroup>,
+        router: EffectRouter,
+    ) -> Self {
+        let active = groups.keys().copied().collect();
+        let (waiting, effects) = (BTreeMap::new(), GroupEffects::default());
+        let proposals = ProposalTurns::default();
+        Self { clock, inbox, groups, waiting, active, proposals, router, effects }
+    }
+
+    /// Runs until the inbox reports a stop.
+    async fn run(mut self) {
+        self.route_active();
+        loop {
+            let batch = if self.proposals.is_empty() {
+                let wait_max = self.clock.until(self.next_timeout());
+                self.inbox.take(wait_max, self.awaited()).await
+            } else {
+                // The links to peers get their turn.
+                yield_now().await;
+                self.inbox.take_now()
+            };
+            if batch.stop {
+                return self.groups.values_mut().for_each(CoreGroup::end_recording);
+            }
+            self.dispatch(batch);
+            self.tick();
+            self.route_active();
+        }
+    }
+
+    fn next_timeout(&self) -> Instant {
+        self.waiting.values().map(|waiting| waiting.until).min().unwrap_or(Instant::NEVER)
+    }
+
+    /// The progress reports that at least one group waits for.
+    fn awaited(&self) -> Awaited {
+        self.waiting.values().map(|waiting| waiting.awaited).fold(Awaited::default(), |all, one| {
+            Awaited { persisted: all.persisted | one.persisted, applied: all.applied | one.applied }
+        })
+    }
+
+    /// Passes everything to its group: completions first, then peers' messages, then clients'
+    /// requests, with all proposals of a group together.
+    fn dispatch(&mut self, batch: InboxBatch) {
+        for (id, group) in batch.hosted {
+            self.active.insert(id);
+            self.groups.insert(id, *group);
+        }
+        if batch.log_failed {
+            let ids: Vec<GroupId> = self.groups.keys().copied().collect();
+            ids.into_iter().for_each(|group| self.handle(group, Input::PersistFailed));
+        }
+        for (group, write) in batch.persisted {
+            self.handle(group, Input::Persisted(write));
+        }
+        for (group, index) in batch.applied {
+            self.handle(group, Input::Applied(index));
+        }
+        for (group, input) in batch.completions {
+            self.handle(group, input);
+        }
+        for (group, index) in batch.flushed {
+            self.handle(group, Input::Flushed(index));
+        }
+        for message in batch.messages {
+            trace_replication(&message.message);
+            let input = Input::Receive { from: message.from, message: message.message };
+            self.handle(message.group, input);
+        }
+        for (group, proposals) in self.proposals.take(batch.proposals) {
+            trace_point::record("core takes proposals");
+            self.handle(group, Input::Propose(proposals));
+        }
+        for (group, request, deadline) in batch.reads {
+            self.handle(group, Input::Read { request, deadline });
+        }
+        for (group, request, question, deadline) in batch.questions {
+            self.handle(group, Input::Ask { request, question, deadline });
+        }
+        for (group, input) in batch.controls {
+            self.handle(group, input);
+        }
+        for (group, departure) in batch.left {
+            self.leave(group, departure);
+        }
+    }
+
+    /// Gives up a group: ends its requests, passes on what other threads still need, and forgets it. Does nothing if the
+    /// group counts on this node again.
+    fn leave(&mut self, id: GroupId, departure: Departure) {
+        let Departure { removed, left } = departure;
+        let is_needed = |index| {
+            let group = self.groups.get(&id);
+            group.is_some_and(|group| group.recorded.group().replica().is_member_after(index))
+        };
+        if removed.is_some_and(is_needed) {
+            // The caller may have given up.
+            let _ = left.send(None);
+            return;
+        }
+        self.handle(id, Input::PersistFailed);
+        let Some(mut group) = self.groups.remove(&id) else { return };
+        self.active.remove(&id);
+        self.waiting.remove(&id);
+        group.route(id, &mut self.effects, &self.router);
+        group.end_recording();
+        group.recording.take().into_iter().for_each(Recording::end);
+        self.router.leave(id, group.recorded.group(), removed, left);
+    }
+
+    fn tick(&mut self) {
+        let now = self.clock.now();
+        // What has just come may have postponed it.
+        let still = |id: &GroupId| self.groups[id].recorded.group().next_timeout() <= now;
+        let ended = self.waiting.iter().filter(|(_, waiting)| waiting.until <= now);
+        let due: Vec<GroupId> = ended.map(|(id, _)| *id).filter(still).collect();
+        due.into_iter().for_each(|group| self.handle(group, Input::Tick));
+    }
+
+    /// Passes an input to a group; nothing else does. Requests to a group that the node has just left are refused.
+    /// Other inputs for groups that it does not host come from peers, and are dropped.
+    fn handle(&mut self, id: GroupId, input: Input) {
+        let Some(group) = self.groups.get_mut(&id) else {
+            return input.requests().into_iter().for_each(|request| self.router.refuse(request));
+        };
+        group.recorded.handle(self.clock.now(), input);
+        self.active.insert(id);
+    }
+
+    fn route_active(&mut self) {
+        let Self { groups, waiting, active, router, effects, .. } = self;
+        active.retain(|id| {
+            let group = groups.get_mut(id).expect("only hosted groups are active");
+            let progress = group.route(*id, effects, router);
+            group.record();
+            let replica = group.recorded.group();
+            let next = Waiting { until: replica.next_timeout(), awaited: replica.awaited() };
+            waiting.insert(*id, next);
+            progress == Progress::Blocked
+        });
+    }
+}
+
+/// Whether a group has more to pass on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Progress {
+    Done,
+    /// Its entries wait until others are applied.
+    Blocked,
+}
+
+impl CoreGroup {
+    /// Routes the effects and the committed entries, and publishes the status.
+    fn route(
+        &mut self,
+        id: GroupId,
+        effects: &mut GroupEffects,
+        router: &EffectRouter,
+    ) -> Progress {
+        let progress = loop {
+            self.recorded.take_effects(effects);
+            router.route(id, effects);
+            let own = self.shared.bytes_to_apply();
+            let is_crowded = own > 0 && router.apply.bytes() >= APPLY_QUEUE_BYTES_MAX;
+            if own >= APPLY_GROUP_BYTES_MAX || is_crowded {
+                break Progress::Blocked;
+            }
+            let committed = self.recorded.take_committed(APPLY_BATCH_BYTES);
+            if committed.is_empty() {
+                break Progress::Done;
+            }
+            trace_point::record("core hands out what is committed");
+            let bytes = committed_bytes(&committed);
+            self.shared.to_apply(bytes);
+            router.apply_committed(id, committed, bytes);
+        };
+        self.shared.update_status(self.recorded.group());
+        progress
+    }
+}
+
+/// Records a trace point if the message is one that replicates a write.
+fn trace_replication(message: &GroupMessage) {
+    match message {
+        GroupMessage::Propose { .. } => trace_point::record("core hears a forwarded proposal"),
+        GroupMessage::Consensus(message) => match &message.body {
+            Body::Append { entries, .. } if !entries.is_empty() => {
+                trace_point::record("core hears an append")
+            }
+            Body::Appended { .. } => trace_point::record("core hears an acknowledgement"),
+            Body::Commit { .. } => trace_point::record("core hears of a commit"),
+            _ => {}
+        },
+        _ => {}
+    }
+}

@@ -1,0 +1,28 @@
+//! A group as the core owns it. It reaches the core through the inbox.
+
+use crate::recording::Recording;
+use crate::shared_status::SharedGroup;
+use std::sync::Arc;
+use synod_group::recording::RecordedGroup;
+
+/// A group as the core owns it.
+#[derive(Debug)]
+pub(crate) struct CoreGroup {
+    pub(crate) recorded: RecordedGroup,
+    pub(crate) recording: Option<Recording>,
+    pub(crate) shared: Arc<SharedGroup>,
+}
+
+impl CoreGroup {
+    pub(crate) fn record(&mut self) {
+        if let Some(recording) = &mut self.recording {
+            recording.write(self.recorded.take_recording());
+        }
+    }
+
+    pub(crate) fn end_recording(&mut self) {
+        if let Some(recording) = &mut self.recording {
+            recording.write(self.recorded.end_recording());
+        }
+    }
+}

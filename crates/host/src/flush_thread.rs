@@ -1,0 +1,137 @@
+//! The flush thread: makes the engines durable from time to time, so that the log can be reclaimed
+//! and a restart is short.
+//!
+//! # Invariants
+//! - What is reported as flushed was applied before the flush began.
+//! - A withdrawal of rights is flushed at the next check, and before the node stops. A node that starts without a majority
+//!   shows what was flushed, and must not show it by rights that it knew to be gone.
+
+use crate::engines::{BOOTSTRAP_GROUPS, Engines};
+use crate::failure::StopReason;
+use crate::inbox::Inbox;
+use crate::limits::{FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES};
+use crate::shared_status::SharedStatus;
+use crate::stop_signal::StopSignal;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use synod_consensus::{GroupId, StoreId};
+use synod_storage::{Engine, EngineError};
+
+/// Wakes the flush thread.
+#[derive(Debug, Default)]
+pub(crate) struct FlushSignal {
+    state: Mutex<SignalState>,
+    changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct SignalState {
+    asked: bool,
+    ended: bool,
+}
+
+impl FlushSignal {
+    /// Wakes the thread, because an engine holds too much in memory.
+    pub(crate) fn ask(&self) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).asked = true;
+        self.changed.notify_all();
+    }
+
+    /// Stops the thread.
+    pub(crate) fn end(&self) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).ended = true;
+        self.changed.notify_all();
+    }
+
+    /// Waits until the next check of the engines is due. Returns whether the thread must stop.
+    fn wait(&self) -> bool {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = self
+            .changed
+            .wait_timeout_while(state, FLUSH_CHECK_INTERVAL, |state| !state.asked && !state.ended);
+        let mut state = waiting.unwrap_or_else(PoisonError::into_inner).0;
+        state.asked = false;
+        state.ended
+    }
+}
+
+/// See the module's documentation.
+pub(crate) struct FlushThread {
+    pub(crate) engines: Arc<Engines>,
+    pub(crate) status: Arc<SharedStatus>,
+    pub(crate) inbox: Arc<Inbox>,
+    pub(crate) signal: Arc<FlushSignal>,
+    pub(crate) stop_signal: StopSignal,
+    pub(crate) interval: Duration,
+    /// The size in memory at which an engine is flushed: see [`flush_bytes`].
+    pub(crate) bytes: u64,
+}
+
+/// The size in memory at which `store` flushes: a part of [`FLUSH_BYTES`], at least half.
+pub(crate) fn flush_bytes(store: StoreId) -> u64 {
+    const SHARES: u64 = 64;
+    FLUSH_BYTES / 2 + FLUSH_BYTES / 2 / SHARES * (store.0 % SHARES + 1)
+}
+
+impl FlushThread {
+    /// Runs until the signal ends it or an engine fails.
+    pub(crate) fn run(self) {
+        let started = Instant::now();
+        let mut flushed_at = BTreeMap::new();
+        let mut flushed_rights = BTreeMap::new();
+        let mut is_last = false;
+        while !is_last {
+            is_last = self.signal.wait();
+            let mut engines: Vec<_> = self.engines.all();
+            engines.sort_by_key(|(_, engine)| Reverse(engine.unflushed_bytes()));
+            let mut total: u64 = engines.iter().map(|(_, engine)| engine.unflushed_bytes()).sum();
+            for (group, engine) in engines {
+                let bytes = engine.unflushed_bytes();
+                let since = flushed_at.entry(group).or_insert(started);
+                let is_late = since.elapsed() >= self.interval && bytes > 0;
+                let is_due = bytes >= self.bytes || is_late || total > FLUSH_TOTAL_BYTES;
+                let rights = self.required_rights(group);
+                let has_new_rights = flushed_rights.insert(group, rights).unwrap_or(0) < rights;
+                if !has_new_rights && (is_last || !is_due) {
+                    continue;
+                }
+                if let Err(error) = self.flush(group, &*engine) {
+                    self.stop_signal.send(StopReason::Disk(error.to_string()));
+                    return;
+                }
+                flushed_at.insert(group, Instant::now());
+                total -= bytes.min(total);
+            }
+        }
+    }
+
+    /// The version of the rights that the clients' data in an engine requires.
+    fn required_rights(&self, group: Option<GroupId>) -> u64 {
+        let shared = self.status.group(group.unwrap_or(GroupId::DEFAULT));
+        shared.map_or(0, |shared| shared.reader().required_rights())
+    }
+
+    fn flush(&self, group: Option<GroupId>, engine: &dyn Engine) -> Result<(), EngineError> {
+        let applied = match group {
+            Some(group) => self.status.applied_in(&[group]),
+            None => self.status.applied_in(&BOOTSTRAP_GROUPS),
+        };
+        engine.flush()?;
+        self.inbox.flushed(&applied);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stores_flush_different_amounts_within_the_limit() {
+        let each: Vec<u64> = (0..64).map(|store| flush_bytes(StoreId(store))).collect();
+        assert!(each.windows(2).all(|pair| pair[0] < pair[1]));
+        assert!(each[0] > FLUSH_BYTES / 2 && each[63] == FLUSH_BYTES);
+    }
+}

@@ -1,0 +1,220 @@
+//! The log thread: appends what is queued to the log with one sync, then reads the entries that groups ask
+//! for.
+//!
+//! # Invariants
+//! - A response leaves, and a write is reported as durable, only after the sync that covers it.
+//! - A group with much to write delays the sync of the others by a bounded amount.
+//! - After a failure nothing more is written, sent or reported. A log that cannot be read has
+//!   failed.
+
+use crate::durations::DurationCounter;
+use crate::failure::StopReason;
+use crate::inbox::Inbox;
+use crate::limits::{LOG_APPEND_BYTES, LOG_TURN_BYTES};
+use crate::peer_sender::PeerSender;
+use crate::queue::{Queue, TakeResult};
+use crate::stop_signal::StopSignal;
+use crate::trace_point;
+use crate::turns::Turns;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use synod_consensus::{GroupId, LogRead, WriteId};
+use synod_group::{Input, LogWrite, Outgoing};
+use synod_storage::{Log, LogError, Record};
+use tokio::sync::oneshot;
+use tracing::debug;
+
+/// The size that the queue counts for a record without its entries, in bytes.
+const RECORD_BYTES: usize = 128;
+
+/// What a group asks of the log.
+#[derive(Debug)]
+pub(crate) enum LogTask {
+    /// Write records, which count as `bytes` in the queue.
+    Write { group: GroupId, write: LogWrite, bytes: usize },
+    /// Write the records with which the node begins to host a group or leaves it, and tell once they are durable.
+    Install { group: GroupId, records: Vec<Record>, installed: oneshot::Sender<()> },
+    /// Read entries that are no longer in memory. A group reads one part at a time for each
+    /// follower, so there are few of these.
+    Read { group: GroupId, read: LogRead },
+}
+
+impl LogTask {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Write { bytes, .. } => *bytes,
+            Self::Install { .. } | Self::Read { .. } => 0,
+        }
+    }
+
+    fn group(&self) -> GroupId {
+        match self {
+            Self::Write { group, .. } | Self::Install { group, .. } | Self::Read { group, .. } => {
+                *group
+            }
+        }
+    }
+}
+
+/// The size that the queue counts for a write, in bytes.
+pub(crate) fn weight_bytes(write: &LogWrite) -> usize {
+    write.records.iter().map(record_bytes).sum()
+}
+
+fn record_bytes(record: &Record) -> usize {
+    let entries = match record {
+        Record::Entries(_, entries) => entries.iter().map(|entry| entry.weight_bytes()).sum(),
+        _ => 0,
+    };
+    RECORD_BYTES + entries
+}
+
+/// See the module's documentation.
+pub(crate) struct LogThread {
+    pub(crate) log: Log,
+    pub(crate) queue: Arc<Queue<LogTask>>,
+    pub(crate) inbox: Arc<Inbox>,
+    pub(crate) sender: PeerSender,
+    pub(crate) stop_signal: StopSignal,
+    pub(crate) syncs: Arc<DurationCounter>,
+}
+
+/// What to report and send after the next sync.
+#[derive(Default)]
+struct Unsynced {
+    persisted: BTreeMap<GroupId, WriteId>,
+    responses: Vec<(GroupId, Outgoing)>,
+    installed: Vec<oneshot::Sender<()>>,
+    must_sync: bool,
+    compacted: bool,
+}
+
+impl LogThread {
+    /// Runs until the queue is closed or the log fails.
+    pub(crate) fn run(mut self) {
+        let (mut unsynced, mut turns) = (Unsynced::default(), Turns::default());
+        loop {
+            let wait_max = (!turns.is_empty()).then_some(Duration::ZERO);
+            let TakeResult::Items(tasks) = self.queue.take(wait_max) else { return };
+            for task in tasks {
+                let (group, bytes) = (task.group(), task.bytes());
+                turns.add(group, task, bytes);
+            }
+            let groups = turns.groups().into_iter();
+            let tasks = groups.flat_map(|group| turns.take(group, LOG_TURN_BYTES)).collect();
+            let worked = self.work(tasks, &mut unsynced);
+            if let Err(error) = worked {
+                // The waiting responses are dropped with `unsynced`: they assert what may not be
+                // durable. The reason is set first, so that requests that fail now can name it.
+                self.stop_signal.send(StopReason::Disk(error.to_string()));
+                self.inbox.log_failed();
+                return;
+            }
+        }
+    }
+
+    fn work(&mut self, tasks: Vec<LogTask>, unsynced: &mut Unsynced) -> Result<(), LogError> {
+        let bytes = tasks.iter().map(LogTask::bytes).sum();
+        let is_read = |task: &LogTask| matches!(task, LogTask::Read { .. });
+        let (reads, writes): (Vec<_>, Vec<_>) = tasks.into_iter().partition(is_read);
+        trace_point::record("log takes writes");
+        self.append(writes, unsynced)?;
+        trace_point::record("log has appended");
+        if unsynced.must_sync {
+            let begun = Instant::now();
+            self.log.sync()?;
+            self.syncs.count(begun.elapsed());
+            trace_point::record("log has synced");
+            self.report(unsynced);
+        }
+        self.queue.release(bytes);
+        self.read(reads)?;
+        if std::mem::take(&mut unsynced.compacted) {
+            self.reclaim()?;
+        }
+        Ok(())
+    }
+
+    /// Appends in order, in batches of a bounded size.
+    fn append(&mut self, tasks: Vec<LogTask>, unsynced: &mut Unsynced) -> Result<(), LogError> {
+        let mut batch = Vec::new();
+        let mut batch_bytes = 0;
+        for task in tasks {
+            let (group, write, bytes) = match task {
+                LogTask::Write { group, write, bytes } => (group, write, bytes),
+                LogTask::Install { records, installed, .. } => {
+                    batch.extend(records);
+                    unsynced.installed.push(installed);
+                    unsynced.must_sync = true;
+                    unsynced.compacted = true;
+                    continue;
+                }
+                LogTask::Read { .. } => continue,
+            };
+            if batch_bytes + bytes > LOG_APPEND_BYTES && !batch.is_empty() {
+                self.log.append(&batch)?;
+                batch.clear();
+                batch_bytes = 0;
+            }
+            batch_bytes += bytes;
+            unsynced.add(group, &write);
+            batch.extend(write.records);
+            unsynced
+                .responses
+                .extend(write.responses.into_iter().map(|response| (group, response)));
+        }
+        if batch.is_empty() { Ok(()) } else { self.log.append(&batch).map(|_| ()) }
+    }
+
+    /// Reads the entries that groups asked for, and passes them to the core.
+    fn read(&self, tasks: Vec<LogTask>) -> Result<(), LogError> {
+        for task in tasks {
+            let LogTask::Read { group, read } = task else { continue };
+            let entries = self.log.read(group, read.from, read.upto, read.bytes_max)?;
+            self.inbox.completion(group, Input::LogRead { id: read.id, entries });
+        }
+        Ok(())
+    }
+
+    fn report(&self, unsynced: &mut Unsynced) {
+        self.inbox.persisted(&unsynced.persisted);
+        for (group, response) in unsynced.responses.drain(..) {
+            self.sender.send(group, &response);
+        }
+        for installed in unsynced.installed.drain(..) {
+            // The caller may have given up.
+            let _ = installed.send(());
+        }
+        unsynced.persisted.clear();
+        unsynced.must_sync = false;
+    }
+
+    /// Reclaims segments that are no longer needed, step by step, until there is another write.
+    fn reclaim(&mut self) -> Result<(), LogError> {
+        loop {
+            let reclaimed = self.log.reclaim()?;
+            if reclaimed.segments > 0 {
+                let (segments, bytes) = (reclaimed.segments, reclaimed.copied_bytes);
+                debug!(segments, copied_bytes = bytes, "reclaimed log segments");
+            }
+            if !reclaimed.more || self.queue.bytes() > 0 {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl Unsynced {
+    fn add(&mut self, group: GroupId, write: &LogWrite) {
+        let last = self.persisted.insert(group, write.id);
+        assert!(last.is_none_or(|last| last < write.id), "a group's writes come in order");
+        // A response asserts its write, which must then be durable even if it asks for no sync.
+        self.must_sync |= write.must_sync || !write.responses.is_empty();
+        let forgets = |record: &Record| matches!(record, Record::Compact(..) | Record::Install(..));
+        self.compacted |= write.records.iter().any(forgets);
+    }
+}
+
+#[cfg(test)]
+mod tests;

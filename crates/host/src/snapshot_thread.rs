@@ -1,0 +1,305 @@
+//! The snapshot thread: reads snapshots for followers, writes received ones into new generations,
+//! and drops generations that are no longer used.
+//!
+//! # Invariants
+//! - A generation is reported as ready only when it is complete and durable.
+//! - The generation in use is neither written nor dropped here.
+
+use crate::engines::{BOOTSTRAP_GROUPS, Engines, state_store};
+use crate::failure::StopReason;
+use crate::inbox::Inbox;
+use crate::limits::{
+    DROP_RECORDS, ENGINE_MEMORY_BYTES_MAX, GENERATIONS_SWEPT, SNAPSHOT_CHUNK_BYTES,
+    SNAPSHOT_SESSIONS_MAX,
+};
+use crate::queue::{Queue, TakeResult};
+use crate::shared_status::SharedStatus;
+use crate::stop_signal::StopSignal;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_consensus::{GroupId, LogIndex, StoreId};
+use synod_group::{Input, SnapshotEffect};
+use synod_storage::{Engine, EngineError, Generation, StateError, StateView, StateWriter};
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+
+/// A task for the thread.
+#[derive(Debug)]
+pub(crate) enum SnapshotTask {
+    /// Carry out an effect, which counts as `bytes` in the queue.
+    Effect { group: GroupId, effect: SnapshotEffect, bytes: usize },
+    /// The node hosts another group, in this generation.
+    Host(GroupId, Generation),
+    /// The node has left a group, whose state was in this generation. Tells when the state has been removed.
+    Leave(GroupId, Generation, Option<oneshot::Sender<()>>),
+    /// Drop a generation that is no longer used.
+    Drop(GroupId, Generation),
+}
+
+/// A snapshot that is being received.
+#[derive(Debug)]
+struct Receiving {
+    from: StoreId,
+    session: u64,
+    index: LogIndex,
+    generation: Generation,
+    writer: Box<dyn StateWriter>,
+}
+
+/// See the module's documentation.
+pub(crate) struct SnapshotThread {
+    pub(crate) engines: Arc<Engines>,
+    pub(crate) queue: Arc<Queue<SnapshotTask>>,
+    pub(crate) status: Arc<SharedStatus>,
+    pub(crate) inbox: Arc<Inbox>,
+    pub(crate) stop_signal: StopSignal,
+    /// The newest complete generation of each group: in use, or about to be.
+    pub(crate) newest: BTreeMap<GroupId, Generation>,
+    /// The groups that the node has left, with the generation that it used last.
+    pub(crate) left: BTreeMap<GroupId, Generation>,
+}
+
+/// The thread's own state.
+struct Work {
+    thread: SnapshotThread,
+    /// The snapshots that are being sent, by group and session.
+    sending: BTreeMap<(GroupId, u64), Arc<dyn StateView>>,
+    receiving: BTreeMap<GroupId, Receiving>,
+}
+
+impl SnapshotThread {
+    /// Runs until the queue is closed or the engine fails.
+    pub(crate) fn run(self) {
+        let stop_signal = self.stop_signal.clone();
+        let (sending, receiving) = (BTreeMap::new(), BTreeMap::new());
+        let mut work = Work { thread: self, sending, receiving };
+        if let Err(error) = work.run() {
+            stop_signal.send(StopReason::Disk(error.to_string()));
+        }
+    }
+}
+
+impl Work {
+    fn run(&mut self) -> Result<(), StateError> {
+        self.sweep()?;
+        while let TakeResult::Items(tasks) = self.thread.queue.take(None) {
+            for task in tasks {
+                match task {
+                    SnapshotTask::Effect { group, effect, bytes } => {
+                        self.effect(group, effect)?;
+                        self.thread.queue.release(bytes);
+                    }
+                    SnapshotTask::Host(group, generation) => {
+                        self.thread.newest.insert(group, generation);
+                    }
+                    SnapshotTask::Leave(group, generation, removed) => {
+                        self.leave(group, generation)?;
+                        // The caller may have given up.
+                        let _ = removed.map(|removed| removed.send(()));
+                    }
+                    SnapshotTask::Drop(group, generation) => self.drop_all(group, generation)?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends all transfers of a group, and removes its state.
+    fn leave(&mut self, group: GroupId, generation: Generation) -> Result<(), StateError> {
+        self.sending.retain(|(sent, _), _| *sent != group);
+        self.receiving.remove(&group);
+        self.thread.newest.remove(&group);
+        if !BOOTSTRAP_GROUPS.contains(&group) {
+            let deleted = self.thread.engines.delete(group);
+            return deleted.map_err(|error| EngineError(error.to_string()).into());
+        }
+        self.drop_around(group, generation)?;
+        self.drop_all(group, generation)
+    }
+
+    /// Drops what a crash may have left: generations beside the ones in use, and the state of groups that the node has
+    /// left.
+    fn sweep(&mut self) -> Result<(), StateError> {
+        for (group, newest) in self.thread.newest.clone() {
+            self.drop_around(group, newest)?;
+        }
+        for (group, generation) in std::mem::take(&mut self.thread.left) {
+            self.leave(group, generation)?;
+        }
+        Ok(())
+    }
+
+    fn drop_around(&self, group: GroupId, used: Generation) -> Result<(), StateError> {
+        let first = used.saturating_sub(GENERATIONS_SWEPT);
+        let mut others = (first..=used + GENERATIONS_SWEPT).filter(|one| *one != used);
+        others.try_for_each(|generation| self.drop_all(group, generation))
+    }
+
+    fn drop_all(&self, group: GroupId, generation: Generation) -> Result<(), StateError> {
+        let (states, engine) = (state_store(&self.thread.engines, group)?, self.engine(group)?);
+        states.remove(generation, DROP_RECORDS, &mut || keep_memory_bounded(&*engine))
+    }
+
+    fn engine(&self, group: GroupId) -> Result<Arc<dyn Engine>, StateError> {
+        Ok(self.thread.engines.of(group)?)
+    }
+
+    fn effect(&mut self, group: GroupId, effect: SnapshotEffect) -> Result<(), StateError> {
+        match effect {
+            SnapshotEffect::Open { session } => self.open(group, session),
+            SnapshotEffect::ReadChunk { session, number, after } => {
+                self.read_chunk(group, session, number, &after)?;
+            }
+            SnapshotEffect::Close { session } => {
+                self.sending.remove(&(group, session));
+            }
+            SnapshotEffect::Begin { from, session, meta } => {
+                self.begin(group, from, session, meta.index)?;
+            }
+            SnapshotEffect::WriteChunk { from, session, number, chunk } => {
+                self.write_chunk(group, from, session, number, chunk)?;
+            }
+            SnapshotEffect::Finish { from, session } => self.finish(group, from, session)?,
+            SnapshotEffect::Abandon { from, session } => self.abandon(group, from, session)?,
+            // The core sends it to the apply thread.
+            SnapshotEffect::Switch { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn open(&mut self, group: GroupId, session: u64) {
+        if self.sending.len() >= SNAPSHOT_SESSIONS_MAX {
+            // Its receiver gets no more chunks, and asks again.
+            self.sending.pop_first();
+        }
+        let Some(shared) = self.thread.status.group(group) else { return };
+        let state = shared.state();
+        let index = state.applied();
+        self.sending.insert((group, session), state);
+        info!(%group, session, %index, "sending a snapshot to a follower");
+        self.complete(group, Input::SnapshotOpened { session, index });
+    }
+
+    fn read_chunk(
+        &mut self,
+        group: GroupId,
+        session: u64,
+        number: u64,
+        after: &Bytes,
+    ) -> Result<(), StateError> {
+        let Some(state) = self.sending.get(&(group, session)) else { return Ok(()) };
+        let after = Some(after).filter(|after| !after.is_empty());
+        let part = state.part(after, SNAPSHOT_CHUNK_BYTES)?;
+        let last = part.resume_after.is_none();
+        let resume = part.resume_after.unwrap_or_default();
+        let chunk = part.bytes;
+        self.complete(group, Input::ChunkRead { session, number, chunk, resume, last });
+        Ok(())
+    }
+
+    fn begin(
+        &mut self,
+        group: GroupId,
+        from: StoreId,
+        session: u64,
+        index: LogIndex,
+    ) -> Result<(), StateError> {
+        self.receiving.remove(&group);
+        let generation = self.thread.newest.get(&group).map_or(1, |newest| newest + 1);
+        self.drop_all(group, generation)?;
+        match state_store(&self.thread.engines, group)?.write(generation) {
+            Ok(writer) => {
+                info!(%group, %from, %index, generation, "receiving a snapshot");
+                let receiving = Receiving { from, session, index, generation, writer };
+                self.receiving.insert(group, receiving);
+                Ok(())
+            }
+            Err(error) => warn_unless_fatal(group, error),
+        }
+    }
+
+    /// The snapshot that is being received in this session, if it still is.
+    fn session(&mut self, group: GroupId, from: StoreId, session: u64) -> Option<&mut Receiving> {
+        let current = |one: &&mut Receiving| one.from == from && one.session == session;
+        self.receiving.get_mut(&group).filter(current)
+    }
+
+    fn write_chunk(
+        &mut self,
+        group: GroupId,
+        from: StoreId,
+        session: u64,
+        number: u64,
+        chunk: Bytes,
+    ) -> Result<(), StateError> {
+        keep_memory_bounded(&*self.engine(group)?)?;
+        let Some(receiving) = self.session(group, from, session) else { return Ok(()) };
+        let written = receiving.writer.add(chunk);
+        let accepted = written.is_ok();
+        if let Err(error) = written {
+            warn_unless_fatal(group, error)?;
+        }
+        self.complete(group, Input::ChunkWritten { from, session, number, accepted });
+        Ok(())
+    }
+
+    fn finish(&mut self, group: GroupId, from: StoreId, session: u64) -> Result<(), StateError> {
+        if self.session(group, from, session).is_none() {
+            return Ok(());
+        }
+        let receiving = self.receiving.remove(&group).expect("the session was just found");
+        let (generation, expected) = (receiving.generation, receiving.index);
+        let whole = match receiving.writer.finish() {
+            Ok(index) if index == expected => true,
+            Ok(index) => {
+                warn!(%group, %index, %expected, "a received snapshot ends at another entry");
+                false
+            }
+            Err(error) => {
+                warn_unless_fatal(group, error)?;
+                false
+            }
+        };
+        if whole {
+            self.engine(group)?.flush()?;
+            self.thread.newest.insert(group, generation);
+        } else {
+            self.drop_all(group, generation)?;
+        }
+        let generation = whole.then_some(generation);
+        self.complete(group, Input::InstallReady { from, session, generation });
+        Ok(())
+    }
+
+    fn abandon(&mut self, group: GroupId, from: StoreId, session: u64) -> Result<(), StateError> {
+        if self.session(group, from, session).is_none() {
+            return Ok(());
+        }
+        let receiving = self.receiving.remove(&group).expect("the session was just found");
+        self.drop_all(group, receiving.generation)
+    }
+
+    fn complete(&self, group: GroupId, input: Input) {
+        self.thread.inbox.completion(group, input);
+    }
+}
+
+/// Flushes an engine if it holds too much in memory: nothing else slows a snapshot down.
+fn keep_memory_bounded(engine: &dyn Engine) -> Result<(), EngineError> {
+    if engine.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX {
+        engine.flush()?;
+    }
+    Ok(())
+}
+
+/// Logs why a snapshot is invalid, which ends its session. Returns a failure that stops the node.
+fn warn_unless_fatal(group: GroupId, error: StateError) -> Result<(), StateError> {
+    match error {
+        StateError::Fatal(_) => Err(error),
+        StateError::Invalid(why) => {
+            warn!(%group, "a received snapshot cannot be used: {why}");
+            Ok(())
+        }
+    }
+}

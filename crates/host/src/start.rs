@@ -1,0 +1,211 @@
+//! Opens the groups that a node's log has, connects the threads, and starts them.
+
+use crate::apply::{ApplyThread, HostedMachine};
+use crate::clock::Clock;
+use crate::config::HostConfig;
+use crate::core::{Core, CoreThread, EffectRouter};
+use crate::core_group::CoreGroup;
+use crate::engines::{BOOTSTRAP_GROUPS, Engines};
+use crate::error::HostError;
+use crate::flush_thread::{FlushThread, flush_bytes};
+use crate::handle::{HostHandle, HostShared};
+use crate::host::Host;
+use crate::limits::{INTENTS_MET_MAX, REQUESTS_IN_FLIGHT_MAX};
+use crate::log_thread::LogThread;
+use crate::open_group::OpenGroup;
+use crate::peer_sender::PeerSender;
+use crate::shared_status::SharedStatus;
+use crate::snapshot_thread::SnapshotThread;
+use crate::stop_signal::StopSignal;
+use crate::transactions::{GroupLocator, Transactions};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_catalog::LeftGroup;
+use synod_consensus::GroupId;
+use synod_mvcc::IntentOwner;
+use synod_storage::{Generation, GroupLog, Log};
+use tokio::sync::{Mutex, Semaphore, mpsc};
+
+/// A host whose groups are open, and whose threads do not run yet.
+#[derive(Debug)]
+pub struct OpenHost {
+    handle: HostHandle,
+    engines: Arc<Engines>,
+    groups: BTreeMap<GroupId, CoreGroup>,
+    machines: BTreeMap<GroupId, HostedMachine>,
+    /// The generation that each hosted group uses.
+    newest: BTreeMap<GroupId, Generation>,
+    /// The generation that each group which the node has left used last.
+    left: BTreeMap<GroupId, Generation>,
+}
+
+impl OpenHost {
+    /// Opens the groups that the log has, except those that the node has left.
+    ///
+    /// # Errors
+    /// A group's state or recording cannot be opened.
+    ///
+    /// # Panics
+    /// If `logs` lacks one of [`BOOTSTRAP_GROUPS`].
+    pub fn open(
+        config: HostConfig,
+        engines: Arc<Engines>,
+        logs: BTreeMap<GroupId, GroupLog>,
+    ) -> Result<Self, HostError> {
+        let clock = Clock::start();
+        let left = |(group, log): (&GroupId, &GroupLog)| Some((*group, LeftGroup::in_log(log)?));
+        let left: BTreeMap<GroupId, LeftGroup> = logs.iter().filter_map(left).collect();
+        let (mut newest, mut shared) = (BTreeMap::new(), BTreeMap::new());
+        let (mut machines, mut groups) = (BTreeMap::new(), BTreeMap::new());
+        for (group, log) in logs.into_iter().filter(|(group, _)| !left.contains_key(group)) {
+            let opened = OpenGroup::open(&config, clock, &engines, group, log, 0)?;
+            newest.insert(group, opened.generation);
+            shared.insert(group, Arc::clone(&opened.core.shared));
+            machines.insert(group, opened.machine);
+            groups.insert(group, opened.core);
+        }
+        for group in BOOTSTRAP_GROUPS {
+            shared[&group].set_serving(true);
+        }
+        let generations = left.iter().map(|(group, left)| (*group, left.generation)).collect();
+        let handle = new_handle(config, clock, SharedStatus::new(shared, left), &engines);
+        Ok(Self { handle, engines, groups, machines, newest, left: generations })
+    }
+
+    /// The groups as they were recovered.
+    #[must_use]
+    pub fn status(&self) -> &SharedStatus {
+        self.handle.status()
+    }
+
+    /// Starts the threads, and the task that resolves intents on the current tokio runtime.
+    ///
+    /// # Errors
+    /// The operating system provides no thread.
+    pub fn start(
+        self,
+        log: Log,
+        core_thread: CoreThread,
+        sender: PeerSender,
+        locator: Box<dyn GroupLocator>,
+    ) -> Result<Host, HostError> {
+        let Self { handle, engines, groups, machines, newest, left } = self;
+        let (shared, transactions) = (&*handle.shared, Transactions::new(handle.clone(), locator));
+        let (flush, threads) = (Arc::default(), Vec::new());
+        let mut host = Host { handle: handle.clone(), transactions, flush, threads };
+        let (intents_met, intents_to_resolve) = mpsc::channel(INTENTS_MET_MAX);
+
+        let log_thread = log_thread(shared, log, sender.clone());
+        let apply_thread = apply_thread(&host, &engines, machines, intents_met);
+        let snapshot_thread = snapshot_thread(shared, &engines, newest, left);
+        let flush_thread = flush_thread(&host, &engines);
+        host.spawn("log", move || log_thread.run())?;
+        host.spawn("apply", move || apply_thread.run())?;
+        host.spawn("snapshot", move || snapshot_thread.run())?;
+        host.spawn("flush", move || flush_thread.run())?;
+        let (core, stop_signal) = (core(shared, groups, sender), &shared.stop_signal);
+        host.threads.push(core_thread.begin(core, shared.config.store, stop_signal.clone()));
+        let resolving = host.transactions.clone().resolve_met_intents(intents_to_resolve);
+        stop_signal.spawn("intents", resolving);
+        Ok(host)
+    }
+}
+
+fn new_handle(
+    config: HostConfig,
+    clock: Clock,
+    status: SharedStatus,
+    engines: &Arc<Engines>,
+) -> HostHandle {
+    let shared = HostShared {
+        config,
+        clock,
+        inbox: Arc::default(),
+        requests: Arc::default(),
+        status: Arc::new(status),
+        log: Arc::default(),
+        log_syncs: Arc::default(),
+        apply: Arc::default(),
+        snapshots: Arc::default(),
+        freed_history: Mutex::default(),
+        engines: Arc::downgrade(engines),
+        stop_signal: StopSignal::new(),
+        in_flight: Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)),
+    };
+    HostHandle { shared: Arc::new(shared) }
+}
+
+fn core(shared: &HostShared, groups: BTreeMap<GroupId, CoreGroup>, sender: PeerSender) -> Core {
+    let router = EffectRouter {
+        sender,
+        log: Arc::clone(&shared.log),
+        apply: Arc::clone(&shared.apply),
+        snapshots: Arc::clone(&shared.snapshots),
+        requests: Arc::clone(&shared.requests),
+    };
+    Core::new(shared.clock, Arc::clone(&shared.inbox), groups, router)
+}
+
+fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
+    LogThread {
+        log,
+        queue: Arc::clone(&shared.log),
+        inbox: Arc::clone(&shared.inbox),
+        sender,
+        stop_signal: shared.stop_signal.clone(),
+        syncs: Arc::clone(&shared.log_syncs),
+    }
+}
+
+fn apply_thread(
+    host: &Host,
+    engines: &Arc<Engines>,
+    groups: BTreeMap<GroupId, HostedMachine>,
+    intents_met: mpsc::Sender<(GroupId, IntentOwner)>,
+) -> ApplyThread {
+    let shared = &host.handle.shared;
+    ApplyThread {
+        clock: shared.clock,
+        engines: Arc::clone(engines),
+        queue: Arc::clone(&shared.apply),
+        inbox: Arc::clone(&shared.inbox),
+        requests: Arc::clone(&shared.requests),
+        flush: Arc::clone(&host.flush),
+        snapshots: Arc::clone(&shared.snapshots),
+        stop_signal: shared.stop_signal.clone(),
+        groups,
+        intents_met,
+        history_waiters: Vec::new(),
+        is_counting: false,
+    }
+}
+
+fn snapshot_thread(
+    shared: &HostShared,
+    engines: &Arc<Engines>,
+    newest: BTreeMap<GroupId, Generation>,
+    left: BTreeMap<GroupId, Generation>,
+) -> SnapshotThread {
+    SnapshotThread {
+        engines: Arc::clone(engines),
+        queue: Arc::clone(&shared.snapshots),
+        status: Arc::clone(&shared.status),
+        inbox: Arc::clone(&shared.inbox),
+        stop_signal: shared.stop_signal.clone(),
+        newest,
+        left,
+    }
+}
+
+fn flush_thread(host: &Host, engines: &Arc<Engines>) -> FlushThread {
+    let shared = &host.handle.shared;
+    FlushThread {
+        engines: Arc::clone(engines),
+        status: Arc::clone(&shared.status),
+        inbox: Arc::clone(&shared.inbox),
+        signal: Arc::clone(&host.flush),
+        stop_signal: shared.stop_signal.clone(),
+        interval: shared.config.flush_interval,
+        bytes: flush_bytes(shared.config.store),
+    }
+}

@@ -1,0 +1,188 @@
+//! Submits requests to hosted groups: commands, reads, questions to the leader, and changes of leader
+//! and membership.
+
+use crate::failure::StopReason;
+use crate::handle::HostHandle;
+use crate::limits::LOG_QUEUE_BYTES_MAX;
+use crate::requests::{Waiter, proposal_result, read_only_result};
+use crate::shared_status::SharedGroup;
+use bytes::Bytes;
+use std::sync::Arc;
+use synod_backend::{Answer, Context, Failure, Refused, Unknown, adds_data};
+use synod_consensus::{Change, GroupId, Instant, StoreId};
+use synod_group::{Input, Proposal, RequestId};
+use synod_mvcc::{
+    Applied, Command, LeaseId, LeaseQuestion, LeaseTime, RenewAll, Renewals, RightsCheck,
+};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+impl HostHandle {
+    /// Replicates a command and applies it. The proposal is submitted before this returns; dropping
+    /// the future abandons the response, not the proposal.
+    pub fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
+        let begun = self.begin_propose(context, command);
+        self.explained(async move { proposal_result(begun?).await })
+    }
+
+    fn begin_propose(
+        &self,
+        context: &Context,
+        command: &Command,
+    ) -> Result<oneshot::Receiver<Result<Applied, Failure>>, Failure> {
+        let group = context.group();
+        let hosted = self.hosted(group)?;
+        let permit = self.permit()?;
+        if self.shared.log.bytes() > LOG_QUEUE_BYTES_MAX {
+            return Err(Failure::Refused(Refused::TooManyRequests));
+        }
+        // Group 0 stays small, and withdrawing rights must work on a full disk.
+        if group != GroupId::META && adds_data(command) && self.is_over_quota(group) {
+            return Err(Failure::Refused(Refused::DiskFull));
+        }
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Propose(sender, permit))?;
+        let payload = command.encode_checked(check_to_state(context, &hosted));
+        let deadline = self.deadline();
+        self.shared.inbox.propose(group, Proposal { request, payload, deadline });
+        Ok(receiver)
+    }
+
+    /// Waits until the group's reader reflects every write that any node acknowledged before this call.
+    pub fn linearize(&self, group: GroupId) -> Answer<()> {
+        let begun = self.begin_read(group);
+        self.explained(async move { read_only_result(begun?).await })
+    }
+
+    fn begin_read(
+        &self,
+        group: GroupId,
+    ) -> Result<oneshot::Receiver<Result<(), Failure>>, Failure> {
+        let permit = self.admit(group)?;
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Read(sender, permit))?;
+        self.shared.inbox.read(group, request, self.deadline());
+        Ok(receiver)
+    }
+
+    /// Asks the leader of `group` about a lease; the response is `None` if it does not exist.
+    pub fn ask_lessor(&self, group: GroupId, question: LeaseQuestion) -> Answer<Option<LeaseTime>> {
+        let asked = self.ask(group, question.encode());
+        self.explained(async move {
+            // An answer that cannot be decoded comes from a node that this one does not understand.
+            let unreadable = |_| Failure::Unknown(Unknown::LeaderLost);
+            LeaseTime::decode(asked.await?).map_err(unreadable)
+        })
+    }
+
+    /// Has the leader of `group` renew many leases at once.
+    pub fn ask_renewals(&self, group: GroupId, leases: Vec<LeaseId>) -> Answer<Renewals> {
+        let asked = self.ask(group, RenewAll(leases).encode());
+        self.explained(async move {
+            let unreadable = |_| Failure::Unknown(Unknown::LeaderLost);
+            Renewals::decode(asked.await?).map_err(unreadable)
+        })
+    }
+
+    /// Asks a question that only the confirmed leader of `group` may answer. It is submitted when
+    /// this returns.
+    pub(crate) fn ask(
+        &self,
+        group: GroupId,
+        question: Bytes,
+    ) -> impl Future<Output = Result<Bytes, Failure>> + Send + 'static + use<> {
+        let begun = self.begin_ask(group, question);
+        async move { read_only_result(begun?).await }
+    }
+
+    fn begin_ask(
+        &self,
+        group: GroupId,
+        question: Bytes,
+    ) -> Result<oneshot::Receiver<Result<Bytes, Failure>>, Failure> {
+        let permit = self.admit(group)?;
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Ask(sender, permit))?;
+        self.shared.inbox.ask(group, request, question, self.deadline());
+        Ok(receiver)
+    }
+
+    /// Transfers the leadership of `group` from this node, which must hold it, to `to`; completes
+    /// once `to` leads.
+    ///
+    /// # Errors
+    /// [`Refused::NotLeader`] if this node does not lead the group, [`Refused::BadTransferee`] if
+    /// `to` is not a voter of it. After [`Unknown::TransferTimeout`](synod_backend::Unknown) `to`
+    /// may still become the leader: it did not catch up or answer in time.
+    pub async fn transfer(&self, group: GroupId, to: StoreId) -> Result<(), Failure> {
+        let permit = self.admit(group)?;
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Control(sender, permit))?;
+        let deadline = self.deadline();
+        self.shared.inbox.control(group, Input::Transfer { request, to, deadline });
+        proposal_result(receiver).await
+    }
+
+    /// Changes the membership of a group that this node leads.
+    ///
+    /// # Errors
+    /// What any request may meet.
+    pub async fn change_membership(&self, group: GroupId, change: Change) -> Result<(), Failure> {
+        let permit = self.admit(group)?;
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Control(sender, permit))?;
+        let deadline = self.deadline();
+        self.shared.inbox.control(group, Input::ChangeMembership { request, change, deadline });
+        proposal_result(receiver).await
+    }
+
+    fn add_request(&self, waiter: Waiter) -> Result<RequestId, Failure> {
+        self.shared.requests.add(waiter).ok_or(Failure::Refused(Refused::Stopped))
+    }
+
+    /// A permit for one more request to a hosted group.
+    pub(crate) fn admit(&self, group: GroupId) -> Result<OwnedSemaphorePermit, Failure> {
+        self.hosted(group)?;
+        self.permit()
+    }
+
+    /// A permit for one more request.
+    fn permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        let in_flight = Arc::clone(&self.shared.in_flight);
+        in_flight.try_acquire_owned().map_err(|_| Failure::Refused(Refused::TooManyRequests))
+    }
+
+    fn deadline(&self) -> Instant {
+        self.shared.clock.now().after(self.shared.config.request_timeout)
+    }
+
+    /// Passes on the answer. If the node has stopped by itself, a failure says why.
+    pub fn explained<T: Send + 'static>(
+        &self,
+        answer: impl Future<Output = Result<T, Failure>> + Send + 'static,
+    ) -> Answer<T> {
+        let host = self.clone();
+        Box::pin(async move { answer.await.map_err(|failure| host.explain(failure)) })
+    }
+
+    fn explain(&self, failure: Failure) -> Failure {
+        let stopped = matches!(
+            failure,
+            Failure::Refused(Refused::Stopped) | Failure::Unknown(Unknown::ConnectionLost)
+        );
+        match self.shared.stop_signal.reason() {
+            Some(reason) if stopped && reason != StopReason::Requested => {
+                Failure::Fatal(reason.to_string())
+            }
+            _ => failure,
+        }
+    }
+}
+
+/// What a command says of its check. One of the node itself says nothing until the group requires
+/// something: the first release could not read it.
+fn check_to_state(context: &Context, group: &SharedGroup) -> RightsCheck {
+    match context.check() {
+        RightsCheck::BY_NODE if group.reader().required_rights() == 0 => RightsCheck::NONE,
+        check => check,
+    }
+}

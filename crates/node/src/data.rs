@@ -1,0 +1,92 @@
+//! Opens a data directory, and creates the groups in it after the bootstrap.
+
+mod only_voter;
+
+pub(crate) use only_voter::{has_replica, make_only_voter, newest_membership};
+
+use crate::bootstrap::BootstrapRecord;
+use crate::config::NodeConfig;
+use crate::error::StartErrorCause;
+use crate::identity::IdentityFile;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_catalog::{first_record, new_log};
+use synod_consensus::{Ballot, GroupId, LogIndex, SnapshotMeta, StoreId};
+use synod_host::paths::LOG_DIRECTORY;
+use synod_host::{BOOTSTRAP_GROUPS, Engines, random};
+use synod_storage::{DirectoryLock, Disk, GroupLog, Log, LogIdentity, LogOptions, RealDisk};
+use synod_transport::ClusterId;
+
+/// An open data directory.
+pub(crate) struct Data {
+    pub(crate) lock: DirectoryLock,
+    pub(crate) identity: IdentityFile,
+    pub(crate) log: Log,
+    pub(crate) groups: BTreeMap<GroupId, GroupLog>,
+    pub(crate) engines: Arc<Engines>,
+}
+
+impl Data {
+    /// Locks the directory, starts a new incarnation of its store, and recovers its data.
+    pub(crate) fn open(config: &NodeConfig) -> Result<Self, StartErrorCause> {
+        let root = &config.data_directory;
+        let disk = Arc::new(RealDisk::open(root).map_err(StartErrorCause::Directory)?);
+        let lock = DirectoryLock::acquire(root).map_err(StartErrorCause::Lock)?;
+        let disk: Arc<dyn Disk> = disk;
+        let draw = StoreId(random::draw().map_err(StartErrorCause::System)?);
+        let identity = IdentityFile::start(Arc::clone(&disk), &config.name, config.consensus, draw)
+            .map_err(StartErrorCause::Identity)?;
+        let seed = random::draw().map_err(StartErrorCause::System)?;
+        let options = LogOptions { segment_bytes: config.segment_bytes, ..LogOptions::default() };
+        let log_identity = LogIdentity { store: identity.identity().store, seed };
+        let (log, groups) =
+            Log::open(disk, LOG_DIRECTORY, options, log_identity).map_err(StartErrorCause::Log)?;
+        let engines = Engines::open(root, config.engine_open_files);
+        let engines = Arc::new(engines.map_err(StartErrorCause::Engine)?);
+        Ok(Self { lock, identity, log, groups, engines })
+    }
+}
+
+/// Writes the first record of each group of every cluster into the log, once in a store's life. Later
+/// starts check that these groups are there. `groups.rs` creates the others.
+pub(crate) fn install(
+    identity: &mut IdentityFile,
+    log: &mut Log,
+    groups: &mut BTreeMap<GroupId, GroupLog>,
+    bootstrap: &BootstrapRecord,
+) -> Result<(), StartErrorCause> {
+    let missing: Vec<GroupId> =
+        BOOTSTRAP_GROUPS.into_iter().filter(|group| !groups.contains_key(group)).collect();
+    // Members that join such a cluster later begin with empty logs, as in every other one.
+    let survived = bootstrap.stores().any(|store| store == identity.identity().store);
+    let continues = bootstrap.continues != ClusterId::NONE && survived;
+    // A member that started a group anew, with an empty log, could help to elect a leader that lacks
+    // committed entries.
+    let had_groups = identity.identity().installed
+        || continues
+        || bootstrap.is_restored_on(identity.identity().store);
+    if let Some(group) = missing.first().filter(|_| had_groups) {
+        return Err(StartErrorCause::LogLost(*group));
+    }
+    if continues && !identity.identity().installed {
+        let store = identity.identity().store;
+        make_only_voter(store, log, groups).map_err(StartErrorCause::LogWrite)?;
+    }
+    let first = new_log(first_meta(bootstrap), None);
+    let record = |group: &GroupId| first_record(*group, &first);
+    if !missing.is_empty() {
+        log.append(&missing.iter().map(record).collect::<Vec<_>>())
+            .map_err(StartErrorCause::LogWrite)?;
+        log.sync().map_err(StartErrorCause::LogWrite)?;
+    }
+    if !identity.identity().installed {
+        identity.save_installed().map_err(StartErrorCause::Identity)?;
+    }
+    groups.extend(missing.into_iter().map(|group| (group, first.clone())));
+    Ok(())
+}
+
+fn first_meta(bootstrap: &BootstrapRecord) -> SnapshotMeta {
+    let membership = bootstrap.membership();
+    SnapshotMeta { index: LogIndex::ZERO, ballot: Ballot::ZERO, membership }
+}
