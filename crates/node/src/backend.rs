@@ -1,7 +1,7 @@
 //! Implements the interface through which client protocols use a node.
 
 use crate::handle::NodeHandle;
-use crate::members::Roster;
+use crate::roster::Roster;
 use crate::streams::open_stream;
 use std::future::Future;
 use synod_auth::{Caller, Change};

@@ -3,7 +3,7 @@
 //! While an operator replaces the binaries one by one, nodes of two releases form one cluster, and
 //! each can reopen data directories that the other has written. So a node uses what an older release
 //! cannot read only after the operator has raised the version (`synod cluster upgrade`). Group 0 has
-//! the version, and what each node supports.
+//! the version, and what each node supports. `upgrade.rs` raises and adopts it.
 //!
 //! # Invariants
 //! - The version never falls.
@@ -13,16 +13,9 @@
 //! - The version is checked when something is proposed, never when it is applied: groups have no
 //!   common order.
 
-mod adopt;
-mod automatic;
 mod records;
-mod survey;
-mod upgrade;
 
-pub(crate) use adopt::adopt_raised_version;
-pub(crate) use automatic::upgrade_automatically;
-pub(crate) use records::{SUPPORT_PREFIX, Support};
-pub(crate) use upgrade::publish_later;
+pub(crate) use records::{SUPPORT_PREFIX, Support, VERSION_KEY, decode_version, encode_version};
 
 /// A version of the cluster, with what it brings. A feature that an older release cannot read adds a
 /// line to the newest version, or a new one if that was released.

@@ -3,7 +3,7 @@
 
 use crate::cluster_version::Support;
 use crate::gossip::NodeFacts;
-use crate::members::{MemberRecord, NodeRecord};
+use crate::roster::{MemberRecord, NodeRecord};
 use bytes::Bytes;
 
 /// Decodes the request of a node that wants to join, and the answer.

@@ -9,7 +9,7 @@ mod silences;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::GOSSIP_PACKETS_MAX;
-use crate::members::Roster;
+use crate::roster::Roster;
 pub(crate) use broadcasts::{Broadcasts, decode as decode_broadcast};
 use bytes::Bytes;
 pub(crate) use facts::NodeFacts;
@@ -216,7 +216,7 @@ impl NodeHandle {
         let own = self.store();
         // Before the cluster has version 2, there is no gossip.
         let gossips = self.cluster_version() > ClusterVersion::V1;
-        let view = |(store, member): (&StoreId, &crate::members::RosterMember)| {
+        let view = |(store, member): (&StoreId, &crate::roster::RosterMember)| {
             let facts = known.get(store).cloned();
             let is_alive =
                 if gossips { facts.is_some() || *store == own } else { self.reaches(*store) };

@@ -42,9 +42,11 @@ mod node;
 mod peer_admission;
 pub mod recovery;
 mod restore;
+mod roster;
 mod services;
 mod start;
 mod streams;
+mod upgrade;
 
 pub use bootstrap::create_cluster_without;
 pub use cluster_version::ClusterVersion;
@@ -55,12 +57,12 @@ pub use groups::{CreateGroupError, Replicas};
 pub use handle::NodeHandle;
 pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
-pub use members::NodeRecord;
 pub use node::Node;
 pub use restore::{
     FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
     RestoredState,
 };
+pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
 pub use synod_host::{NodeSize, StopReason, paths};
 pub use synod_transport::{ClusterId, PeerTls};

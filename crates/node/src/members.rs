@@ -1,7 +1,7 @@
 //! The cluster's members, and how they change.
 //!
-//! Group 0 has the members that the operator wants. Every group has a membership of its own, which
-//! its leader brings there, one step at a time (`reconcile.rs`). A node that joins gets a store id
+//! Group 0 has the members that the operator wants (`roster.rs`). Every group has a membership of its own,
+//! which its leader brings there, one step at a time (`reconcile.rs`). A node that joins gets a store id
 //! that was reserved for it, and follows without a vote until it has caught up.
 //!
 //! # Invariants
@@ -16,18 +16,10 @@ mod change;
 mod check;
 mod continued;
 mod follow;
-mod keys;
-mod member_record;
-mod node_record;
 mod reconcile;
-mod roster;
 mod watch;
 
 pub(crate) use change::unreadable;
-pub(crate) use follow::{follow_members, host_port};
-pub(crate) use keys::{read_urls, store_key, store_of_key, write_urls};
-pub(crate) use member_record::{MemberRecord, MemberState};
-pub use node_record::NodeRecord;
+pub(crate) use follow::follow_members;
 pub(crate) use reconcile::reconcile;
-pub(crate) use roster::{Roster, RosterMember, published_start, published_starts};
 pub(crate) use watch::watch_members;

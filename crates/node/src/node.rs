@@ -1,7 +1,7 @@
 //! A running node: its background tasks, and how it stops them and its host.
 
 use crate::accounts::follow_accounts;
-use crate::cluster_version::{Support, adopt_raised_version, publish_later, upgrade_automatically};
+use crate::cluster_version::Support;
 use crate::config::NodeConfig;
 use crate::gossip::{NodeFacts, run_gossip};
 use crate::groups::follow_groups;
@@ -9,7 +9,9 @@ use crate::handle::NodeHandle;
 use crate::identity::{IdentityFile, SharedIdentityFile};
 use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
-use crate::members::{NodeRecord, follow_members, watch_members};
+use crate::members::{follow_members, watch_members};
+use crate::roster::NodeRecord;
+use crate::upgrade::{adopt_raised_version, publish_later, upgrade_automatically};
 use std::sync::Arc;
 use synod_backend::{Peers, Service};
 use synod_catalog::PlaceSettings;

@@ -23,7 +23,7 @@ use crate::data::{Data, make_only_voter, newest_membership};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::limits::ANSWER_TIMEOUT;
-use crate::members::host_port;
+use crate::roster::host_port;
 use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
 use synod_catalog::LeftGroup;

@@ -9,7 +9,7 @@
 
 use super::{BootstrapMember, BootstrapObstacle, BootstrapRecord};
 use crate::cluster_version::ClusterVersion;
-use crate::members::Roster;
+use crate::roster::Roster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use synod_consensus::{MEMBERS_MAX, Protocol, StoreId};

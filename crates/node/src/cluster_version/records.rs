@@ -9,7 +9,7 @@ use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::StoreId;
 
 /// The key of the cluster's version. Without it, the version is 1.
-pub(super) const VERSION_KEY: Bytes = Bytes::from_static(b"cluster-version");
+pub(crate) const VERSION_KEY: Bytes = Bytes::from_static(b"cluster-version");
 
 /// The prefix of the keys of [`Support`]; the store id follows in hexadecimal.
 pub(crate) const SUPPORT_PREFIX: &str = "supported-version/";
@@ -49,14 +49,14 @@ impl Support {
     }
 }
 
-pub(super) fn encode_version(version: ClusterVersion) -> Bytes {
+pub(crate) fn encode_version(version: ClusterVersion) -> Bytes {
     let mut out = Writer::new();
     out.u32(version.number());
     out.into_bytes()
 }
 
 /// The number of the cluster's version, which may be one of a later release.
-pub(super) fn decode_version(value: Bytes) -> Result<u32, DecodeError> {
+pub(crate) fn decode_version(value: Bytes) -> Result<u32, DecodeError> {
     Reader::new(value).u32()
 }
 

@@ -1,8 +1,8 @@
 //! Finds the members that host a group.
 
 use crate::bootstrap::BootstrapRecord;
-use crate::members::Roster;
 use crate::peer_admission::PeerAdmission;
+use crate::roster::Roster;
 use crate::streams::open_stream;
 use synod_backend::{Opening, Service};
 use synod_catalog::{GroupRecord, learners_vote};

@@ -4,8 +4,9 @@ use super::message::{JoinAnswer, JoinRequest, invalid};
 use super::token::{self, Grant};
 use crate::handle::NodeHandle;
 use crate::limits::{JOIN_MESSAGE_BYTES_MAX, JOIN_TIMEOUT, VOTERS_MAX};
-use crate::members::{MemberRecord, MemberState, Roster, unreadable};
+use crate::members::unreadable;
 use crate::message::{receive, send};
+use crate::roster::{MemberRecord, MemberState, Roster};
 use std::io;
 use synod_backend::{Backend, Context, Failure, InboundStream, Peers, Service};
 use synod_consensus::{GroupId, StoreId};
@@ -150,7 +151,7 @@ fn has_all_voters(roster: &Roster, store: StoreId) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::members::{NodeRecord, RosterMember};
+    use crate::roster::{NodeRecord, RosterMember};
 
     fn member(name: &str, url: &str, state: MemberState) -> RosterMember {
         let (name, peer_urls) = (name.to_owned(), vec![url.to_owned()]);

@@ -2,7 +2,7 @@
 
 use crate::bootstrap::BootstrapRecord;
 use crate::cluster_version::ClusterVersion;
-use crate::members::{read_urls, write_urls};
+use crate::roster::{read_urls, write_urls};
 use bytes::Bytes;
 use std::io;
 use synod_codec::{DecodeError, Reader, Writer};

@@ -2,11 +2,10 @@
 //! group has followed.
 
 use super::check::{effect_of, has_quorum};
-use super::roster::last_change;
-use super::{Roster, member_record};
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_STEP_INTERVAL;
+use crate::roster::{Roster, last_change, member_record};
 use bytes::Bytes;
 use synod_backend::{Backend, Context, Failure, MemberChange, MemberRefusal, Refused, Unknown};
 use synod_catalog::{GroupRecord, GroupRecords, GroupState, write_if_unchanged};

@@ -1,7 +1,7 @@
 //! Checks an operator's change of the members against the roster and every group. Pure.
 
-use super::{MemberRecord, MemberState, NodeRecord, Roster, RosterMember};
 use crate::limits::{LEARNERS_MAX, VOTERS_MAX};
+use crate::roster::{MemberRecord, MemberState, NodeRecord, Roster, RosterMember};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_backend::{MemberChange, MemberRefusal};

@@ -2,38 +2,18 @@
 //!
 //! Until then the records of the old members do not count: see [`is_settled`].
 
-use super::keys::store_of_key;
-use super::{MemberRecord, MemberState, member_record, node_record};
-use crate::bootstrap::BootstrapRecord;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
+use crate::roster::settled::{CLUSTER_KEY, is_settled, value_of};
+use crate::roster::{MemberRecord, MemberState, member_record, node_record, store_of_key};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_backend::{Backend, Context, Failure, Refused};
 use synod_catalog::{GroupRecord, GroupState};
 use synod_consensus::{GroupId, StoreId};
-use synod_host::read_key;
-use synod_mvcc::{Command, Delete, KeyRange, Put, Range, ReadError, Reader, Txn, TxnOperation};
-use synod_transport::ClusterId;
+use synod_mvcc::{Command, Delete, KeyRange, Put, Range, Txn, TxnOperation};
 
 const META: Context = Context::new(GroupId::META);
-
-/// The key with the id of the cluster to which the records of members belong. Only clusters that
-/// continue another one have it.
-const CLUSTER_KEY: Bytes = Bytes::from_static(b"members-of-cluster");
-
-/// Whether the records of members in group 0 belong to this cluster.
-pub(super) fn is_settled(record: &BootstrapRecord, meta: &Reader) -> Result<bool, ReadError> {
-    if record.continues == ClusterId::NONE {
-        return Ok(true);
-    }
-    let found = read_key(meta, CLUSTER_KEY)?;
-    Ok(found.is_some_and(|found| found.value == value_of(record.cluster)))
-}
-
-fn value_of(cluster: ClusterId) -> Bytes {
-    Bytes::copy_from_slice(&cluster.0.to_le_bytes())
-}
 
 impl NodeHandle {
     /// Refuses changes of members until the old ones are removed.

@@ -1,10 +1,10 @@
 //! Keeps this node's view of the members up to date: whom it dials and admits, and whether it is
 //! still a member itself.
 
-use super::{Roster, published_starts};
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_CHECK_INTERVAL;
+use crate::roster::{Roster, host_port, published_starts};
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, StoreId};
 use synod_host::StopReason;
@@ -109,10 +109,4 @@ fn addresses<'a>(urls: impl Iterator<Item = &'a String>) -> Vec<String> {
         }
     }
     addresses
-}
-
-/// The `host:port` of a URL.
-pub(crate) fn host_port(url: &str) -> String {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    rest.trim_end_matches('/').to_owned()
 }

@@ -10,7 +10,7 @@ use crate::data::{Data, has_replica};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::key_spaces::{accounts_in, backup_source};
-use crate::members::Roster;
+use crate::roster::Roster;
 use std::path::Path;
 use synod_auth::{Accounts, Realm};
 use synod_backend::BackupSource;

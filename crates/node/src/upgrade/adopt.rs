@@ -1,7 +1,7 @@
 //! Adopts a raised version: first in the identity file, then in memory.
 
-use super::ClusterVersion;
-use super::upgrade::raised_version;
+use super::raised_version;
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::identity::SharedIdentityFile;
 use synod_host::StopReason;

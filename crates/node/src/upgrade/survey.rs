@@ -1,7 +1,6 @@
 //! What a node knows of the cluster's version and its members, and what follows from it. Pure.
 
-use super::records::{VERSION_KEY, encode_version};
-use super::{ClusterVersion, Support};
+use crate::cluster_version::{ClusterVersion, Support, VERSION_KEY, encode_version};
 use bytes::Bytes;
 use synod_backend::{ClusterVersions, MemberVersion};
 use synod_consensus::StoreId;

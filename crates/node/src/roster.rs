@@ -1,11 +1,18 @@
 //! The members that the operator wants, from the bootstrap record and the records in group 0.
 
-use super::continued::is_settled;
-use super::keys::store_of_key;
-use super::{MemberRecord, MemberState, NodeRecord, member_record, node_record};
+mod keys;
+pub(crate) mod member_record;
+pub(crate) mod node_record;
+pub(crate) mod settled;
+
+pub(crate) use keys::{read_urls, store_key, store_of_key, write_urls};
+pub(crate) use member_record::{MemberRecord, MemberState};
+pub use node_record::NodeRecord;
+
 use crate::bootstrap::{BootstrapRecord, LastStart};
 use crate::cluster_version::{SUPPORT_PREFIX, Support};
 use bytes::Bytes;
+use settled::is_settled;
 use std::collections::BTreeMap;
 use synod_backend::Member;
 use synod_catalog::WantedMember;
@@ -118,7 +125,7 @@ impl Roster {
 }
 
 /// The revision of the last change of a member, for the condition of the next one.
-pub(super) fn last_change(meta: &Reader) -> Result<Revision, ReadError> {
+pub(crate) fn last_change(meta: &Reader) -> Result<Revision, ReadError> {
     let found = meta.range(&Range::of(KeyRange::prefix(member_record::PREFIX)))?.keys;
     Ok(found.iter().map(|found| found.mod_revision).max().unwrap_or(Revision(0)))
 }
@@ -154,6 +161,12 @@ fn read_all<T>(
         Ok((store, decode(found.value.clone()).map_err(|error| damaged(&error))?))
     };
     found.into_iter().map(read).collect()
+}
+
+/// The `host:port` of a URL.
+pub(crate) fn host_port(url: &str) -> String {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.trim_end_matches('/').to_owned()
 }
 
 #[cfg(test)]

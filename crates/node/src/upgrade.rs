@@ -1,11 +1,17 @@
 //! Surveys the members' versions, and raises the cluster's.
 
-use super::records::{VERSION_KEY, decode_version};
-use super::survey::{Survey, SurveyedMember};
-use super::{ClusterVersion, Support};
+mod adopt;
+mod automatic;
+mod survey;
+
+pub(crate) use adopt::adopt_raised_version;
+pub(crate) use automatic::upgrade_automatically;
+
+use crate::cluster_version::{ClusterVersion, Support, VERSION_KEY, decode_version};
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
 use bytes::Bytes;
+use survey::{Survey, SurveyedMember};
 use synod_backend::{Backend, ClusterVersions, Context, Failure, Refused};
 use synod_consensus::{GroupId, StoreId};
 use synod_host::{publish, read_key};
@@ -94,7 +100,7 @@ impl NodeHandle {
 }
 
 /// The number of the version in group 0, and the revision that wrote it.
-pub(super) fn raised_version(meta: &Reader) -> Result<(u32, Revision), ReadError> {
+fn raised_version(meta: &Reader) -> Result<(u32, Revision), ReadError> {
     let Some(found) = read_key(meta, VERSION_KEY)? else {
         return Ok((ClusterVersion::V1.number(), Revision(0)));
     };

@@ -9,7 +9,7 @@ use synod_consensus::StoreId;
 const RECORD_VERSION: u8 = 1;
 
 /// The prefix of a record's key.
-pub(super) const PREFIX: &str = "node/";
+pub(crate) const PREFIX: &str = "node/";
 
 /// The record that a node publishes in group 0.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

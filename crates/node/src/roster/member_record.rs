@@ -7,7 +7,7 @@ use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::StoreId;
 
 /// The prefix of a record's key.
-pub(super) const PREFIX: &str = "member/";
+pub(crate) const PREFIX: &str = "member/";
 
 /// The format version of a [`MemberRecord`]. Later releases may append fields.
 const RECORD_VERSION: u8 = 1;

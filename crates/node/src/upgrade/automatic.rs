@@ -1,6 +1,6 @@
 //! Raises the cluster's version without an operator, on nodes that are configured to.
 
-use super::ClusterVersion;
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use std::time::Duration;
 use synod_backend::{Administration, Context};
