@@ -15,7 +15,7 @@
 //!   then begins without a vote.
 //!
 //! # Tests
-//! Each module has its own. `tests/stores.rs` simulates stores that create, confirm and leave groups while they crash and see old
+//! Each module has its own. `tests/suite/stores.rs` simulates stores that create, confirm and leave groups while they crash and see old
 //! states of group 0.
 
 mod absences;

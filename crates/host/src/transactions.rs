@@ -1,4 +1,4 @@
-//! Transactions over several groups, for client protocols. `docs/transactions.md` describes the
+//! Transactions over several groups, for client protocols. `docs/internals/transactions.md` describes the
 //! protocol. `synod-transaction` implements it without IO, and this module carries out its effects.
 //!
 //! # Invariants

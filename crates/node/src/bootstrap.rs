@@ -1,5 +1,5 @@
 //! Cluster bootstrap: nodes with the same list of members become one cluster, once. See
-//! `docs/bootstrap.md`.
+//! `docs/internals/bootstrap.md`.
 //!
 //! # Invariants
 //! - A list bootstraps at most one cluster, as long as the node that chose the record keeps its

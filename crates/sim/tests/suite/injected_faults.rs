@@ -47,7 +47,7 @@ fn acknowledging_before_the_sync_is_caught_on_paxos() {
 
 /// Leaders that fail one after the other, each with part of its log on part of the stores, are what
 /// figure 8 of the Raft paper consists of. The bug that it warns of is too rare in random runs, so
-/// a directed test injects it: `synod-consensus`, `tests/figure_eight.rs`.
+/// a directed test injects it: `synod-consensus`, `tests/suite/figure_eight.rs`.
 #[test]
 fn leaders_that_fall_one_after_the_other_lose_nothing() {
     for seed in 0..60 {
