@@ -87,7 +87,7 @@ struct Log {
     lost: Arc<AtomicU64>,
 }
 
-/// The events for whoever writes them. They end once all clones of their [`Audit`] are gone.
+/// The events, for the writer of the log. They end once all clones of their [`Audit`] are gone.
 #[derive(Debug)]
 pub struct AuditEvents {
     events: Receiver<AuditLine>,
@@ -95,7 +95,7 @@ pub struct AuditEvents {
 }
 
 impl Audit {
-    /// A log, and its events for whoever writes them.
+    /// A log, and its events for the writer.
     #[must_use]
     pub fn channel() -> (Self, AuditEvents) {
         let (sender, events) = mpsc::channel(AUDIT_EVENTS_MAX);

@@ -433,7 +433,7 @@ impl Administration for MemoryBackend {
     }
 
     fn broadcast(&self, message: BroadcastMessage, _route: Route) -> Answer<()> {
-        // An error means that nobody listens.
+        // An error means that there is no listener.
         let _ = self.shared.broadcasts.send(message);
         answer(Ok(()))
     }

@@ -66,7 +66,7 @@ pub const INTENT_TIMEOUT: Duration = Duration::from_secs(5);
 pub const RESOLVE_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// How many calls may wait for locks on one member. Each costs a stream, a task and a few hundred
-/// bytes. Only the waiters of a lock are told of deletions from its queue, so many locks cost no
+/// bytes. Only the waiters of a lock wake up for deletions from its queue, so many locks cost no
 /// more than few.
 pub const LOCK_WAITERS_MAX: usize = 65_536;
 

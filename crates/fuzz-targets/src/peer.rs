@@ -108,7 +108,7 @@ fn frames(input: &[u8], piece_bytes: usize) -> Vec<Frame> {
     frames
 }
 
-/// A node of the list `a`, `b` that has met nobody.
+/// A node of the list `a`, `b` that has met no peer.
 fn waiting(name: &str, store: u64) -> Bootstrap {
     let url = |name: &str| format!("http://{name}:2380");
     let config = BootstrapConfig {

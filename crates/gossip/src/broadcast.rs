@@ -538,7 +538,7 @@ mod tests {
             self.run_with(from, to, cut_off, cut_off);
         }
 
-        /// The nodes take `dead` for dead, whoever is cut off.
+        /// The nodes take `dead` for dead, regardless of partitions.
         fn run_with(&mut self, from: u64, to: u64, cut_off: Option<u64>, dead: Option<u64>) {
             for step in from * 20..to * 20 {
                 let now = TICK * step as u32;

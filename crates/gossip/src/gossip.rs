@@ -152,7 +152,7 @@ impl Gossip {
         self.note_events();
     }
 
-    /// Takes a packet that `from` has sent for certain: whoever can write in another node's name can declare it dead.
+    /// Takes a packet that `from` has sent for certain: a sender that can write in another node's name can declare it dead.
     ///
     /// # Errors
     /// The packet is not one of this protocol, or in the name of another node. It has no effect.
@@ -385,7 +385,7 @@ impl Gossip {
                 self.facts.lock().learn(facts);
             }
         }
-        // Whoever else lacks it finds out in the same way.
+        // Other nodes that lack it find out in the same way.
         let _ = self.foca.apply_many(news.into_iter(), false, &mut self.output);
     }
 }

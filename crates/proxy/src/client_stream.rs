@@ -1,7 +1,7 @@
 //! A client's connection, which `hyper` reads and writes while the proxy watches for its end.
 //!
 //! A client that has sent FIN may be gone, or may still wait for its response (RFC 9112, section 9.6). `hyper` can only treat all such
-//! clients alike, so it is told to keep them, and the proxy decides.
+//! clients alike, so the proxy makes it keep them, and decides itself.
 
 use crate::limits::{LINGER_MAX, LINGER_PAUSE_MAX, PROBE_INTERVAL, READ_AHEAD_BYTES_MAX};
 use rustix::net::sockopt::set_socket_linger;

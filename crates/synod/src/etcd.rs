@@ -30,9 +30,15 @@ those that decide who the members are, who may connect or where data is stored a
 /// The command line after its translation from etcd's syntax.
 #[derive(Parser, Debug)]
 #[command(name = "etcd", version, about = HELP, after_long_help = EXIT_CODES, max_term_width = 100)]
+#[command(mut_arg("data_dir", data_directory))]
 struct EtcdLine {
     #[command(flatten)]
     flags: StartFlags,
+}
+
+/// The default differs from that of `synod start`.
+fn data_directory(flag: clap::Arg) -> clap::Arg {
+    flag.help("Data directory [default: NAME.etcd]")
 }
 
 /// Returns the definition of the command as `synod etcd --help` shows it. `command` is the one of the
@@ -40,6 +46,7 @@ struct EtcdLine {
 pub(crate) fn documented(command: &clap::Command) -> clap::Command {
     let about = command.get_about().cloned().unwrap_or_default();
     StartFlags::augment_args(clap::Command::new(command.get_name().to_owned()))
+        .mut_arg("data_dir", data_directory)
         .about(about)
         .long_about(HELP)
         .after_long_help(EXIT_CODES)

@@ -74,7 +74,7 @@ struct Connection {
     store: StoreId,
     /// The version of the protocol.
     version: u32,
-    /// Whether the peer only wants to join. Nobody has checked its store id then.
+    /// Whether the peer only wants to join. Its store id is not verified then.
     joining: bool,
     proof: Proof,
     incoming: FrameReceiver,

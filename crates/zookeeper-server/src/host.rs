@@ -1,4 +1,4 @@
-//! Gathers what monitors are told about the process and the cluster.
+//! Gathers what monitors read about the process and the cluster.
 
 use crate::line::Line;
 use crate::node::{Node, unreadable};

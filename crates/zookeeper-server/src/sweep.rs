@@ -16,7 +16,7 @@ pub(crate) async fn sweep(node: Arc<Node>) -> Result<(), Failure> {
     loop {
         tokio::time::sleep(node.options.sweep_interval).await;
         if node.access.leadership().leader != Some(node.access.identity().member_id) {
-            // Whoever leads next begins anew.
+            // The next leader begins anew.
             sweeper = Sweeper::default();
             continue;
         }

@@ -141,7 +141,7 @@ impl LockService {
         };
         let generation = found.as_ref().map_or(revision, |kv| kv.create_revision);
         // A claim that existed before this call may hold, and is not for this call to withdraw.
-        // Whoever may make a claim may withdraw it, even if the right to it has ended since.
+        // A user who may make a claim may withdraw it, even if the right to it has ended since.
         let base = self.base.as_node();
         let guard = WithdrawGuard::new(base, key.clone(), generation, found.is_none());
         let cache = self.registry.cache_of(&lock);
@@ -319,7 +319,7 @@ impl PendingClaim {
         }
     }
 
-    /// Withdraws the claim, whoever made it.
+    /// Withdraws the claim, also if an earlier call made it.
     pub(crate) async fn withdraw(self) {
         // If that is uncertain, the claim is left to its lease.
         _ = self.guard.withdraw().await;

@@ -61,7 +61,7 @@ pub(crate) struct StartFlags {
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) listen_client_http_urls: Vec<String>,
 
-    /// URLs that clients are told to connect to [default: --listen-client-urls]
+    /// URLs to advertise to clients [default: --listen-client-urls]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) advertise_client_urls: Vec<String>,
 
@@ -110,7 +110,7 @@ pub(crate) struct StartFlags {
     #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
     pub(crate) cors: Vec<String>,
 
-    /// URLs that other nodes are told to connect to [default: --listen-peer-urls]
+    /// URLs to advertise to other nodes [default: --listen-peer-urls]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) initial_advertise_peer_urls: Vec<String>,
 

@@ -4,7 +4,7 @@
 //! leaves the outcome. So no node stops, and the cluster is never open.
 //!
 //! # Invariants
-//! - Whoever deletes the request owns it: the node carries it out at most once, or the command has withdrawn it.
+//! - The process that deletes the request owns it: the node carries it out at most once, or the command has withdrawn it.
 //! - The request has hashes, never the password.
 
 use super::root_password::operator_event;

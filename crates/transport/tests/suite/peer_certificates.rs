@@ -70,7 +70,7 @@ fn change_hello(node: &Started, change: impl FnOnce(&mut Hello)) {
     change(&mut node.node.0.hello.lock().unwrap());
 }
 
-/// Whether `b` admits `a`, which dials it. If not, `a` is told, and `b`'s node hears nothing of it.
+/// Whether `b` admits `a`, which dials it. If not, `a` gets the reason, and `b`'s node no event.
 async fn is_admitted(a: &mut Started, b: &Started) -> bool {
     a.transport.set_peers(&[at("b", b.address)]);
     let transport = a.transport.clone();
