@@ -65,6 +65,8 @@ fn client(
 pub(super) struct Cluster {
     client: Client,
     members: Vec<(String, Client)>,
+    /// How long a request may take.
+    pub(super) timeout: Duration,
 }
 
 impl Cluster {
@@ -76,7 +78,11 @@ impl Cluster {
                 .map(|client| (settings.0.clone(), client))
         };
         let members = settings.iter().map(member).collect::<Result<_, _>>()?;
-        Ok(Self { client: client(&settings, global, user.as_ref())?, members })
+        Ok(Self {
+            client: client(&settings, global, user.as_ref())?,
+            members,
+            timeout: global.timeout,
+        })
     }
 
     /// All endpoints.

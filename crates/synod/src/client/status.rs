@@ -15,7 +15,7 @@ use synod_api::etcdserverpb::{RangeRequest, StatusRequest, StatusResponse};
 use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{KeySpace, ListRequest};
 use synod_client::UserChannel;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Response};
 
 /// Notes for the help.
@@ -32,6 +32,10 @@ const ELECTION_PATIENCE: Duration = Duration::from_secs(2);
 /// The pause between two looks at such a key space.
 const ELECTION_POLL: Duration = Duration::from_millis(250);
 
+/// The share of `--timeout` that the read may take. Without a majority, a member lets it wait for longer than the default
+/// timeout, and the state that the member has reported must be shown all the same.
+const READ_SHARE: f64 = 0.8;
+
 /// Flags of `synod status`: none.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Status {}
@@ -47,7 +51,7 @@ struct Health {
 
 impl Status {
     pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
-        let mut answers = cluster.each(ask).await;
+        let mut answers = cluster.each(|channel| ask(channel, cluster.timeout)).await;
         let mut healths: Vec<_> = answers.iter_mut().map(|(_, it)| it.as_mut().ok()).collect();
         add_outages(cluster, &mut healths).await;
         add_differing_clusters(&mut healths);
@@ -69,10 +73,13 @@ impl Status {
     }
 }
 
-async fn ask(channel: UserChannel) -> Result<Response<Health>, tonic::Status> {
+async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>, tonic::Status> {
+    let deadline = Instant::now() + timeout.mul_f64(READ_SHARE);
     let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
     let read = RangeRequest { key: b"health".as_slice().into(), ..RangeRequest::default() };
-    let read = KvClient::new(channel).range(read).await;
+    let read = timeout_at(deadline, KvClient::new(channel).range(read)).await;
+    let late = "no majority confirmed a read in time: start the members that are down";
+    let read = read.unwrap_or_else(|_| Err(tonic::Status::unavailable(late)));
     let consensus = status.metadata().get(CONSENSUS_KEY).and_then(|name| name.to_str().ok());
     let consensus = consensus.map(str::to_owned);
     let mut status = status.into_inner();

@@ -49,6 +49,23 @@ fn every_member_says_which_protocol_decides() {
     }
 }
 
+#[test]
+fn a_member_without_a_majority_shows_its_state_within_the_default_timeout() {
+    let mut cluster = Cluster::start(PROTOCOLS[0]);
+    cluster.nodes[1..].iter_mut().for_each(|node| node.kill());
+    let begun = Instant::now();
+    loop {
+        let output = synod(&cluster, &cluster.endpoints()[..1], &["status"]);
+        let status: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!((output.status.code(), &status[0]["healthy"]), (Some(3), &false.into()));
+        // It takes an election timeout to notice.
+        if status[0]["role"] == "no leader" {
+            return;
+        }
+        assert!(begun.elapsed() < TIMEOUT, "{status}");
+    }
+}
+
 /// Whichever member is asked, and twice: to be where one is sent already is no error.
 #[test]
 fn leadership_goes_where_it_is_sent_by_name_or_by_id() {
