@@ -145,7 +145,7 @@ def kazoo() -> None:
 
 
 def certificates() -> None:
-    """Access lists with the subjects of certificates."""
+    """ACLs with the subjects of certificates, and admin commands over TLS."""
     python = python_packages(BUILD / "kazoo", HERE / "zookeeper" / "requirements.txt") / "python"
     with tempfile.TemporaryDirectory() as directory:
         authority = f"{directory}/ca.pem", f"{directory}/ca.key"
@@ -165,6 +165,9 @@ def certificates() -> None:
         ], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
             run([python, HERE / "zookeeper" / "certificates.py", f"127.0.0.1:{port}", directory])
+            # curl speaks HTTP/2 if the handshake offers it.
+            run(["curl", "--fail", "--silent", "--show-error", "--cacert", authority[0], "--cert", f"{directory}/ann.pem",
+                 "--key", f"{directory}/ann.key", f"https://127.0.0.1:{port}/commands/ruok"], stdout=subprocess.DEVNULL)
         finally:
             node.kill()
             node.wait()

@@ -48,6 +48,12 @@ impl ClientPort {
         Self { descriptors, ..self }
     }
 
+    /// Does not offer HTTP/2 in TLS handshakes, for a protocol that answers only HTTP/1.1 beside its own.
+    #[must_use]
+    pub fn without_http2(self) -> Self {
+        Self { tls: self.tls.map(ServerTls::without_http2), ..self }
+    }
+
     /// The address that it listens on.
     ///
     /// # Errors

@@ -23,8 +23,11 @@ const CLIENT_VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13, &TLS12];
 /// TLS versions between nodes: both ends are Synod, so the newest version suffices.
 pub(crate) const PEER_VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13];
 
+/// The ALPN name of HTTP/2.
+const HTTP2: &[u8] = b"h2";
+
 /// ALPN protocols of the client port, in order of preference.
-const CLIENT_PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
+const CLIENT_PROTOCOLS: [&[u8]; 2] = [HTTP2, b"http/1.1"];
 
 /// The files of a listening port.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -99,6 +102,8 @@ impl ConfigFiles for ServerSide {
 #[derive(Clone)]
 pub struct ServerTls {
     watched: Arc<WatchedConfig<ServerSide>>,
+    /// Whether the port cannot speak HTTP/2, although the shared configuration offers it.
+    lacks_http2: bool,
 }
 
 impl ServerTls {
@@ -112,7 +117,13 @@ impl ServerTls {
 
     pub(crate) fn load(files: ServerFiles, port: Port) -> Result<Self, TlsError> {
         let watched = Arc::new(WatchedConfig::load(ServerSide { files, port })?);
-        Ok(Self { watched })
+        Ok(Self { watched, lacks_http2: false })
+    }
+
+    /// The same files for a port that speaks only HTTP/1.1. Clients such as curl choose HTTP/2 wherever it is offered.
+    #[must_use]
+    pub fn without_http2(self) -> Self {
+        Self { lacks_http2: true, ..self }
     }
 
     /// Reloads the files when they change. Never returns. `port` names the port in log messages.
@@ -134,7 +145,11 @@ impl ServerTls {
         if !is_tls(&socket).await? {
             return Err(HandshakeError::NotTls(Some(socket)));
         }
-        let acceptor = TlsAcceptor::from(self.watched.config().as_ref().clone());
+        let mut config = self.watched.config().as_ref().clone();
+        if self.lacks_http2 {
+            Arc::make_mut(&mut config).alpn_protocols.retain(|name| name != HTTP2);
+        }
+        let acceptor = TlsAcceptor::from(config);
         let stream = acceptor.accept(socket).await.map_err(HandshakeError::of)?;
         Ok(Stream::of_tls(stream.into()))
     }

@@ -127,7 +127,7 @@ impl OpenPorts {
 /// Sessions outlive their connections, so these are not drained: they end with the task.
 async fn serve_port(port: ClientPort, shared: Arc<Shared>) -> Result<(), Failure> {
     let serve = move |accepted| dispatch(Arc::clone(&shared), accepted);
-    port.accept("ZooKeeper's clients", serve, std::future::pending()).await;
+    port.without_http2().accept("ZooKeeper's clients", serve, std::future::pending()).await;
     Err(Failure::Fatal("the port for ZooKeeper's clients accepts no more connections".into()))
 }
 
