@@ -166,8 +166,9 @@ def certificates() -> None:
         try:
             run([python, HERE / "zookeeper" / "certificates.py", f"127.0.0.1:{port}", directory])
             # curl speaks HTTP/2 if the handshake offers it.
-            run(["curl", "--fail", "--silent", "--show-error", "--cacert", authority[0], "--cert", f"{directory}/ann.pem",
-                 "--key", f"{directory}/ann.key", f"https://127.0.0.1:{port}/commands/ruok"], stdout=subprocess.DEVNULL)
+            run(["curl", "--fail", "--silent", "--show-error", "--cacert", authority[0],
+                 "--cert", f"{directory}/ann.pem", "--key", f"{directory}/ann.key",
+                 f"https://127.0.0.1:{port}/commands/ruok"], stdout=subprocess.DEVNULL)
         finally:
             node.kill()
             node.wait()
