@@ -63,6 +63,7 @@ pub(crate) mod target_tag {
     pub(crate) const MOD: u8 = 3;
     pub(crate) const VALUE: u8 = 4;
     pub(crate) const LEASE: u8 = 5;
+    pub(crate) const LAST_CHANGE: u8 = 6;
 }
 
 /// The operators of a compare.

@@ -291,4 +291,7 @@ pub enum CompareTarget {
     Value(Bytes),
     /// The lease.
     Lease(LeaseId),
+    /// The revision that last wrote or deleted the key, and at least the compact revision: replicas differ in which older
+    /// tombstones they still have. For a range of keys, it is the newest revision. Needs cluster version 3.
+    LastChange(Revision),
 }

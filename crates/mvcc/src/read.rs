@@ -1,5 +1,6 @@
 //! Reads of one consistent state of a key space, while further entries are applied.
 
+mod changes;
 mod compare;
 mod events;
 mod hash;
@@ -8,6 +9,7 @@ mod past;
 mod select;
 mod txn;
 
+pub(crate) use changes::last_change;
 pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches};
 pub use events::EventAndPrevious;
 pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};

@@ -194,6 +194,7 @@ fn read_compare(reader: &mut Reader) -> Result<Compare, DecodeError> {
         target_tag::MOD => CompareTarget::Mod(Revision(reader.signed()?)),
         target_tag::VALUE => CompareTarget::Value(reader.bytes()?),
         target_tag::LEASE => CompareTarget::Lease(read_lease(reader)?),
+        target_tag::LAST_CHANGE => CompareTarget::LastChange(Revision(reader.signed()?)),
         other => return Err(DecodeError::UnknownTag("compare target", other.into())),
     };
     Ok(Compare { range, operator, target })

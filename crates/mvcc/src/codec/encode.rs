@@ -170,5 +170,8 @@ fn write_compare(writer: &mut Writer, compare: &Compare) {
         CompareTarget::Mod(revision) => writer.u8(target_tag::MOD).signed(revision.0),
         CompareTarget::Value(value) => writer.u8(target_tag::VALUE).bytes(value),
         CompareTarget::Lease(lease) => writer.u8(target_tag::LEASE).signed(lease.0),
+        CompareTarget::LastChange(revision) => {
+            writer.u8(target_tag::LAST_CHANGE).signed(revision.0)
+        }
     };
 }

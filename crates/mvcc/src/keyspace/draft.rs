@@ -15,7 +15,9 @@ use crate::layout::{
     EventKind, EventRecord, Layout, State, VersionRecord, put_record, tombstone_record,
 };
 use crate::newest_cache::NewestCache;
-use crate::read::{CompareSource, GoesOn, Selection, newest_at, read_revision, select};
+use crate::read::{
+    CompareSource, GoesOn, Selection, last_change, newest_at, read_revision, select,
+};
 use crate::ring::{KnownEvent, RevisionEvents};
 use crate::{
     Event, Fatal, KeyRange, KeySpaceFault, KeyValue, LeaseId, Range, RangeEnd, RangeReply, Revision,
@@ -328,5 +330,11 @@ impl CompareSource for Draft<'_> {
         debug_assert!(!self.changed_within(range), "an entry compares before it changes anything");
         let at = self.before.revision;
         self.stored().each(range, at, goes_on)
+    }
+
+    fn last_change(&mut self, range: &KeyRange) -> Result<Revision, Fatal> {
+        // The filter and the cache know no deletions, and differ among replicas.
+        let (layout, state) = (self.layout, self.before);
+        last_change(self.view(), layout, state, range)
     }
 }

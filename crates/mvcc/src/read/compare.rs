@@ -3,7 +3,8 @@
 use super::ReadError;
 use crate::transactions::{Access, IntentSource};
 use crate::{
-    Compare, CompareOperator, CompareTarget, Fatal, KeyRange, KeyValue, RangeEnd, Txn, TxnOperation,
+    Compare, CompareOperator, CompareTarget, Fatal, KeyRange, KeyValue, RangeEnd, Revision, Txn,
+    TxnOperation,
 };
 use bytes::Bytes;
 use std::cmp::Ordering;
@@ -14,6 +15,8 @@ pub(crate) trait CompareSource: IntentSource {
     fn one(&mut self, key: &Bytes) -> Result<Option<KeyValue>, Fatal>;
     /// Shows the keys of a range, in order, for as long as the function returns `true`.
     fn each(&mut self, range: &KeyRange, goes_on: &mut GoesOn<'_>) -> Result<(), Fatal>;
+    /// See [`CompareTarget::LastChange`].
+    fn last_change(&mut self, range: &KeyRange) -> Result<Revision, Fatal>;
 }
 
 /// Looks at a key, and returns whether it wants the next one.
@@ -63,6 +66,10 @@ fn all_hold(compares: &[Compare], source: &mut dyn CompareSource) -> Result<bool
 
 /// Whether a compare holds for every key of its range. The first one for which it does not decides.
 fn holds(compare: &Compare, source: &mut dyn CompareSource) -> Result<bool, Fatal> {
+    if let CompareTarget::LastChange(_) = compare.target {
+        let mod_revision = source.last_change(&compare.range)?;
+        return Ok(holds_for(compare, &KeyValue { mod_revision, ..KeyValue::default() }));
+    }
     let mut all_hold = None;
     let mut check = |kv: &KeyValue| {
         let holds = holds_for(compare, kv);
@@ -86,7 +93,9 @@ fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
     let order = match &compare.target {
         CompareTarget::Version(version) => kv.version.cmp(version),
         CompareTarget::Create(revision) => kv.create_revision.cmp(revision),
-        CompareTarget::Mod(revision) => kv.mod_revision.cmp(revision),
+        CompareTarget::Mod(revision) | CompareTarget::LastChange(revision) => {
+            kv.mod_revision.cmp(revision)
+        }
         CompareTarget::Value(value) => kv.value.cmp(value),
         CompareTarget::Lease(lease) => kv.lease.cmp(lease),
     };

@@ -98,4 +98,8 @@ impl CompareSource for ReaderSource<'_> {
     fn each(&mut self, range: &KeyRange, goes_on: &mut GoesOn<'_>) -> Result<(), Fatal> {
         self.reader.newest().each(range, self.reader.revision(), goes_on)
     }
+
+    fn last_change(&mut self, range: &KeyRange) -> Result<crate::Revision, Fatal> {
+        super::last_change(self.reader.view(), self.reader.layout(), self.reader.state(), range)
+    }
 }

@@ -109,10 +109,20 @@ impl ReferenceModel {
         txn.compares.iter().all(|compare| self.holds(compare))
     }
 
+    fn last_change(&self, range: &crate::KeyRange) -> crate::Revision {
+        if range.end != crate::RangeEnd::Single {
+            return self.revision;
+        }
+        let last = self.history.iter().rfind(|event| *event.key() == range.start);
+        last.map_or(crate::Revision(0), crate::Event::revision).max(self.compact_revision())
+    }
+
     fn holds(&self, compare: &Compare) -> bool {
         let keys = self.keys_within(&compare.range);
+        let last_change = |given| self.last_change(&compare.range).cmp(given);
         let orders: Vec<Ordering> = if keys.is_empty() {
             match &compare.target {
+                CompareTarget::LastChange(given) => vec![last_change(given)],
                 CompareTarget::Version(given) => vec![0.cmp(given)],
                 CompareTarget::Create(given) | CompareTarget::Mod(given) => vec![0.cmp(&given.0)],
                 CompareTarget::Lease(given) => vec![0.cmp(&given.0)],
@@ -125,6 +135,7 @@ impl ReferenceModel {
                 CompareTarget::Mod(given) => kv.mod_revision.cmp(given),
                 CompareTarget::Lease(given) => kv.lease.0.cmp(&given.0),
                 CompareTarget::Value(given) => kv.value.cmp(given),
+                CompareTarget::LastChange(given) => last_change(given),
             };
             keys.iter().map(order).collect()
         };

@@ -105,6 +105,7 @@ fn compare() -> impl Strategy<Value = Compare> {
         revision().prop_map(CompareTarget::Mod),
         value().prop_map(CompareTarget::Value),
         lease().prop_map(CompareTarget::Lease),
+        revision().prop_map(CompareTarget::LastChange),
     ];
     (key_range(), prop::sample::select(operators), target)
         .prop_map(|(range, operator, target)| Compare { range, operator, target })
