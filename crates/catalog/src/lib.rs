@@ -19,6 +19,7 @@
 //! states of group 0.
 
 mod absences;
+mod chunk_stores;
 mod health;
 mod key_spaces;
 mod place;
@@ -34,6 +35,7 @@ mod slots;
 mod steps;
 
 pub use absences::Absences;
+pub use chunk_stores::{HandOver, StoreNote, ask_to_leave, asked_to_leave, leaving_key, stay};
 pub use health::{ReplicaState, is_available};
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
 pub use place::REPLICAS;

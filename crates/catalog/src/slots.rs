@@ -126,6 +126,12 @@ impl SlotTable {
         self.written[slot / PAGE_ROWS]
     }
 
+    /// The revision of the last change of any row.
+    #[must_use]
+    pub fn newest_version(&self) -> Revision {
+        self.written.iter().copied().max().unwrap_or_default()
+    }
+
     /// The number of slots.
     #[must_use]
     pub fn slots(&self) -> usize {
