@@ -7,6 +7,7 @@
 use crate::certificate::Certificate;
 use crate::handshake::explained;
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -91,6 +92,20 @@ impl Stream {
             Inner::Plain(socket) => socket,
             Inner::Tls(stream) => stream.get_ref().0,
         }
+    }
+
+    /// Lets the current runtime wait for the socket, instead of the one that created it. Bulk data then does not wake
+    /// that runtime's thread.
+    ///
+    /// # Errors
+    /// Fails if the process has no file descriptor left.
+    pub fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        let socket = match &mut self.0 {
+            Inner::Plain(socket) => socket,
+            Inner::Tls(stream) => stream.get_mut().0,
+        };
+        *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
+        Ok(())
     }
 
     /// Splits the stream into two halves that can be used concurrently.

@@ -22,6 +22,8 @@ impl Service {
     pub const EVENTS: Self = Self(5);
     /// Questions about the other node's replicas and ports of key spaces.
     pub const REPLICAS: Self = Self(6);
+    /// The other node's store of chunks.
+    pub const CHUNKS: Self = Self(7);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -52,6 +54,7 @@ impl fmt::Display for Service {
             Self::GROUP => write!(f, "service {} (groups)", self.0),
             Self::EVENTS => write!(f, "service {} (events)", self.0),
             Self::REPLICAS => write!(f, "service {} (replicas)", self.0),
+            Self::CHUNKS => write!(f, "service {} (chunks)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

@@ -1,0 +1,1 @@
+//! Stores and reads files on the nodes of a cluster.
