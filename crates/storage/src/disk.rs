@@ -13,6 +13,19 @@ use bytes::Bytes;
 use std::io;
 use std::sync::Arc;
 
+/// How many bytes at the start of its range [`DiskFile::punch`] zeroes on every file system: one
+/// page, which holds the header of a record.
+pub const PUNCH_ZEROED_BYTES: u64 = 4096;
+
+/// The size of a file system, and how much of it is free.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Space {
+    /// The bytes that an unprivileged process can still write.
+    pub free_bytes: u64,
+    /// The size of the file system.
+    pub total_bytes: u64,
+}
+
 /// A directory tree on one disk.
 pub trait Disk: Send + Sync + std::fmt::Debug {
     /// Creates an empty file. Fails with `AlreadyExists` if the file exists. The new name is
@@ -31,6 +44,8 @@ pub trait Disk: Send + Sync + std::fmt::Debug {
     fn create_directory(&self, directory: &str) -> io::Result<()>;
     /// Makes creations, removals and renames in a directory durable.
     fn sync_directory(&self, directory: &str) -> io::Result<()>;
+    /// Returns the size and the free space of the file system.
+    fn space(&self) -> io::Result<Space>;
 }
 
 /// An open file. It has one writer at a time; callers coordinate that.
@@ -45,6 +60,10 @@ pub trait DiskFile: Send + Sync + std::fmt::Debug {
     fn sync_data(&self) -> io::Result<()>;
     /// Truncates the file, or extends it with zeros. Durable only after [`DiskFile::sync_data`].
     fn set_length(&self, length: u64) -> io::Result<()>;
+    /// Punches a hole: frees the space of a range, which then reads as zeros. The file keeps its
+    /// length. A file system that cannot do this zeroes only the first [`PUNCH_ZEROED_BYTES`] of the
+    /// range, and frees nothing. Durable only after [`DiskFile::sync_data`].
+    fn punch(&self, offset: u64, length: u64) -> io::Result<()>;
     /// Returns the current length in bytes.
     fn length(&self) -> io::Result<u64>;
 }

@@ -34,7 +34,7 @@ mod private;
 mod record;
 mod state;
 
-pub use disk::{CrashPolicy, Disk, DiskFile, RealDisk, SimDisk};
+pub use disk::{CrashPolicy, Disk, DiskFile, PUNCH_ZEROED_BYTES, RealDisk, SimDisk, Space};
 pub use engine::{
     CACHE_BYTES_DEFAULT, Engine, EngineError, KEY_BYTES_MAX, KeyBounds, LsmEngine, LsmOptions,
     MemoryEngine, OPEN_FILES_DEFAULT, Rewritten, Scan, View, WriteBatch,

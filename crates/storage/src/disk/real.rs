@@ -5,14 +5,20 @@
 //! - No path leaves the root.
 //! - A directory is durable in its parent when it is created.
 
-use super::{Disk, DiskFile};
+use super::{Disk, DiskFile, PUNCH_ZEROED_BYTES, Space};
 use crate::private::{FILE_MODE, create_directory, sync_directory};
 use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use rustix::io::{Errno, pread, retry_on_intr};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
+
+/// Longer reads first check the file's length, so that a wrong length cannot exhaust the memory.
+/// Shorter ones, such as those of chunks, save this system call.
+const UNCHECKED_READ_BYTES_MAX: usize = 8 << 20;
 
 /// Access to the files below one directory of the operating system.
 #[derive(Debug, Clone)]
@@ -82,6 +88,14 @@ impl Disk for RealDisk {
     fn sync_directory(&self, directory: &str) -> io::Result<()> {
         sync_directory(&self.resolve(directory)?)
     }
+
+    fn space(&self) -> io::Result<Space> {
+        let found = rustix::fs::statvfs(&self.root)?;
+        Ok(Space {
+            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
+            total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
+        })
+    }
 }
 
 #[derive(Debug)]
@@ -89,15 +103,41 @@ struct RealFile {
     file: File,
 }
 
+impl RealFile {
+    #[cfg(target_os = "linux")]
+    fn punch_hole(&self, offset: u64, length: u64) -> Result<(), Errno> {
+        use rustix::fs::{FallocateFlags, fallocate};
+        let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        retry_on_intr(|| fallocate(&self.file, flags, offset, length))
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn punch_hole(&self, _offset: u64, _length: u64) -> Result<(), Errno> {
+        Err(Errno::OPNOTSUPP)
+    }
+
+    /// Overwrites the start of a range with zeros, without extending the file.
+    fn zero_start(&self, offset: u64, length: u64) -> io::Result<()> {
+        let length = length.min(PUNCH_ZEROED_BYTES).min(self.length()?.saturating_sub(offset));
+        self.write_at(offset, &[0; PUNCH_ZEROED_BYTES as usize][..length as usize])
+    }
+}
+
 impl DiskFile for RealFile {
     fn read_at(&self, offset: u64, length: usize) -> io::Result<Bytes> {
-        let available = self.length()?.saturating_sub(offset);
-        if (length as u64) > available {
-            // Fail before allocating the buffer.
+        if length > UNCHECKED_READ_BYTES_MAX
+            && length as u64 > self.length()?.saturating_sub(offset)
+        {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let mut buffer = vec![0; length];
-        self.file.read_exact_at(&mut buffer, offset)?;
+        let mut buffer = Vec::with_capacity(length);
+        while buffer.len() < length {
+            let position = offset + buffer.len() as u64;
+            if retry_on_intr(|| pread(&self.file, spare_capacity(&mut buffer), position))? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        buffer.truncate(length);
         Ok(Bytes::from(buffer))
     }
 
@@ -111,6 +151,19 @@ impl DiskFile for RealFile {
 
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.file.set_len(length)
+    }
+
+    fn punch(&self, offset: u64, length: u64) -> io::Result<()> {
+        if length == 0 {
+            return Ok(());
+        }
+        match self.punch_hole(offset, length) {
+            // A hole splits an extent, for which a full file system may lack a block.
+            Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::NOSPC | Errno::DQUOT) => {
+                self.zero_start(offset, length)
+            }
+            punched => Ok(punched?),
+        }
     }
 
     fn length(&self) -> io::Result<u64> {
@@ -141,6 +194,38 @@ mod tests {
         assert_eq!(disk.create("log/b").unwrap_err().kind(), io::ErrorKind::AlreadyExists);
         disk.remove("log/b").unwrap();
         assert_eq!(disk.open("log/b").unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+
+    #[test]
+    fn a_read_beyond_the_end_fails_whatever_its_length() {
+        let file = RealFile { file: tempfile::tempfile().unwrap() };
+        file.write_at(0, b"four").unwrap();
+        assert_eq!(file.read_at(4, 0).unwrap(), "");
+        for length in [5, UNCHECKED_READ_BYTES_MAX, usize::MAX] {
+            assert_eq!(file.read_at(0, length).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        }
+    }
+
+    #[test]
+    fn a_punch_and_its_fallback_zero_the_first_page_and_keep_the_length() {
+        for punch in [RealFile::punch, RealFile::zero_start] {
+            let file = RealFile { file: tempfile::tempfile().unwrap() };
+            file.write_at(0, &[1; 4 * 4096 + 100]).unwrap();
+            for (offset, length) in [(0, 0), (4096, 8192), (4 * 4096, 4096), (9 * 4096, 4096)] {
+                punch(&file, offset, length).unwrap();
+            }
+            assert_eq!(file.length().unwrap(), 4 * 4096 + 100);
+            for (page, length, byte) in [(0, 4096, 1), (1, 4096, 0), (3, 4096, 1), (4, 100, 0)] {
+                assert_eq!(file.read_at(page * 4096, length).unwrap(), vec![byte; length]);
+            }
+        }
+    }
+
+    #[test]
+    fn the_free_space_is_a_part_of_the_whole() {
+        let directory = tempfile::tempdir().unwrap();
+        let space = RealDisk::open(directory.path()).unwrap().space().unwrap();
+        assert!(0 < space.free_bytes && space.free_bytes <= space.total_bytes, "{space:?}");
     }
 
     #[test]

@@ -16,7 +16,7 @@ mod file;
 mod state;
 mod tree;
 
-use super::{Disk, DiskFile};
+use super::{Disk, DiskFile, Space};
 use bytes::Bytes;
 use state::State;
 use std::fmt;
@@ -27,6 +27,9 @@ use tree::FileId;
 
 /// Prefix of the message of every injected error.
 const INJECTED: &str = "injected";
+
+/// The size that a disk without a capacity reports: more than any reserve.
+const UNLIMITED_BYTES: u64 = 1 << 40;
 
 /// What a power loss does to unsynced data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -130,10 +133,10 @@ impl SimDisk {
         Ok(())
     }
 
-    /// Returns the total size of all files, in bytes.
+    /// Returns the total size of all files without their punched holes, in bytes.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
-        self.lock().files.values().map(|file| file.visible.len() as u64).sum()
+        self.lock().used_bytes()
     }
 
     /// Returns the limit of the total size, if there is one.
@@ -260,6 +263,13 @@ impl Disk for SimDisk {
     fn sync_directory(&self, directory: &str) -> io::Result<()> {
         self.lock().sync_directory(directory)
     }
+
+    fn space(&self) -> io::Result<Space> {
+        let state = self.lock();
+        state.check_power()?;
+        let total_bytes = state.capacity_bytes.unwrap_or(UNLIMITED_BYTES);
+        Ok(Space { free_bytes: total_bytes.saturating_sub(state.used_bytes()), total_bytes })
+    }
 }
 
 /// An open file. It becomes invalid when the disk restarts.
@@ -306,6 +316,10 @@ impl DiskFile for SimHandle {
 
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.state()?.set_length(self.id, length)
+    }
+
+    fn punch(&self, offset: u64, length: u64) -> io::Result<()> {
+        self.state()?.punch(self.id, offset, length)
     }
 
     fn length(&self) -> io::Result<u64> {
@@ -420,6 +434,20 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert_eq!(file.length().unwrap(), 6000);
         file.write_at(0, &[4; 10]).unwrap();
+    }
+
+    #[test]
+    fn a_hole_makes_room_and_is_lost_until_it_is_synced() {
+        let disk = disk_with_unsynced_bytes(1);
+        disk.set_capacity_bytes(Some(5120));
+        let file = disk.open("d/a").unwrap();
+        file.punch(512, 1024).unwrap();
+        assert_eq!(file.read_at(511, 1026).unwrap(), [&[1][..], &[0; 1024], &[2]].concat());
+        assert_eq!(disk.space().unwrap(), Space { free_bytes: 1024, total_bytes: 5120 });
+        file.write_at(5120, &[3; 1024]).unwrap();
+        assert_eq!(file.write_at(6144, &[3]).unwrap_err().kind(), io::ErrorKind::StorageFull);
+        disk.crash(CrashPolicy::LoseAll);
+        assert_eq!((disk.contents("d/a").unwrap(), disk.used_bytes()), (vec![1; 2048], 2048));
     }
 
     #[test]

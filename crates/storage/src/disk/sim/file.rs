@@ -3,6 +3,7 @@
 use super::CrashPolicy;
 use crate::SECTOR_BYTES;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use synod_random::SplitMix64;
 
 /// After a random crash, one in this many unsynced sectors after the durable end contains garbage:
@@ -17,6 +18,8 @@ pub(super) struct SimFile {
     pub(super) durable: Vec<u8>,
     /// Sectors written since the last sync.
     dirty: BTreeSet<u64>,
+    /// Whole sectors of `visible` that were punched out, and take no space.
+    holes: BTreeSet<u64>,
 }
 
 impl SimFile {
@@ -30,13 +33,38 @@ impl SimFile {
         }
         self.visible[offset..end].copy_from_slice(bytes);
         if !bytes.is_empty() {
-            self.dirty.extend(sector_of(offset)..=sector_of(end - 1));
+            let sectors = sector_of(offset)..=sector_of(end - 1);
+            self.holes.retain(|sector| !sectors.contains(sector));
+            self.dirty.extend(sectors);
         }
+    }
+
+    /// Zeroes a range like a write, so that a power loss may keep any part of it.
+    pub(super) fn punch(&mut self, range: Range<usize>) {
+        let end = range.end.min(self.visible.len());
+        if range.start < end {
+            self.write(range.start, &vec![0; end - range.start]);
+            self.holes.extend((range.start as u64).div_ceil(SECTOR_BYTES)..sector_of(end));
+        }
+    }
+
+    pub(super) fn used_bytes(&self) -> u64 {
+        self.visible.len() as u64 - self.holes.len() as u64 * SECTOR_BYTES
+    }
+
+    /// Forgets the holes that a truncation or a power loss has undone.
+    fn check_holes(&mut self) {
+        let mut sectors = self.visible.chunks_exact(SECTOR_BYTES as usize).zip(0..);
+        self.holes.retain(|hole| {
+            let found = sectors.find(|(_, sector)| sector == hole);
+            found.is_some_and(|(bytes, _)| bytes == [0; SECTOR_BYTES as usize])
+        });
     }
 
     pub(super) fn set_length(&mut self, length: usize) {
         let old = self.visible.len();
         self.visible.resize(length, 0);
+        self.check_holes();
         if length > old {
             // The zeros count as written: the disk may still hold the old contents from before an
             // earlier truncation.
@@ -60,6 +88,7 @@ impl SimFile {
     pub(super) fn crash(&mut self, policy: CrashPolicy, random: &mut SplitMix64) {
         self.durable = self.resolve(policy, random);
         self.visible.clone_from(&self.durable);
+        self.check_holes();
         self.dirty.clear();
     }
 
@@ -138,6 +167,7 @@ impl SimFile {
     pub(super) fn cut(&mut self, length: usize) {
         self.visible.truncate(length);
         self.durable.truncate(length);
+        self.check_holes();
         self.dirty.retain(|sector| *sector * SECTOR_BYTES < length as u64);
     }
 }

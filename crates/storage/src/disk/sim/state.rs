@@ -130,10 +130,20 @@ impl State {
     /// Returns how many of the bytes fit on the disk.
     fn room_for(&self, id: FileId, offset: u64, wanted: usize) -> usize {
         let Some(capacity) = self.capacity_bytes else { return wanted };
-        let used: u64 = self.files.values().map(|file| file.visible.len() as u64).sum();
         let own = self.files.get(&id).map_or(0, |file| file.visible.len() as u64);
-        let end_max = capacity.saturating_sub(used - own).max(own);
+        let end_max = capacity.saturating_sub(self.used_bytes()).saturating_add(own);
         usize::try_from(end_max.saturating_sub(offset)).map_or(wanted, |room| room.min(wanted))
+    }
+
+    pub(super) fn used_bytes(&self) -> u64 {
+        self.files.values().map(SimFile::used_bytes).sum()
+    }
+
+    pub(super) fn punch(&mut self, id: FileId, offset: u64, length: u64) -> io::Result<()> {
+        let completion = self.operation()?;
+        let range = to_usize(offset)?..to_usize(offset.saturating_add(length))?;
+        self.file(id).punch(range);
+        completion.outcome(())
     }
 
     pub(super) fn set_length(&mut self, id: FileId, length: u64) -> io::Result<()> {
