@@ -1,0 +1,97 @@
+//! Reads chunks while the writer works.
+
+use crate::error::lacks_descriptors;
+use crate::index::Index;
+use crate::record::{Record, RecordHeader};
+use crate::segment::path_of;
+use crate::segments::Segments;
+use crate::{BLOCK_BYTES, Blocks, ChunkName, IndexEntry, ReadError, Usage};
+use std::io;
+use std::ops::{Bound, Range};
+use std::sync::Arc;
+use synod_storage::Space;
+
+/// Reads the chunks of a store. It always sees the latest synced state, and clones are cheap.
+#[derive(Clone, Debug)]
+pub struct ChunkReader {
+    pub(crate) index: Arc<Index>,
+    pub(crate) segments: Arc<Segments>,
+}
+
+impl ChunkReader {
+    /// Reads the blocks `first..first + count` of a chunk, or up to its end.
+    ///
+    /// Verifies the record's header, but **not the blocks**: the caller checks them against the
+    /// checksums that are returned. A chunk that is freed meanwhile gives [`ReadError::Missing`], or
+    /// blocks that fail their checksums. A `first` beyond the last block is [`ReadError::Damaged`].
+    pub fn read(&self, name: &ChunkName, first: u32, count: u32) -> Result<Blocks, ReadError> {
+        let record = self.index.find(name)?.ok_or(ReadError::Missing)?;
+        let end = record.block_count().min(first.saturating_add(count) as usize);
+        self.read_record(&record, first as usize..end).or_else(|error| {
+            if self.index.find(name)? != Some(record) {
+                return Err(ReadError::Missing);
+            }
+            let path = path_of(record.segment.number);
+            let reason = format!("chunk {name} in {path} at offset {}: {error}", record.offset);
+            if lacks_descriptors(&error) {
+                return Err(ReadError::Unavailable(reason));
+            }
+            Err(ReadError::Damaged(reason))
+        })
+    }
+
+    /// Looks a chunk up in the index.
+    pub fn find(&self, name: &ChunkName) -> Result<Option<IndexEntry>, ReadError> {
+        Ok(self.index.find(name)?.map(|record| record.entry))
+    }
+
+    /// Returns the first `limit` chunks within the bounds, in the order of their names.
+    pub fn list(
+        &self,
+        from: Bound<ChunkName>,
+        to: Bound<ChunkName>,
+        limit: usize,
+    ) -> Result<Vec<IndexEntry>, ReadError> {
+        Ok(self.index.list(from, to, limit)?.iter().map(|record| record.entry).collect())
+    }
+
+    /// Returns how much the store holds, without reading anything.
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        self.index.summary().usage
+    }
+
+    /// Returns what [`ChunkStore::set_bookmark`](crate::ChunkStore::set_bookmark) has stored.
+    pub fn bookmark(&self) -> Result<Option<ChunkName>, ReadError> {
+        Ok(self.index.bookmark()?)
+    }
+
+    /// Returns the size and the free space of the store's file system.
+    pub fn space(&self) -> io::Result<Space> {
+        self.segments.space()
+    }
+
+    fn read_record(&self, record: &Record, blocks: Range<usize>) -> io::Result<Blocks> {
+        if blocks.start >= record.block_count() {
+            let count = record.block_count();
+            return Err(io::Error::other(format!(
+                "it has {count} blocks, so no block {}",
+                blocks.start
+            )));
+        }
+        let start = blocks.start * BLOCK_BYTES;
+        let length = (record.entry.length as usize).min(blocks.end * BLOCK_BYTES) - start;
+        let file = self.segments.open(record.segment.number)?;
+        let (header, data) = if start == 0 {
+            let mut bytes = file.read_at(record.offset, record.header_bytes() + length)?;
+            (bytes.split_to(record.header_bytes()), bytes)
+        } else {
+            let header = file.read_at(record.offset, record.header_bytes())?;
+            (header, file.read_at(record.payload_offset() + start as u64, length)?)
+        };
+        let header = RecordHeader::decode(&header, record.segment, record.offset)
+            .filter(|header| header.record == *record)
+            .ok_or_else(|| io::Error::other("the header of its record is invalid"))?;
+        Ok(Blocks { data, checksums: header.checksums[blocks].to_vec() })
+    }
+}
