@@ -7,7 +7,7 @@
 
 use crate::records::{self, Record};
 use crate::rights::Rights;
-use crate::{Grant, Password};
+use crate::{AccessKey, Grant, MasterSecret, Password};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -73,6 +73,8 @@ pub struct Accounts {
     pub(crate) settings: Settings,
     pub(crate) users: BTreeMap<String, User>,
     pub(crate) roles: BTreeMap<String, Role>,
+    pub(crate) keys: BTreeMap<String, AccessKey>,
+    pub(crate) master_secret: Option<MasterSecret>,
     /// The rights of users, worked out when they are first needed.
     rights: BTreeMap<String, Arc<Rights>>,
 }
@@ -146,6 +148,9 @@ impl Accounts {
             }
             Record::User(name, user) => self.set_user(name, user),
             Record::Role(name, role) => self.set_role(name, role),
+            Record::Key(id, Some(key)) => drop(self.keys.insert(id, key)),
+            Record::Key(id, None) => drop(self.keys.remove(&id)),
+            Record::MasterSecret(secret) => self.master_secret = secret,
         }
         Ok(true)
     }

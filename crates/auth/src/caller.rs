@@ -15,6 +15,13 @@ pub enum Caller {
     Unknown,
     /// A user, and the version of the accounts at the login; none for a certificate.
     User(Arc<str>, Option<u64>),
+    /// A client that has signed its request with an access key.
+    Key {
+        /// The key's user.
+        user: Arc<str>,
+        /// The key's id.
+        id: Arc<str>,
+    },
 }
 
 impl Accounts {
@@ -27,6 +34,10 @@ impl Accounts {
             Caller::Node => return Ok(Arc::new(Rights::all())),
             _ if !self.settings.enabled => return Ok(Arc::new(Rights::all())),
             Caller::User(name, login) => (name, login),
+            Caller::Key { user, id } => {
+                let key = self.key(id).filter(|key| key.user == **user);
+                return key.and_then(|key| self.rights_of(&key.user)).ok_or(Denied::UnknownKey);
+            }
             Caller::Unknown => return Err(Denied::InvalidToken),
             Caller::Nobody => return Err(Denied::NoUser),
         };

@@ -4,9 +4,9 @@
 //! administrator's node decides again.
 
 use crate::accounts::{Accounts, ROOT, Role, Settings, User};
-use crate::limits::NAME_BYTES_MAX;
+use crate::limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX};
 use crate::records;
-use crate::{Grant, Password, Realm, Resource};
+use crate::{AccessKey, FilesRefusal, Grant, MasterSecret, Password, Realm, Resource};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_mvcc::{
@@ -24,7 +24,7 @@ pub enum Change {
         /// The password.
         password: Option<Password>,
     },
-    /// Delete a user.
+    /// Delete a user, and the user's access keys.
     DeleteUser {
         /// The name.
         name: String,
@@ -79,6 +79,20 @@ pub enum Change {
         /// What the right is about.
         resource: Resource,
     },
+    /// Give an access key to a user.
+    AddKey {
+        /// The user.
+        user: String,
+        /// An id of [`AccessKey::new_id`].
+        id: String,
+        /// The time, in seconds since 1970.
+        created_at: u64,
+    },
+    /// Delete an access key.
+    DeleteKey {
+        /// Its id.
+        id: String,
+    },
     /// Create the user `root` with all rights, and enable authentication. Only the first change of a cluster
     /// may be this one.
     Found {
@@ -125,6 +139,8 @@ pub enum ChangeRefusal {
     Invalid,
     /// Nodes of a release without users may still be members, and would check nothing.
     OldCluster,
+    /// A rule about access keys or rights to files.
+    Files(FilesRefusal),
 }
 
 /// Records to write; `None` deletes one.
@@ -143,7 +159,7 @@ pub struct Decision {
 impl Change {
     /// Decides on a change; `None` if there is nothing to do. `seen` is the revision that wrote the
     /// settings. `secret` signs tokens from the first change on, and again after logins were not needed for
-    /// a while.
+    /// a while. With the first access key, it becomes the [`MasterSecret`] instead.
     ///
     /// # Errors
     /// It breaks a rule.
@@ -164,12 +180,26 @@ impl Change {
         if *self != Self::Enable {
             settings.revision += 1;
         }
-        let Some(mut writes) = self.writes(accounts, &mut settings)? else { return Ok(None) };
+        let Some(mut writes) = self.writes(accounts, &mut settings, secret)? else {
+            return Ok(None);
+        };
         if self.takes_away() {
             settings.required = settings.version;
         }
         writes.push((records::settings_key(), Some(records::encode_settings(&settings))));
         Ok(Some(Decision { settings, writes, seen }))
+    }
+
+    /// Whether the change is about access keys or rights to files, which need cluster version 3.
+    #[must_use]
+    pub fn is_about_files(&self) -> bool {
+        matches!(
+            self,
+            Self::AddKey { .. }
+                | Self::DeleteKey { .. }
+                | Self::GrantRight { grant: Grant { resource: Resource::Files { .. }, .. }, .. }
+                | Self::RevokeRight { resource: Resource::Files { .. }, .. }
+        )
     }
 
     /// Whether the change withdraws a right.
@@ -178,6 +208,7 @@ impl Change {
             Self::AddUser { .. }
             | Self::GrantRole { .. }
             | Self::AddRole { .. }
+            | Self::AddKey { .. }
             | Self::Disable => false,
             // It may replace a wider right.
             Self::GrantRight { .. }
@@ -187,6 +218,7 @@ impl Change {
             | Self::RevokeRole { .. }
             | Self::DeleteRole { .. }
             | Self::RevokeRight { .. }
+            | Self::DeleteKey { .. }
             | Self::Found { .. }
             | Self::Continue { .. }
             | Self::Enable => true,
@@ -197,6 +229,7 @@ impl Change {
         &self,
         accounts: &Accounts,
         settings: &mut Settings,
+        secret: [u8; 32],
     ) -> Result<Option<Writes>, ChangeRefusal> {
         let (enabled, version) = (settings.enabled, settings.version);
         let write = match self {
@@ -213,7 +246,8 @@ impl Change {
                     return Err(ChangeRefusal::Invalid);
                 }
                 accounts.expect_user(name)?;
-                user_write(name, None)
+                let keys = accounts.keys_of(name).map(|(id, _)| key_write(id, None));
+                return Ok(Some(keys.chain([user_write(name, None)]).collect()));
             }
             Self::SetPassword { name, password } => {
                 let mut user = accounts.expect_user(name)?;
@@ -263,9 +297,7 @@ impl Change {
                 role_write(name, None)
             }
             Self::GrantRight { role: name, grant } => {
-                if !grant.resource.is_valid() {
-                    return Err(ChangeRefusal::Invalid);
-                }
+                grant.resource.check()?;
                 let mut role = accounts.expect_role(name)?;
                 let place = role.grants.binary_search_by(|it| it.resource.cmp(&grant.resource));
                 match place {
@@ -279,6 +311,13 @@ impl Change {
                 let place = role.grants.iter().position(|grant| grant.resource == *resource);
                 role.grants.remove(place.ok_or(ChangeRefusal::RightNotGranted)?);
                 role_write(name, Some(&role))
+            }
+            Self::AddKey { user, id, created_at } => {
+                return accounts.add_key(user, id, *created_at, &MasterSecret(secret)).map(Some);
+            }
+            Self::DeleteKey { id } => {
+                accounts.key(id).ok_or(ChangeRefusal::Files(FilesRefusal::KeyNotFound))?;
+                key_write(id, None)
             }
             Self::Found { password } => {
                 if accounts.settings != Settings::default() {
@@ -318,6 +357,30 @@ impl Accounts {
         Ok(User { roles, ..user.clone() })
     }
 
+    /// `drawn` becomes the master secret if there is none yet.
+    fn add_key(
+        &self,
+        user: &str,
+        id: &str,
+        created_at: u64,
+        drawn: &MasterSecret,
+    ) -> Result<Writes, ChangeRefusal> {
+        self.expect_user(user)?;
+        if !AccessKey::is_id(id) || self.key(id).is_some() {
+            return Err(ChangeRefusal::Invalid);
+        }
+        if self.keys_of(user).count() >= ACCESS_KEYS_MAX {
+            return Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys));
+        }
+        let fingerprint = self.master_secret().unwrap_or(drawn).fingerprint();
+        let key = AccessKey { user: user.to_owned(), created_at, fingerprint };
+        let mut writes = vec![key_write(id, Some(&key))];
+        if self.master_secret.is_none() {
+            writes.push((records::master_secret_key(), Some(records::encode_master_secret(drawn))));
+        }
+        Ok(writes)
+    }
+
     fn expect_role(&self, name: &str) -> Result<Role, ChangeRefusal> {
         self.roles.get(name).cloned().ok_or(ChangeRefusal::RoleNotFound)
     }
@@ -337,6 +400,10 @@ fn user_write(name: &str, user: Option<&User>) -> (Bytes, Option<Bytes>) {
 
 fn role_write(name: &str, role: Option<&Role>) -> (Bytes, Option<Bytes>) {
     (records::role_key(name), role.map(records::encode_role))
+}
+
+fn key_write(id: &str, key: Option<&AccessKey>) -> (Bytes, Option<Bytes>) {
+    (records::access_key_key(id), key.map(records::encode_access_key))
 }
 
 impl Decision {
@@ -375,7 +442,8 @@ mod tests {
 
     impl World {
         fn change(&mut self, change: Change) -> Result<(), ChangeRefusal> {
-            let decided = change.decide(&self.accounts, Revision(self.revision), [7; 32])?;
+            let drawn = [self.revision.to_le_bytes()[0]; 32];
+            let decided = change.decide(&self.accounts, Revision(self.revision), drawn)?;
             let Some(decision) = decided else { return Ok(()) };
             for (key, value) in decision.writes {
                 self.accounts.apply(&key, value).unwrap();
@@ -395,6 +463,12 @@ mod tests {
 
         fn grant(&mut self, user: &str, role: &str) {
             self.change(Change::GrantRole { user: user.into(), role: role.into() }).unwrap();
+        }
+
+        fn key(&mut self, user: &str, number: u8) -> Result<String, ChangeRefusal> {
+            let id = AccessKey::new_id(std::array::from_fn(|at| number >> at.min(7)));
+            self.change(Change::AddKey { user: user.into(), id: id.clone(), created_at: 1 })?;
+            Ok(id)
         }
 
         fn roles(&self, user: &str) -> Vec<&str> {
@@ -494,6 +568,43 @@ mod tests {
         assert_eq!(world.accounts.settings().required, 4);
         world.change(Change::DeleteUser { name: "ann".into() }).unwrap();
         assert_eq!(world.accounts.settings().required, 6);
+    }
+
+    #[test]
+    fn an_access_key_keeps_its_secret_and_ends_with_its_user() {
+        let mut world = World::default();
+        assert_eq!(world.key("ann", 1), Err(ChangeRefusal::UserNotFound));
+        world.user("root");
+        world.grant("root", "root");
+        world.user("ann");
+        let id = world.key("ann", 1).unwrap();
+        let secret = |world: &World, id| Some(world.accounts.secret_of(id)?.reveal().to_owned());
+        let first = secret(&world, &id).unwrap();
+        assert_eq!(world.key("root", 1), Err(ChangeRefusal::Invalid), "the id is taken");
+        let other = world.key("root", 2).unwrap();
+        for change in [Change::Enable, Change::Disable, Change::Enable] {
+            world.change(change).unwrap();
+        }
+        assert_eq!(secret(&world, &id).unwrap(), first);
+        assert_ne!(secret(&world, &other).unwrap(), first);
+        world.change(Change::DeleteUser { name: "ann".into() }).unwrap();
+        world.user("ann");
+        assert_eq!(secret(&world, &id), None);
+        assert_eq!(world.accounts.keys().map(|(id, _)| id).collect::<Vec<_>>(), [other]);
+    }
+
+    #[test]
+    fn deleting_an_access_key_makes_room_and_is_required_of_every_group() {
+        let mut world = World::default();
+        world.user("ann");
+        let numbers = 0..u8::try_from(ACCESS_KEYS_MAX).unwrap();
+        let ids: Vec<_> = numbers.map(|number| world.key("ann", number).unwrap()).collect();
+        assert_eq!(world.key("ann", 255), Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys)));
+        let delete = || Change::DeleteKey { id: ids[0].clone() };
+        world.change(delete()).unwrap();
+        assert_eq!(world.accounts.settings().required, world.accounts.settings().version);
+        assert_eq!(world.change(delete()), Err(ChangeRefusal::Files(FilesRefusal::KeyNotFound)));
+        world.key("ann", 255).unwrap();
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //!
 //! [`Accounts`] is what group 0 holds. [`Change`] is what an administrator may do to it, and becomes a
 //! command to group 0. [`Rights`] decide on the commands and reads of one user. [`Password`] verifies
-//! logins, and a [`TokenKey`] signs the tokens that clients send instead of a password.
+//! logins, and a [`TokenKey`] signs the tokens that clients send instead of a password. S3's clients sign
+//! their requests with an [`AccessKey`].
 //!
 //! A role has grants, and each names a part of one protocol's names. A further protocol adds a variant
 //! to [`Resource`], with its encoding in `records.rs`.
@@ -10,14 +11,17 @@
 //! # Invariants
 //! - Whether a user may do something depends on [`Accounts`] alone, so every node decides alike.
 //! - No secret is in an error or in `Debug` output.
-//! - A user who was deleted and created again has neither the old roles nor the old tokens.
+//! - A user who was deleted and created again has none of the old roles, tokens and access keys.
+//! - A right to keys gives none to files, and the reverse.
 //!
 //! # Tests
 //! Unit tests are beside each module. `crates/etcd/tests/` compares the whole with a real etcd.
 
+mod access_key;
 mod accounts;
 mod caller;
 mod change;
+mod files;
 mod limits;
 mod login;
 mod password;
@@ -27,10 +31,12 @@ mod rights;
 mod token;
 mod transfer;
 
+pub use access_key::{AccessKey, KeySecret, MasterSecret};
 pub use accounts::{Accounts, ROOT, Role, Settings, User};
 pub use caller::Caller;
 pub use change::{Change, ChangeRefusal, Decision};
-pub use limits::{NAME_BYTES_MAX, PASSWORD_BYTES_MAX};
+pub use files::{ALL_BUCKETS, FileNeed, FilesRefusal};
+pub use limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX, PASSWORD_BYTES_MAX};
 pub use login::{Known, KnownLogins, LoginKey};
 pub use password::{HashCost, Password, Salts};
 pub use realm::Realm;

@@ -1,5 +1,7 @@
 //! The limits of users, roles and logins.
 
+use std::ops::RangeInclusive;
+
 /// The longest name of a user or a role, in bytes. Longer than any that people or programs choose, and
 /// short enough for a key in group 0.
 pub const NAME_BYTES_MAX: usize = 1024;
@@ -11,3 +13,13 @@ pub const PASSWORD_BYTES_MAX: usize = 72;
 /// How many logins a node remembers. One takes 100 bytes. Without an entry, the next login of that user costs
 /// some milliseconds.
 pub(crate) const LOGINS_KNOWN_MAX: usize = 100_000;
+
+/// How many access keys a user may have: enough for one per program and for rotation. One transaction deletes
+/// them all with their user.
+pub const ACCESS_KEYS_MAX: usize = 32;
+
+/// The length of a bucket's name, as in S3.
+pub(crate) const BUCKET_BYTES: RangeInclusive<usize> = 3..=63;
+
+/// The longest prefix in a right to files: that of the longest name of an object in S3.
+pub(crate) const PREFIX_BYTES_MAX: usize = 1024;

@@ -1,10 +1,10 @@
 //! The records of users, roles and settings in group 0. `docs/format/accounts.md` has the byte tables.
 //!
-//! Cluster version 1 has none of them. A record of a later release is an error, which stops the node: it
-//! would otherwise decide by half of what is written.
+//! Cluster version 1 has none of them, and version 2 none about files. A record of a later release is an error, which
+//! stops the node: it would otherwise decide by half of what is written.
 
 use crate::accounts::{Role, Settings, User};
-use crate::{Grant, Password, Permission, Resource};
+use crate::{AccessKey, Grant, MasterSecret, Password, Permission, Resource};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -14,17 +14,22 @@ pub const ACCOUNTS_PREFIX: &str = "auth/";
 const SETTINGS: &str = "auth/settings";
 const USERS: &str = "auth/user/";
 const ROLES: &str = "auth/role/";
+const ACCESS_KEYS: &str = "auth/key/";
+const MASTER_SECRET: &str = "auth/master-secret";
 
 /// The first byte of every record.
 const FORM: u8 = 1;
 
 const KEYS: u8 = 1;
+const FILES: u8 = 2;
 
 /// A record that was written; `None` if it was deleted.
 pub(crate) enum Record {
     Settings(Settings),
     User(String, Option<User>),
     Role(String, Option<Role>),
+    Key(String, Option<AccessKey>),
+    MasterSecret(Option<MasterSecret>),
 }
 
 /// The key of the settings, which every change writes.
@@ -39,6 +44,14 @@ pub(crate) fn user_key(name: &str) -> Bytes {
 
 pub(crate) fn role_key(name: &str) -> Bytes {
     Bytes::from(format!("{ROLES}{name}"))
+}
+
+pub(crate) fn access_key_key(id: &str) -> Bytes {
+    Bytes::from(format!("{ACCESS_KEYS}{id}"))
+}
+
+pub(crate) fn master_secret_key() -> Bytes {
+    Bytes::from_static(MASTER_SECRET.as_bytes())
 }
 
 /// Reads a write to group 0; `None` if it is about something else.
@@ -62,6 +75,10 @@ pub(crate) fn read(key: &[u8], value: Option<Bytes>) -> Result<Option<Record>, D
         Record::User(name.to_owned(), fields.map(decode_user).transpose()?)
     } else if let Some(name) = key.strip_prefix(ROLES) {
         Record::Role(name.to_owned(), fields.map(decode_role).transpose()?)
+    } else if let Some(id) = key.strip_prefix(ACCESS_KEYS) {
+        Record::Key(id.to_owned(), fields.map(decode_access_key).transpose()?)
+    } else if key == MASTER_SECRET {
+        Record::MasterSecret(fields.map(decode_master_secret).transpose()?)
     } else {
         return Err(unknown());
     }))
@@ -116,8 +133,10 @@ pub(crate) fn encode_role(role: &Role) -> Bytes {
     let mut out = Writer::new();
     out.u8(FORM).varint(role.since).varint(role.grants.len() as u64);
     for Grant { resource, permission } in &role.grants {
-        let Resource::Keys { key, range_end } = resource;
-        out.u8(KEYS).bytes(key).bytes(range_end);
+        match resource {
+            Resource::Keys { key, range_end } => out.u8(KEYS).bytes(key).bytes(range_end),
+            Resource::Files { bucket, prefix } => out.u8(FILES).string(bucket).string(prefix),
+        };
         out.u8(match permission {
             Permission::Read => 1,
             Permission::Write => 2,
@@ -133,6 +152,7 @@ fn decode_role(mut fields: Reader) -> Result<Role, DecodeError> {
     for _ in 0..fields.count("rights of a role")? {
         let resource = match fields.u8()? {
             KEYS => Resource::Keys { key: fields.bytes()?, range_end: fields.bytes()? },
+            FILES => Resource::Files { bucket: fields.string()?, prefix: fields.string()? },
             other => return Err(DecodeError::UnknownTag("resource", other.into())),
         };
         let permission = match fields.u8()? {
@@ -145,6 +165,31 @@ fn decode_role(mut fields: Reader) -> Result<Role, DecodeError> {
     }
     fields.finish()?;
     Ok(Role { since, grants })
+}
+
+pub(crate) fn encode_access_key(key: &AccessKey) -> Bytes {
+    let mut out = Writer::new();
+    out.u8(FORM).string(&key.user).varint(key.created_at).raw(&key.fingerprint);
+    out.into_bytes()
+}
+
+fn decode_access_key(mut fields: Reader) -> Result<AccessKey, DecodeError> {
+    let (user, created_at) = (fields.string()?, fields.varint()?);
+    let fingerprint = read_array(&mut fields)?;
+    fields.finish()?;
+    Ok(AccessKey { user, created_at, fingerprint })
+}
+
+pub(crate) fn encode_master_secret(secret: &MasterSecret) -> Bytes {
+    let mut out = Writer::new();
+    out.u8(FORM).raw(&secret.0);
+    out.into_bytes()
+}
+
+fn decode_master_secret(mut fields: Reader) -> Result<MasterSecret, DecodeError> {
+    let secret = MasterSecret(read_array(&mut fields)?);
+    fields.finish()?;
+    Ok(secret)
 }
 
 pub(crate) fn read_array<const N: usize>(fields: &mut Reader) -> Result<[u8; N], DecodeError> {
@@ -181,9 +226,27 @@ mod tests {
         assert_eq!(decode_user(Reader::new(encode_user(&user).slice(1..))), Ok(user));
     }
 
+    #[test]
+    fn records_about_files_keep_their_format() {
+        let fields = |encoded: Bytes| Reader::new(encoded.slice(1..));
+        let resource = Resource::Files { bucket: "abc".into(), prefix: "p/".into() };
+        let role =
+            Role { since: 9, grants: vec![Grant { resource, permission: Permission::Read }] };
+        assert_eq!(encode_role(&role), b"\x01\x09\x01\x02\x03abc\x02p/\x01".as_slice());
+        assert_eq!(decode_role(fields(encode_role(&role))), Ok(role));
+        let key = AccessKey { user: "ann".into(), created_at: 300, fingerprint: *b"12345678" };
+        assert_eq!(access_key_key("SY"), "auth/key/SY");
+        assert_eq!(encode_access_key(&key), b"\x01\x03ann\xac\x0212345678".as_slice());
+        assert_eq!(decode_access_key(fields(encode_access_key(&key))), Ok(key));
+        let secret = MasterSecret([7; 32]);
+        assert_eq!(master_secret_key(), "auth/master-secret");
+        assert_eq!(encode_master_secret(&secret), [&[1][..], &[7; 32]].concat());
+        assert_eq!(decode_master_secret(fields(encode_master_secret(&secret))), Ok(secret));
+    }
+
     proptest! {
         #[test]
-        fn arbitrary_bytes_never_panic(value: Vec<u8>, key in "auth/(settings|user/a|role/b|other)") {
+        fn arbitrary_bytes_never_panic(value: Vec<u8>, key in "auth/(settings|user/a|role/b|key/c|master-secret|other)") {
             let value = [&[FORM][..], &value].concat();
             let _ = read(key.as_bytes(), Some(Bytes::from(value)));
         }

@@ -1,5 +1,7 @@
 //! What a user may do, and the decision on a command.
 
+use crate::ChangeRefusal;
+use crate::files::{self, FileNeed, FileRights};
 use bytes::Bytes;
 use std::fmt;
 use std::sync::Arc;
@@ -17,11 +19,11 @@ pub enum Permission {
 }
 
 impl Permission {
-    fn reads(self) -> bool {
+    pub(crate) fn reads(self) -> bool {
         self != Self::Write
     }
 
-    fn writes(self) -> bool {
+    pub(crate) fn writes(self) -> bool {
         self != Self::Read
     }
 }
@@ -37,25 +39,37 @@ pub enum Resource {
         /// The first key behind them.
         range_end: Bytes,
     },
+    /// The objects of a bucket whose names begin with a prefix.
+    Files {
+        /// The bucket, or [`ALL_BUCKETS`](crate::ALL_BUCKETS).
+        bucket: String,
+        /// Empty for the whole bucket.
+        prefix: String,
+    },
 }
 
 impl Resource {
-    /// Whether there can be such a resource.
-    #[must_use]
-    pub fn is_valid(&self) -> bool {
-        let Self::Keys { key, range_end } = self;
-        !key.is_empty() && (range_end.is_empty() || key < range_end || range_end == &[0][..])
+    /// Refuses a resource that cannot exist.
+    pub(crate) fn check(&self) -> Result<(), ChangeRefusal> {
+        match self {
+            Self::Keys { key, range_end } => {
+                let has_keys = range_end.is_empty() || key < range_end || range_end == &[0][..];
+                if has_keys && !key.is_empty() { Ok(()) } else { Err(ChangeRefusal::Invalid) }
+            }
+            Self::Files { bucket, prefix } => {
+                files::check_grant(bucket, prefix).map_err(ChangeRefusal::Files)
+            }
+        }
     }
+}
 
-    fn keys(&self) -> KeyRange {
-        let Self::Keys { key, range_end } = self;
-        let end = match range_end.as_ref() {
-            [] => RangeEnd::Single,
-            [0] => RangeEnd::Unbounded,
-            _ => RangeEnd::Before(range_end.clone()),
-        };
-        KeyRange { start: key.clone(), end }
-    }
+fn key_range(key: &Bytes, range_end: &Bytes) -> KeyRange {
+    let end = match range_end.as_ref() {
+        [] => RangeEnd::Single,
+        [0] => RangeEnd::Unbounded,
+        _ => RangeEnd::Before(range_end.clone()),
+    };
+    KeyRange { start: key.clone(), end }
 }
 
 /// A right that a role gives.
@@ -82,6 +96,10 @@ pub enum Denied {
     NotEnabled,
     /// A login at a node that only verifies tokens of another issuer.
     VerifiesOnly,
+    /// There is no such access key, or it was deleted.
+    UnknownKey,
+    /// The request was not signed with the secret of its access key.
+    WrongSignature,
 }
 
 impl fmt::Display for Denied {
@@ -93,6 +111,8 @@ impl fmt::Display for Denied {
             Self::WrongLogin => "wrong user or password",
             Self::NotEnabled => "authentication is not enabled",
             Self::VerifiesOnly => "this node only verifies tokens",
+            Self::UnknownKey => "unknown access key",
+            Self::WrongSignature => "wrong signature",
         })
     }
 }
@@ -108,62 +128,68 @@ pub enum Need {
     Read(KeyRange),
     /// The right to write these keys.
     Write(KeyRange),
+    /// A right to files.
+    Files(FileNeed),
 }
 
 /// The rights of one user.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rights {
     /// `None` if the user may do everything.
-    keys: Option<KeyRights>,
+    granted: Option<Granted>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct KeyRights {
+struct Granted {
     readable: Arc<KeySet>,
     writable: KeySet,
+    files: FileRights,
 }
 
 impl Rights {
     /// Those of the role `root`.
     #[must_use]
     pub const fn all() -> Self {
-        Self { keys: None }
+        Self { granted: None }
     }
 
     pub(crate) fn of<'a>(grants: impl Iterator<Item = &'a Grant>) -> Self {
         let (mut readable, mut writable) = (Vec::new(), Vec::new());
+        let mut files = FileRights::default();
         for Grant { resource, permission } in grants {
-            if permission.reads() {
-                readable.push(resource.keys());
-            }
-            if permission.writes() {
-                writable.push(resource.keys());
+            match resource {
+                Resource::Keys { key, range_end } => {
+                    readable.extend(permission.reads().then(|| key_range(key, range_end)));
+                    writable.extend(permission.writes().then(|| key_range(key, range_end)));
+                }
+                Resource::Files { bucket, prefix } => files.add(bucket, prefix, *permission),
             }
         }
-        let readable = Arc::new(readable.iter().collect());
-        Self { keys: Some(KeyRights { readable, writable: writable.iter().collect() }) }
+        let (readable, writable) = (Arc::new(readable.iter().collect()), writable.iter().collect());
+        Self { granted: Some(Granted { readable, writable, files }) }
     }
 
     /// Whether the user may do everything.
     #[must_use]
     pub const fn is_root(&self) -> bool {
-        self.keys.is_none()
+        self.granted.is_none()
     }
 
     /// The keys that the user may read; `None` for all.
     #[must_use]
     pub fn readable(&self) -> Option<&Arc<KeySet>> {
-        self.keys.as_ref().map(|keys| &keys.readable)
+        self.granted.as_ref().map(|granted| &granted.readable)
     }
 
     /// Whether the user has what is needed.
     #[must_use]
     pub fn meet(&self, need: &Need) -> bool {
-        self.keys.as_ref().is_none_or(|keys| match need {
+        self.granted.as_ref().is_none_or(|granted| match need {
             Need::Login => true,
             Need::Root => false,
-            Need::Read(range) => keys.readable.contains(range),
-            Need::Write(range) => keys.writable.contains(range),
+            Need::Read(range) => granted.readable.contains(range),
+            Need::Write(range) => granted.writable.contains(range),
+            Need::Files(need) => granted.files.meet(need),
         })
     }
 
@@ -176,12 +202,14 @@ impl Rights {
         command: &Command,
         attached: &dyn Fn(LeaseId) -> Result<Vec<Bytes>, E>,
     ) -> Result<(), E> {
-        let Some(keys) = &self.keys else { return Ok(()) };
+        let Some(granted) = &self.granted else { return Ok(()) };
         command.each_use(&mut |used| {
             let permitted = match used {
-                KeyUse::Read(range) => keys.readable.contains(range),
-                KeyUse::Write(range) => keys.writable.contains(range),
-                KeyUse::Attach(lease) | KeyUse::End(lease) => keys.may_write_all(attached(lease)?),
+                KeyUse::Read(range) => granted.readable.contains(range),
+                KeyUse::Write(range) => granted.writable.contains(range),
+                KeyUse::Attach(lease) | KeyUse::End(lease) => {
+                    granted.may_write_all(attached(lease)?)
+                }
                 KeyUse::Compact => false,
             };
             if permitted { Ok(()) } else { Err(Denied::NotPermitted.into()) }
@@ -191,11 +219,11 @@ impl Rights {
     /// Whether the user may write all of these keys.
     #[must_use]
     pub fn may_write_all(&self, written: Vec<Bytes>) -> bool {
-        self.keys.as_ref().is_none_or(|keys| keys.may_write_all(written))
+        self.granted.as_ref().is_none_or(|granted| granted.may_write_all(written))
     }
 }
 
-impl KeyRights {
+impl Granted {
     fn may_write_all(&self, written: Vec<Bytes>) -> bool {
         written.into_iter().all(|key| self.writable.contains(&KeyRange::single(key)))
     }
@@ -246,6 +274,18 @@ mod tests {
     }
 
     #[test]
+    fn a_right_to_keys_gives_none_to_files_and_the_reverse() {
+        let resource = Resource::Files { bucket: "*".into(), prefix: String::new() };
+        let files = Rights::of([Grant { resource, permission: Permission::ReadWrite }].iter());
+        let keys = Rights::of([grant("\0", "\0", Permission::ReadWrite)].iter());
+        let file = Need::Files(FileNeed::Read { bucket: "photos".into(), key: "a".into() });
+        let key = Need::Read(KeyRange::single(Bytes::from_static(b"a")));
+        assert!(files.meet(&file) && !files.meet(&key));
+        assert!(keys.meet(&key) && !keys.meet(&file));
+        assert!(Rights::all().meet(&file));
+    }
+
+    #[test]
     fn ranges_are_valid_as_in_etcd() {
         for (key, end, valid) in [
             ("a", "", true),
@@ -256,7 +296,7 @@ mod tests {
             ("", "", false),
         ] {
             let resource = grant(key, end, Permission::Read).resource;
-            assert_eq!(resource.is_valid(), valid, "{resource:?}");
+            assert_eq!(resource.check().is_ok(), valid, "{resource:?}");
         }
     }
 }

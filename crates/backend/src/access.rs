@@ -20,6 +20,7 @@ use crate::{AccessControl, Backend, Context, Failure, Refused};
 use request::Request;
 use std::sync::Arc;
 use synod_auth::{Caller, Denied};
+use synod_consensus::GroupId;
 
 /// The cluster as one caller may use it. The calls are those of [`Backend`] and
 /// [`Administration`](crate::Administration).
@@ -42,6 +43,12 @@ impl Access {
         self.access_control.as_node(self.context.clone())
     }
 
+    /// The same caller and request in another group.
+    #[must_use]
+    pub fn in_group(&self, group: GroupId) -> Self {
+        Self { context: Context::new(group), ..self.clone() }
+    }
+
     fn backend(&self) -> &dyn Backend {
         &*self.access_control.0.backend
     }
@@ -50,7 +57,7 @@ impl Access {
     #[must_use]
     pub fn user(&self) -> Option<&str> {
         match &self.caller {
-            Caller::User(name, _) => Some(name),
+            Caller::User(name, _) | Caller::Key { user: name, .. } => Some(name),
             Caller::Node | Caller::Nobody | Caller::Unknown => None,
         }
     }

@@ -4,6 +4,7 @@
 //! the calls of a [`Backend`] and refuses those that the user has no right to. So no protocol can forget a check.
 
 use crate::access::{Access, denied};
+use crate::confirmations::Confirmations;
 use crate::limits::RIGHTS_TIMEOUT;
 use crate::lines::Crowded;
 use crate::logins::Logins;
@@ -14,7 +15,6 @@ use crate::{
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::{SystemTime, UNIX_EPOCH};
 use synod_auth::{Caller, Denied, HashCost, Settings};
 use tokio::time::{Instant, timeout};
@@ -41,8 +41,7 @@ pub(crate) struct Shared {
     hash_cost: HashCost,
     audit: Audit,
     pub(crate) started: Instant,
-    /// When the rights were last known to be current, in milliseconds since `started`.
-    pub(crate) confirmed_ms: AtomicU64,
+    pub(crate) confirmations: Confirmations,
 }
 
 impl fmt::Debug for AccessControl {
@@ -83,7 +82,7 @@ impl AccessControl {
             hash_cost: options.hash_cost,
             audit,
             started: Instant::now(),
-            confirmed_ms: AtomicU64::new(0),
+            confirmations: Confirmations::default(),
         }))
     }
 
@@ -198,6 +197,9 @@ impl AccessControl {
     }
 
     pub(crate) async fn reach(&self, version: u64) -> Result<(), Failure> {
+        if self.0.accounts.version() >= version {
+            return Ok(());
+        }
         let reached = timeout(RIGHTS_TIMEOUT, self.0.accounts.reach(version)).await;
         reached.map_err(|_| Failure::Refused(Refused::OldRights))
     }

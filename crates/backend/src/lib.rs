@@ -17,12 +17,14 @@
 
 mod access;
 mod access_control;
+mod access_keys;
 mod accounts;
 mod administration;
 mod alarms;
 mod audit;
 mod backups;
 mod broadcasts;
+mod confirmations;
 mod context;
 mod data;
 mod events;

@@ -212,7 +212,7 @@ impl pb::auth_server::Auth for Auth {
             Some(if role == ROOT {
                 vec![everything()]
             } else {
-                found.grants.iter().map(convert::permission).collect()
+                found.grants.iter().filter_map(convert::permission).collect()
             })
         });
         let perm: Option<Vec<authpb::Permission>> = perm.await.map_err(failure)?;

@@ -10,6 +10,7 @@ mod texts;
 pub use table::Error;
 pub use texts::*;
 
+use synod_auth::ChangeRefusal;
 use synod_backend::{Failure, Refused};
 use synod_mvcc::{Fatal, ReadError, Refusal};
 use synod_port::grpc::status;
@@ -29,6 +30,7 @@ pub fn failure(failure: Failure) -> Status {
         Failure::Refused(Refused::Alarm(reason)) => alarm_refused(reason),
         Failure::Refused(Refused::Plan(reason)) => plan_refused(reason),
         Failure::Refused(Refused::Broadcast(reason)) => broadcast_refused(reason),
+        Failure::Refused(Refused::Accounts(ChangeRefusal::Files(reason))) => files_refused(reason),
         Failure::Refused(reason) => Error::from(reason).into(),
         Failure::Unknown(reason) => Error::from(reason).into(),
         Failure::Fatal(reason) => {

@@ -9,11 +9,11 @@ use crate::{
     Status,
 };
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use synod_auth::{Accounts, Caller, Change, Denied, Need};
 use synod_consensus::StoreId;
 use synod_mvcc::{
     Applied, Command, IntentOwner, KeySet, LeaseId, LeaseTime, Reader, Refusal, Renewals,
+    RightsCheck,
 };
 use tokio::sync::watch;
 
@@ -29,8 +29,29 @@ impl Access {
         if self.needs_newest_leases(command) {
             self.linearize().await?;
         }
+        self.propose_checked(command, || self.check(command)).await
+    }
+
+    /// Proposes a command whose keys are Synod's own records: the caller must have `needs`, instead of rights to those
+    /// keys. etcd's alarms do not apply.
+    ///
+    /// # Errors
+    /// Those of [`Backend::propose`], and [`Denied`].
+    pub async fn propose_needing(
+        &self,
+        needs: &[Need],
+        command: &Command,
+    ) -> Result<Applied, Failure> {
+        self.propose_checked(command, || self.meets_all(needs).map_err(denied)).await
+    }
+
+    async fn propose_checked(
+        &self,
+        command: &Command,
+        check: impl Fn() -> Result<RightsCheck, Failure>,
+    ) -> Result<Applied, Failure> {
         loop {
-            let check = self.decide(|| self.check(command)).await?;
+            let check = self.decide(&check).await?;
             let context = self.context.checked(check);
             let applied = self.backend().propose(&context, command).await?;
             if matches!(applied.result, Err(Refusal::NotPermitted)) {
@@ -51,7 +72,7 @@ impl Access {
         let began = self.access_control.now_ms();
         self.backend().linearize(&self.context).await?;
         // What was withdrawn before is required by the group, and the reader shows that.
-        self.access_control.0.confirmed_ms.fetch_max(began, Ordering::Relaxed);
+        self.access_control.0.confirmations.record(self.context.group(), began);
         Ok(())
     }
 

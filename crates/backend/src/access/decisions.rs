@@ -1,12 +1,9 @@
 //! Decides what a caller may do, by this node's copy of the rights and alarms.
 
 use super::{Access, denied};
-use crate::limits::RIGHTS_CONFIRMED_FOR;
 use crate::{Failure, Refused, Unknown};
 use bytes::Bytes;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 use synod_auth::{Caller, Denied, Need, Rights};
 use synod_mvcc::{Command, KeyRange, KeyUse, LeaseId, ReadError, Reader, RightsCheck};
 
@@ -69,8 +66,40 @@ impl Access {
 
     /// Decides by the rights that this node knows.
     pub(super) fn meets(&self, need: &Need) -> Result<(), Denied> {
-        let is_met = self.authority()?.rights.is_none_or(|rights| rights.meet(need));
-        if is_met { Ok(()) } else { Err(Denied::NotPermitted) }
+        self.meets_all(std::slice::from_ref(need)).map(|_| ())
+    }
+
+    /// The same for several needs. Returns how a command with these needs counts as checked.
+    pub(super) fn meets_all(&self, needs: &[Need]) -> Result<RightsCheck, Denied> {
+        let Authority { rights, check } = self.authority()?;
+        let is_met = rights.is_none_or(|rights| needs.iter().all(|need| rights.meet(need)));
+        if is_met { Ok(check) } else { Err(Denied::NotPermitted) }
+    }
+
+    /// Whether the caller has what is needed, by the rights that this node knows. Logs nothing.
+    #[must_use]
+    pub fn allows(&self, need: &Need) -> bool {
+        self.meets(need).is_ok()
+    }
+
+    /// Refuses a caller who lacks any of `needs`, by rights at least as new as the group's local state requires. So
+    /// call it after [`Access::linearize`], and after reading what the caller will get.
+    ///
+    /// It is cheap enough for every chunk of a transfer, and the request does not [depend on](Access::depend_on)
+    /// `needs` afterwards. It asks other nodes only before a refusal, and once in
+    /// [`RIGHTS_CONFIRMED_FOR`](crate::RIGHTS_CONFIRMED_FOR).
+    ///
+    /// # Errors
+    /// [`Denied`], or the node cannot find out what is allowed.
+    pub async fn require_all(&self, needs: &[Need]) -> Result<(), Failure> {
+        if self.caller == Caller::Node {
+            return Ok(());
+        }
+        if self.needs_confirmation() {
+            self.linearize().await?;
+        }
+        self.reach_rights().await?;
+        self.decide(|| self.meets_all(needs).map(|_| ()).map_err(denied)).await
     }
 
     /// Refuses a caller who lacks something now, and makes the request depend on it.
@@ -160,9 +189,9 @@ impl Access {
         // If authentication was never enabled, there is nothing to confirm.
         let never_enabled = self.access_control.0.accounts.open_check() == Some(RightsCheck::at(0));
         let is_checked = self.caller != Caller::Node && !never_enabled;
-        let confirmed =
-            Duration::from_millis(self.access_control.0.confirmed_ms.load(Ordering::Relaxed));
-        is_checked && self.access_control.0.started.elapsed() > confirmed + RIGHTS_CONFIRMED_FOR
+        let shared = &self.access_control.0;
+        is_checked
+            && shared.confirmations.has_expired(self.context.group(), shared.started.elapsed())
     }
 
     /// Makes sure that the next decision knows every change of rights that returned before this call.

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+mod files;
+
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::{Caller, Change, Denied, Grant, HashCost, Password, Permission, Resource};

@@ -25,18 +25,19 @@ pub(crate) fn grant(permission: authpb::Permission) -> Grant {
     Grant { resource, permission: allowed }
 }
 
-pub(crate) fn permission(grant: &Grant) -> authpb::Permission {
-    let Resource::Keys { key, range_end } = &grant.resource;
+/// Converts a right; `None` if it is not about keys, which are all that etcd knows.
+pub(crate) fn permission(grant: &Grant) -> Option<authpb::Permission> {
+    let Resource::Keys { key, range_end } = &grant.resource else { return None };
     let perm_type = match grant.permission {
         Permission::Read => Type::Read,
         Permission::Write => Type::Write,
         Permission::ReadWrite => Type::Readwrite,
     };
-    authpb::Permission {
+    Some(authpb::Permission {
         perm_type: perm_type.into(),
         key: key.clone(),
         range_end: range_end.clone(),
-    }
+    })
 }
 
 /// The password of a bcrypt hash, in base64 as between the members of etcd. Nobody can log in with anything
@@ -69,7 +70,7 @@ pub(crate) fn to_etcd(accounts: &Accounts) -> file::Accounts {
     };
     let role = |(name, role): (&str, &synod_auth::Role)| authpb::Role {
         name: name.to_owned().into(),
-        key_permission: role.grants.iter().map(permission).collect(),
+        key_permission: role.grants.iter().filter_map(permission).collect(),
     };
     file::Accounts {
         enabled: settings.enabled,

@@ -412,7 +412,7 @@ impl From<Denied> for Error {
             Denied::NoUser => Self::UserEmpty,
             Denied::InvalidToken => Self::InvalidAuthToken,
             Denied::NotPermitted => Self::PermissionDenied,
-            Denied::WrongLogin => Self::AuthFailed,
+            Denied::WrongLogin | Denied::UnknownKey | Denied::WrongSignature => Self::AuthFailed,
             Denied::NotEnabled => Self::AuthNotEnabled,
             Denied::VerifiesOnly => Self::VerifyOnly,
         }
@@ -433,7 +433,8 @@ impl From<ChangeRefusal> for Error {
             ChangeRefusal::RoleNotFound => Self::RoleNotFound,
             ChangeRefusal::RoleNotGranted => Self::RoleNotGranted,
             ChangeRefusal::RightNotGranted => Self::PermissionNotGranted,
-            ChangeRefusal::Invalid => Self::InvalidAuthMgmt,
+            // `failure` has a text for each reason of the latter.
+            ChangeRefusal::Invalid | ChangeRefusal::Files(_) => Self::InvalidAuthMgmt,
             ChangeRefusal::OldCluster => Self::UsersNeedUpgrade,
         }
     }

@@ -4,6 +4,7 @@ use super::{Error, status};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
+use synod_auth::FilesRefusal;
 use synod_backend::{AlarmRefusal, BroadcastRefusal, KeySpaceRefusal, PlanRefusal};
 use tonic::{Code, Status};
 
@@ -39,6 +40,19 @@ pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
         | KeySpaceRefusal::Unavailable
         | KeySpaceRefusal::OldHosts
         | KeySpaceRefusal::OldCluster => Code::FailedPrecondition,
+    };
+    status(code, &format!("synod: {reason}"), true)
+}
+
+/// The access keys or the rights to files cannot be changed so.
+#[must_use]
+pub fn files_refused(reason: FilesRefusal) -> Status {
+    let code = match reason {
+        FilesRefusal::InvalidBucket | FilesRefusal::PrefixTooLong => Code::InvalidArgument,
+        FilesRefusal::KeyNotFound => Code::NotFound,
+        FilesRefusal::OldCluster | FilesRefusal::KeySpace | FilesRefusal::TooManyKeys => {
+            Code::FailedPrecondition
+        }
     };
     status(code, &format!("synod: {reason}"), true)
 }

@@ -5,7 +5,7 @@ use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
 use std::sync::Arc;
-use synod_auth::{Caller, Change, ChangeRefusal, Realm, settings_key};
+use synod_auth::{Caller, Change, ChangeRefusal, FilesRefusal, Realm, settings_key};
 use synod_backend::{Backend, Context, Failure, Refused, Unknown, draw};
 use synod_consensus::GroupId;
 use synod_host::read_key;
@@ -59,6 +59,7 @@ impl NodeHandle {
                 let accounts = copy.accounts.read();
                 let denied = |reason| Failure::Refused(Refused::Denied(reason));
                 accounts.require_root(&caller).map_err(denied)?;
+                self.check_files(&change, copy.realm).map_err(refused)?;
                 change.decide(&accounts, seen, draw()?).map_err(refused)?
             };
             let Some(decision) = decided else {
@@ -75,11 +76,23 @@ impl NodeHandle {
             // Another change came first, and may have made this one invalid.
         };
         if required > 0 {
-            let group = if copy.realm == Realm::Cluster { GroupId::DEFAULT } else { group };
             // The change is recorded: whatever fails here, the group's leader completes it.
             let unknown = |_| Failure::Unknown(Unknown::Timeout);
-            self.require_in(group, required).await.map_err(unknown)?;
+            self.require_in_realm(copy.realm, required).await.map_err(unknown)?;
         }
         self.reach_accounts(&copy, changed_at).await
+    }
+
+    /// Refuses access keys and rights to files where there are no files.
+    fn check_files(&self, change: &Change, realm: Realm) -> Result<(), ChangeRefusal> {
+        if !change.is_about_files() {
+            Ok(())
+        } else if realm != Realm::Cluster {
+            Err(ChangeRefusal::Files(FilesRefusal::KeySpace))
+        } else if self.cluster_version() < ClusterVersion::V3 {
+            Err(ChangeRefusal::Files(FilesRefusal::OldCluster))
+        } else {
+            Ok(())
+        }
     }
 }

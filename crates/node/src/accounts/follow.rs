@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_backend::{SharedAccounts, SharedAlarms};
+use synod_catalog::Service;
 use synod_consensus::GroupId;
 use synod_host::{BOOTSTRAP_GROUPS, StopReason};
 use synod_mvcc::{
@@ -61,6 +62,11 @@ impl Realms {
         let mut key_spaces = self.lock();
         if let Some(known) = key_spaces.get(&group) {
             return Ok(Arc::clone(known));
+        }
+        for service in Service::ALL {
+            if service.group(meta).map_err(|error| error.to_string())? == Some(group) {
+                return Ok(Arc::clone(&self.cluster));
+            }
         }
         let copy = Arc::new(AccountsCopy::load(Realm::KeySpace(group), meta)?);
         key_spaces.insert(group, Arc::clone(&copy));

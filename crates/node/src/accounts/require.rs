@@ -1,17 +1,61 @@
 //! Makes groups require the rights of a version, so that commands checked with older ones are refused.
 
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::{MEMBERS_STEP_INTERVAL, RIGHTS_CHECK_INTERVAL};
-use synod_auth::{Caller, Change};
-use synod_backend::{Backend, Context, Failure};
+use crate::members::unreadable;
+use synod_auth::{Caller, Change, Realm};
+use synod_backend::{Backend, Context, Failure, Refused, Unknown};
+use synod_catalog::{GroupState, Service};
 use synod_consensus::GroupId;
 use synod_mvcc::Command;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 impl NodeHandle {
+    /// Completes once every group that `realm` counts for requires this version or a newer one.
+    pub(super) async fn require_in_realm(&self, realm: Realm, version: u64) -> Result<(), Failure> {
+        if let Realm::KeySpace(group) = realm {
+            return self.require_in(group, version).await;
+        }
+        self.require_in(GroupId::DEFAULT, version).await?;
+        let services = self.require_in_services(version);
+        let required = timeout(self.host().config().request_timeout, services).await;
+        required.unwrap_or(Err(Failure::Unknown(Unknown::Timeout)))
+    }
+
+    /// A service that begins later has no client yet, and its nodes learn of the change before they learn of it.
+    async fn require_in_services(&self, version: u64) -> Result<(), Failure> {
+        let meta = Context::new(GroupId::META);
+        self.linearize(&meta).await?;
+        for service in Service::ALL {
+            let Some(group) = service.group(&self.reader(&meta)?).map_err(unreadable)? else {
+                continue;
+            };
+            let runs = self.group_record(group)?.is_some_and(|it| it.state == GroupState::Running);
+            if !runs || !self.requires_rights(Realm::Cluster, group) {
+                continue;
+            }
+            loop {
+                match self.require_in(group, version).await {
+                    // This node is about to host the group.
+                    Err(Failure::Refused(Refused::UnknownGroup)) => {}
+                    required => break required?,
+                }
+                sleep(MEMBERS_STEP_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Before version 3, the group of a service has no clients, and older releases do not know whose rights it requires.
+    fn requires_rights(&self, realm: Realm, group: GroupId) -> bool {
+        let is_service = realm == Realm::Cluster && group >= GroupId::FIRST_CREATED;
+        !is_service || self.cluster_version() >= ClusterVersion::V3
+    }
+
     /// Completes once `group` requires this version or a newer one.
-    pub(crate) async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
+    async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
         let command = Command::RequireRights { version };
         self.propose(&Context::new(group), &command).await.map(|_| ())
     }
@@ -51,7 +95,7 @@ pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
             sleep(MEMBERS_STEP_INTERVAL).await;
             continue;
         }
-        if known >= required {
+        if known >= required || !node.requires_rights(copy.realm, group) {
             // After a start, the group may learn only later what it requires.
             let pause = node.host().clock().until_check(RIGHTS_CHECK_INTERVAL);
             let _ = timeout(pause, accounts.reach(seen + 1)).await;

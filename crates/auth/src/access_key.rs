@@ -1,0 +1,147 @@
+//! The access keys with which S3's clients sign requests.
+//!
+//! Verifying a signature needs the key's secret itself, so a hash would not do. A key's secret is therefore derived
+//! from its id and the cluster's [`MasterSecret`], and no record of a key holds it.
+
+use crate::accounts::Accounts;
+use ring::hmac;
+use std::fmt;
+
+/// Every id begins with this, which tells it from the ids of other stores.
+const ID_PREFIX: &str = "SY";
+/// The alphabet of base32 (RFC 4648), which has no digit that looks like a letter.
+const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+/// With the prefix, an id has 20 characters, like those of AWS.
+const ID_RANDOM_CHARACTERS: usize = 18;
+/// In hexadecimal, a secret has 40 characters, like those of AWS.
+const SECRET_BYTES: usize = 20;
+
+/// An access key, without its id.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AccessKey {
+    /// The user whose rights it has.
+    pub user: String,
+    /// When it was created, in seconds since 1970.
+    pub created_at: u64,
+    /// Identifies the [`MasterSecret`], so that a restore notices a wrong one.
+    pub(crate) fingerprint: [u8; 8],
+}
+
+impl AccessKey {
+    /// The id for these random bytes.
+    #[must_use]
+    pub fn new_id(random: [u8; ID_RANDOM_CHARACTERS]) -> String {
+        let character = |byte| char::from(ID_ALPHABET[usize::from(byte) % ID_ALPHABET.len()]);
+        ID_PREFIX.chars().chain(random.map(character)).collect()
+    }
+
+    /// Whether [`Self::new_id`] can return this text.
+    #[must_use]
+    pub fn is_id(text: &str) -> bool {
+        text.strip_prefix(ID_PREFIX).is_some_and(|rest| {
+            rest.len() == ID_RANDOM_CHARACTERS && rest.bytes().all(|it| ID_ALPHABET.contains(&it))
+        })
+    }
+}
+
+/// The secret from which those of all access keys of a cluster are derived.
+#[derive(Clone, PartialEq, Eq)]
+pub struct MasterSecret(pub [u8; 32]);
+
+impl fmt::Debug for MasterSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("MasterSecret(..)")
+    }
+}
+
+impl MasterSecret {
+    fn derive<const N: usize>(&self, text: &str) -> [u8; N] {
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), text.as_bytes());
+        *tag.as_ref().first_chunk().expect("no caller asks for more than 32 bytes")
+    }
+
+    /// No id is in lower case, so this reveals no key's secret.
+    pub(crate) fn fingerprint(&self) -> [u8; 8] {
+        self.derive("fingerprint")
+    }
+}
+
+/// The secret of one access key.
+pub struct KeySecret(String);
+
+impl KeySecret {
+    /// The secret as clients know it.
+    #[must_use]
+    pub fn reveal(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for KeySecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("KeySecret(..)")
+    }
+}
+
+impl Accounts {
+    /// An access key.
+    #[must_use]
+    pub fn key(&self, id: &str) -> Option<&AccessKey> {
+        self.keys.get(id)
+    }
+
+    /// All access keys, in the order of their ids.
+    pub fn keys(&self) -> impl Iterator<Item = (&str, &AccessKey)> {
+        self.keys.iter().map(|(id, key)| (id.as_str(), key))
+    }
+
+    /// The access keys of one user.
+    pub fn keys_of(&self, user: &str) -> impl Iterator<Item = (&str, &AccessKey)> {
+        self.keys().filter(move |(_, key)| key.user == user)
+    }
+
+    /// The secret of an access key; `None` if there is no such key.
+    #[must_use]
+    pub fn secret_of(&self, id: &str) -> Option<KeySecret> {
+        let master = self.master_secret.as_ref().filter(|_| self.keys.contains_key(id))?;
+        let secret = master.derive::<SECRET_BYTES>(id);
+        let digits = secret.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+        Some(KeySecret(digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()))
+    }
+
+    /// The secret behind all access keys; `None` until the first one is created.
+    #[must_use]
+    pub fn master_secret(&self) -> Option<&MasterSecret> {
+        self.master_secret.as_ref()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_has_twenty_letters_and_digits() {
+        let id = AccessKey::new_id(std::array::from_fn(|at| u8::try_from(at * 15).unwrap()));
+        assert_eq!(id, "SYAP6N4L2JYHWFUDSBQ7");
+        assert!(AccessKey::is_id(&id));
+        for other in ["", "SY", &id[1..], &id.to_lowercase(), &format!("{id}A")] {
+            assert!(!AccessKey::is_id(other), "{other}");
+        }
+    }
+
+    /// Stored keys stop working if this changes. The value is from Python's `hmac`.
+    #[test]
+    fn a_secret_is_the_hmac_of_the_id_and_is_never_printed() {
+        let (id, master) = (AccessKey::new_id([0; 18]), MasterSecret([7; 32]));
+        let key = AccessKey { user: "ann".into(), created_at: 0, fingerprint: [0; 8] };
+        let mut accounts = Accounts::default();
+        accounts.master_secret = Some(master);
+        assert!(accounts.secret_of(&id).is_none());
+        accounts.keys.insert(id.clone(), key);
+        let secret = accounts.secret_of(&id).unwrap();
+        assert_eq!(secret.reveal(), "49109537034d547aa10604ba6b70e0469d43d9ac");
+        let printed = format!("{secret:?} {accounts:?}");
+        assert!(!printed.contains(secret.reveal()) && !printed.contains("7, 7"), "{printed}");
+    }
+}
