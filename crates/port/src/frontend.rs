@@ -6,7 +6,7 @@ use crate::peer::Peer;
 use crate::shutdown::ShutdownSignal;
 use synod_backend::{Access, AccessControl, Context, Credentials};
 use synod_consensus::GroupId;
-use tonic::codegen::http::HeaderMap;
+use tonic::codegen::http::{Extensions, HeaderMap};
 
 /// A node's side towards the clients of one key space. Clones share logins and counters.
 #[derive(Clone, Debug)]
@@ -21,6 +21,8 @@ pub struct Frontend {
     pub origins: Origins,
     /// Tells the ports to stop.
     pub closing: ShutdownSignal,
+    /// The services beside the key space, such as files, which protocols find by type. Empty on the ports of teams.
+    pub extensions: Extensions,
 }
 
 impl Frontend {
@@ -34,6 +36,7 @@ impl Frontend {
             metrics: Metrics::default(),
             origins: Origins::default(),
             closing,
+            extensions: Extensions::new(),
         }
     }
 
