@@ -34,6 +34,9 @@ pub enum ClusterVersion {
     /// - Peers must speak version 3 of the peer protocol, which keeps older releases out.
     /// - Bootstrap records that name the backup which a cluster was restored from.
     /// - Key spaces that are restored into the running cluster (`key_spaces/restore.rs`).
+    /// - Files: their keys in the group of `Service::Files`, and their chunks, which travel over `Service::CHUNKS`.
+    /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
+    /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
     V3 = 3,
 }
 

@@ -96,6 +96,10 @@ impl NodeHandle {
                 shared.set_quota(record.quota_bytes);
             }
         }
+        // Deleting a file writes a key, so a quota would refuse that, too. The reserve of the chunks protects the disk.
+        if let Some(files) = self.files_group()?.and_then(|it| self.host().status().group(it)) {
+            files.set_quota(Some(u64::MAX));
+        }
         Ok(())
     }
 

@@ -108,3 +108,7 @@ pub const EXPORT_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The key spaces that a node restores at a time. Each takes a thread, and the memory of an engine.
 pub const RESTORES_MAX: usize = 4;
+
+/// How much history the group of files keeps, whatever the operator has set for key spaces. Only writers that resolve an
+/// unknown outcome and stores that follow changes read it, and they lag by seconds.
+pub const FILES_HISTORY: Duration = Duration::from_secs(3600);

@@ -98,6 +98,11 @@ impl NodeHandle {
         GroupRecord::read(&self.host().status().meta().reader(), group).map_err(unreadable)
     }
 
+    /// The group with the metadata of files, if this node knows of one.
+    pub(crate) fn files_group(&self) -> Result<Option<GroupId>, Failure> {
+        Service::Files.group(&self.host().status().meta().reader()).map_err(unreadable)
+    }
+
     /// The members that vote in groups with these replicas, and those of them that can be reached. Members without a vote in
     /// the groups that are everywhere may have one in others.
     pub(crate) fn voters(

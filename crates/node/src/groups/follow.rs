@@ -5,7 +5,7 @@ use crate::accounts::{follow_accounts, require_rights};
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
-use crate::limits::{MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
+use crate::limits::{FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
 use crate::members::reconcile;
 use std::collections::BTreeMap;
 use synod_auth::Realm;
@@ -88,12 +88,26 @@ fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) 
             Err(failure) => stop_signal.send(StopReason::State(failure.to_string())),
         }
         tasks.spawn(stop_signal.guard("rights", require_rights(node.clone(), group)));
-        if let Some(retention) = retention {
-            let compacting = compact_automatically(node.host().clone(), group, retention);
-            tasks.spawn(stop_signal.guard("automatic compaction", compacting));
-        }
+        let compacting = compact_history(node.clone(), group, retention);
+        tasks.spawn(stop_signal.guard("automatic compaction", compacting));
     }
     tasks
+}
+
+/// Compacts the history of a group: that of files always, that of the others as `configured`.
+async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Retention>) {
+    let mut changed = node.host().status().meta().revision_changed();
+    // After a restart, group 0 may have yet to apply the entry that created the group.
+    while group >= GroupId::FIRST_CREATED && !matches!(node.group_record(group), Ok(Some(_))) {
+        if changed.changed().await.is_err() {
+            return;
+        }
+    }
+    let is_files = node.files_group() == Ok(Some(group));
+    let retention = if is_files { Some(Retention::Period(FILES_HISTORY)) } else { configured };
+    if let Some(retention) = retention {
+        compact_automatically(node.host().clone(), group, retention).await;
+    }
 }
 
 impl NodeHandle {

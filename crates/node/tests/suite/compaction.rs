@@ -2,12 +2,13 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::{GROUP, TestEnv, get, put, put_command, until_done, with_timeout};
+use crate::common::{GROUP, TestEnv, get, put, put_command, until, until_done, with_timeout};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use synod_backend::{Backend, Context, Failure, Refused};
-use synod_consensus::Protocol;
+use synod_catalog::Service;
+use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{Command, Retention, Revision};
 use synod_node::Node;
 
@@ -73,4 +74,29 @@ async fn history_is_compacted_automatically_on_every_node() {
         .await;
         assert_eq!(get(node, "key").await.as_deref(), Some("new"), "{name}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_settings_for_key_spaces_do_not_apply_to_files() {
+    let env = TestEnv::new(&["a"], Protocol::Raft);
+    let nodes = env
+        .start_all(|config| {
+            config.quota_bytes = Some(64 << 10);
+            config.auto_compaction = Some(Retention::Period(Duration::from_millis(100)));
+        })
+        .await;
+    let a = nodes["a"].handle();
+    let group = || Service::Files.group(&a.reader(&Context::new(GroupId::META)).unwrap()).unwrap();
+    until(|| group().is_some()).await;
+    let files = Context::new(group().unwrap());
+    let large = put_command("key", &"x".repeat(64 << 10));
+    for _ in 0..4 {
+        until_done(|| a.propose(&files, &large)).await;
+    }
+    // Two compactions of the key space show that more than its period has passed.
+    for value in ["one", "two"] {
+        let last = put(&nodes["a"], "key", value).await.revision;
+        until(|| a.reader(&CONTEXT).unwrap().compact_revision() >= last).await;
+    }
+    assert!(a.reader(&files).unwrap().compact_revision() <= Revision(0));
 }
