@@ -3,7 +3,7 @@
 use crate::accept::Accepted;
 use crate::administration::Administration;
 use crate::frontend::Frontend;
-use crate::metrics::protocols::{OpenConnection, ProtocolCounters};
+use crate::metrics::protocols::{OpenConnection, Outcome, ProtocolCounters};
 use crate::shutdown::ShutdownSignal;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ impl Requests {
         let administration = Administration::begin(&access, &self.audit);
         let running = self.connection.begin(name);
         let result = work(access).await;
-        running.end(result.as_ref().err());
+        running.end(result.as_ref().err().map_or(Outcome::Done, Outcome::from));
         let error = result.as_ref().err().map(Failure::to_string);
         administration.answered(error.as_deref()).await;
         result

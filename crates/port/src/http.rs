@@ -13,6 +13,9 @@ mod http1;
 mod http2;
 mod keepalive;
 pub(crate) mod panics;
+mod transfers;
+
+pub use transfers::serve_transfers;
 
 use crate::accept::{Accepted, Serve, accept};
 use crate::client_port::ClientPort;

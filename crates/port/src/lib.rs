@@ -2,12 +2,13 @@
 //! log, metrics and health.
 //!
 //! A [`ClientPort`] is a listening socket with its TLS and its share of the file descriptors. A [`Frontend`] is what the ports
-//! of one key space share. A protocol builds on one of three levels:
+//! of one key space share. A protocol builds on one of four levels:
 //!
 //! | the protocol | uses |
 //! |---|---|
 //! | has requests on a byte stream | [`PerConnection`], which gives it a [`Client`] for each connection |
 //! | is HTTP or gRPC | [`http::serve`], with [`Pages`] and the layers of [`grpc`] |
+//! | is HTTP with large bodies | [`http::serve_transfers`], with [`ProtocolCounters`] |
 //! | keeps sessions beyond connections, or answers before the node has started | [`ClientPort::accept`] |
 //!
 //! The binary starts every protocol that has ports of its own through [`Protocol`].
@@ -47,6 +48,7 @@ pub use descriptors::DescriptorLimit;
 pub use dialect::Dialect;
 pub use frontend::Frontend;
 pub use metrics::Metrics;
+pub use metrics::protocols::{Outcome, ProtocolCounters, RunningRequest};
 pub use origins::Origins;
 pub use pages::{PAGES, Pages};
 pub use peer::Peer;

@@ -79,3 +79,14 @@ pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// tasks could add to it. A client that does not read costs this much memory beside what HTTP/2
 /// holds for it.
 pub(crate) const WRITE_BUFFER_BYTES_MAX: usize = 32 << 10;
+
+/// How long a client of large bodies may accept no byte of a response. A download holds memory that others may wait for.
+pub(crate) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long the server discards what a client of large bodies still sends, before it closes the socket. Some clients read a
+/// response only after they have sent the whole request.
+pub(crate) const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The size limit of the read buffer and of the write queue of such a client, and so of a request's head, in bytes. A system
+/// call for this much costs little beside its copy, and a hundred transfers hold 25 MiB.
+pub(crate) const TRANSFER_BUFFER_BYTES_MAX: usize = 128 << 10;

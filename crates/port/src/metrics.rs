@@ -43,7 +43,8 @@ struct Counters {
 
 impl Metrics {
     /// Adds the counters of a protocol to the page.
-    pub(crate) fn add_protocol(&self, name: &'static str) -> Arc<ProtocolCounters> {
+    #[must_use]
+    pub fn add_protocol(&self, name: &'static str) -> Arc<ProtocolCounters> {
         self.shared.protocols.add(name)
     }
 

@@ -3,7 +3,8 @@
 use crate::client::Client;
 use crate::client_port::ClientPort;
 use crate::frontend::Frontend;
-use futures::future::{BoxFuture, select_all};
+use crate::shutdown::ShutdownSignal;
+use futures::future::{BoxFuture, FutureExt, join_all, select_all};
 use std::fmt::Debug;
 use std::io;
 use std::sync::Arc;
@@ -37,15 +38,21 @@ impl Protocol for PerConnection {
                 let closing = frontend.closing.clone().signal();
                 port.accept(name, move |it| serve(Client::new(it, &frontend, &counters)), closing)
             };
-            let accepting = select_all(ports.into_iter().map(accept));
-            Box::pin(async move {
-                let ((), _, others) = accepting.await;
-                // A port that ends by itself ends the protocol, and with it the node.
-                if frontend.closing.is_given() {
-                    futures::future::join_all(others).await;
-                }
-                Ok(())
-            })
+            let accepting = ports.into_iter().map(accept).collect();
+            Box::pin(until_one_ends(accepting, frontend.closing).map(Ok))
         })
     }
+}
+
+/// Runs the ports of a protocol. One that ends by itself ends the protocol, and with it the node.
+pub(crate) fn until_one_ends(
+    ports: Vec<BoxFuture<'static, ()>>,
+    closing: ShutdownSignal,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let ((), _, others) = select_all(ports).await;
+        if closing.is_given() {
+            join_all(others).await;
+        }
+    })
 }

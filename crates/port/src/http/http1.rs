@@ -3,14 +3,17 @@
 use super::Services;
 use super::connection::Connection;
 use super::head_timer::HeadTimer;
+use super::keepalive::Activity;
 use super::panics::{Panicked, contain, response_to_panic};
 use crate::limits::{HTTP1_HEAD_TIMEOUT, HTTP1_IDLE_TIMEOUT};
+use crate::peer::Peer;
 use crate::shutdown::ShutdownSignal;
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use std::pin::pin;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::body::Body;
 use tonic::codegen::http::Request;
 use tower::ServiceExt;
@@ -23,7 +26,27 @@ pub(super) async fn serve(
     closing: ShutdownSignal,
     keep_alive: bool,
 ) -> Result<(), hyper::Error> {
-    let peer = connection.peer();
+    let (peer, mut http) = (connection.peer(), builder(connection.activity()));
+    http.keep_alive(keep_alive);
+    run(&http, connection, peer, services, closing).await
+}
+
+/// Settings with the time limits for a connection that has this `activity`.
+pub(super) fn builder(activity: Activity) -> Builder {
+    let mut http = Builder::new();
+    http.header_read_timeout(HTTP1_IDLE_TIMEOUT);
+    http.timer(HeadTimer::new(activity, HTTP1_HEAD_TIMEOUT));
+    http
+}
+
+/// Like [`serve`], for any stream and settings.
+pub(super) async fn run(
+    http: &Builder,
+    connection: impl AsyncRead + AsyncWrite + Unpin,
+    peer: Peer,
+    services: Services,
+    closing: ShutdownSignal,
+) -> Result<(), hyper::Error> {
     let answer = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
         let services = services.clone();
@@ -33,9 +56,6 @@ pub(super) async fn serve(
             answer.unwrap_or_else(|Panicked| Ok(response_to_panic(false)))
         }
     });
-    let mut http = Builder::new();
-    http.keep_alive(keep_alive).header_read_timeout(HTTP1_IDLE_TIMEOUT);
-    http.timer(HeadTimer::new(connection.activity(), HTTP1_HEAD_TIMEOUT));
     let serving = http.serve_connection(TokioIo::new(connection), answer);
     let mut serving = pin!(serving);
     tokio::select! {

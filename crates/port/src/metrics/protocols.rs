@@ -1,4 +1,4 @@
-//! Counters of the connections and requests of [`PerConnection`](crate::PerConnection) protocols.
+//! Counters of the connections and requests of protocols that have ports of their own.
 
 use super::durations::Durations;
 use super::text::Text;
@@ -9,7 +9,27 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use synod_backend::Failure;
 
-/// The values of the label `outcome`.
+/// How a request ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    /// It was carried out.
+    Done,
+    /// It was certainly not carried out.
+    Refused,
+    /// It may have been carried out.
+    Unknown,
+}
+
+impl From<&Failure> for Outcome {
+    fn from(failure: &Failure) -> Self {
+        match failure {
+            Failure::Refused(_) => Self::Refused,
+            Failure::Unknown(_) | Failure::Fatal(_) => Self::Unknown,
+        }
+    }
+}
+
+/// The values of the label `outcome`, in the order of [`Outcome`].
 const OUTCOMES: [&str; 3] = ["done", "refused", "unknown"];
 
 /// The counters of all such protocols that a member serves.
@@ -18,7 +38,7 @@ pub(super) struct Protocols(Mutex<Vec<Arc<ProtocolCounters>>>);
 
 /// The counters of one protocol.
 #[derive(Debug, Default)]
-pub(crate) struct ProtocolCounters {
+pub struct ProtocolCounters {
     name: &'static str,
     connections: AtomicU64,
     /// The names are in the protocol's code, so clients cannot add any.
@@ -36,10 +56,11 @@ struct RequestCounters {
 pub(crate) struct OpenConnection(Arc<ProtocolCounters>);
 
 /// A request that is counted when it is dropped: as unknown, unless it has ended.
-pub(crate) struct RunningRequest {
+#[derive(Debug)]
+pub struct RunningRequest {
     counters: Arc<RequestCounters>,
     since: Instant,
-    outcome: usize,
+    outcome: Outcome,
 }
 
 impl Protocols {
@@ -80,6 +101,16 @@ impl Protocols {
 }
 
 impl ProtocolCounters {
+    /// Begins to count a request under its name.
+    pub fn begin(&self, request: &'static str) -> RunningRequest {
+        let counters = Arc::clone(lock(&self.requests).entry(request).or_default());
+        RunningRequest { counters, since: Instant::now(), outcome: Outcome::Unknown }
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        self.name
+    }
+
     pub(crate) fn connect(self: &Arc<Self>) -> OpenConnection {
         add(&self.connections, 1);
         OpenConnection(Arc::clone(self))
@@ -92,8 +123,7 @@ impl OpenConnection {
     }
 
     pub(crate) fn begin(&self, request: &'static str) -> RunningRequest {
-        let counters = Arc::clone(lock(&self.0.requests).entry(request).or_default());
-        RunningRequest { counters, since: Instant::now(), outcome: OUTCOMES.len() - 1 }
+        self.0.begin(request)
     }
 }
 
@@ -104,18 +134,15 @@ impl Drop for OpenConnection {
 }
 
 impl RunningRequest {
-    pub(crate) fn end(mut self, failure: Option<&Failure>) {
-        self.outcome = match failure {
-            None => 0,
-            Some(Failure::Refused(_)) => 1,
-            Some(Failure::Unknown(_) | Failure::Fatal(_)) => 2,
-        };
+    /// Counts the request with its outcome.
+    pub fn end(mut self, outcome: Outcome) {
+        self.outcome = outcome;
     }
 }
 
 impl Drop for RunningRequest {
     fn drop(&mut self) {
-        add(&self.counters.outcomes[self.outcome], 1);
+        add(&self.counters.outcomes[self.outcome as usize], 1);
         self.counters.durations.add(self.since.elapsed());
     }
 }
