@@ -65,7 +65,8 @@ impl ChunkStore {
     }
 
     /// Frees chunks durably, and ignores unknown names. Costs one flush of the index, and one sync of
-    /// each segment that had some of them.
+    /// each segment that had some of them. If a segment cannot be opened for lack of file descriptors,
+    /// its chunks are gone, but keep their space until the next call or start.
     pub fn free(&mut self, names: &[ChunkName]) -> Result<(), StoreError> {
         self.change(|store| store.free_chunks(names))
     }

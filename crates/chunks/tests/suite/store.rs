@@ -93,8 +93,7 @@ fn closing_keeps_the_chunks_and_the_bookmark() {
     store.append(&chunk(1, 10)).unwrap();
     store.set_bookmark(Some(name(7))).unwrap();
     store.close().unwrap();
-    machine.disk.crash(CrashPolicy::LoseAll);
-    machine.index.crash();
+    machine.lose_power(CrashPolicy::LoseAll);
     let mut store = machine.open().unwrap();
     assert_holds(&store, &[chunk(1, 10)]);
     assert_eq!(store.reader().bookmark(), Ok(Some(name(7))));

@@ -1,13 +1,14 @@
 //! Chunks for tests, and a simulated machine with a store.
 
+use crate::probe::{Probe, ProbedDisk, ProbedEngine};
 use std::ops::Bound::Unbounded;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
 use synod_chunks::{
     Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, NAME_BYTES, ReadError,
     StoreError, StoreOptions, Usage,
 };
 use synod_random::SplitMix64;
-use synod_storage::{MemoryEngine, SimDisk};
+use synod_storage::{CrashPolicy, MemoryEngine, SimDisk};
 
 pub(crate) const PAGE: u64 = 4096;
 
@@ -63,11 +64,11 @@ pub(crate) fn assert_holds(store: &ChunkStore, expected: &[Chunk]) {
 }
 
 /// A simulated disk and an index.
-#[derive(Clone)]
 pub(crate) struct Machine {
     pub(crate) disk: SimDisk,
     pub(crate) index: MemoryEngine,
     pub(crate) options: StoreOptions,
+    probe: Arc<Mutex<Probe>>,
 }
 
 impl Machine {
@@ -75,17 +76,37 @@ impl Machine {
     pub(crate) fn new(seed: u64, pages: u64) -> Self {
         let segment_bytes = (1 + pages) * PAGE;
         let options = StoreOptions { segment_bytes, salt: Some(0x5a17_5a17), fault: None };
-        Self { disk: SimDisk::new(seed), index: MemoryEngine::new(), options }
+        Self {
+            disk: SimDisk::new(seed),
+            index: MemoryEngine::new(),
+            options,
+            probe: Arc::default(),
+        }
     }
 
     pub(crate) fn open(&self) -> Result<ChunkStore, StoreError> {
-        let (disk, index) = (Arc::new(self.disk.clone()), Arc::new(self.index.clone()));
-        ChunkStore::open(disk, index, self.options.clone())
+        let disk = ProbedDisk { disk: self.disk.clone(), probe: Arc::clone(&self.probe) };
+        let index = ProbedEngine { engine: self.index.clone(), disk: self.disk.clone() };
+        ChunkStore::open(Arc::new(disk), Arc::new(index), self.options.clone())
+    }
+
+    pub(crate) fn probe(&self) -> MutexGuard<'_, Probe> {
+        self.probe.lock().unwrap()
+    }
+
+    pub(crate) fn lose_power(&self, policy: CrashPolicy) {
+        self.disk.crash(policy);
+        self.index.crash();
     }
 
     /// Returns a copy of the machine that has lost its index.
     pub(crate) fn without_index(&self) -> Self {
-        Self { disk: self.disk.fork(), index: MemoryEngine::new(), options: self.options.clone() }
+        Self {
+            disk: self.disk.fork(),
+            index: MemoryEngine::new(),
+            options: self.options.clone(),
+            probe: Arc::default(),
+        }
     }
 
     pub(crate) fn segments(&self) -> Vec<String> {
