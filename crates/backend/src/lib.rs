@@ -62,7 +62,7 @@ pub use key_spaces::{
     KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,
 };
 pub use limits::RIGHTS_CONFIRMED_FOR;
-pub use members::{Member, MemberChange, MemberRefusal};
+pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};

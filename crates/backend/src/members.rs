@@ -1,5 +1,7 @@
 //! The cluster's members, and changes of them.
 
+use std::fmt;
+
 /// A member of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Member {
@@ -71,4 +73,38 @@ pub enum MemberRefusal {
     NotInSync,
     /// The cluster's version is too old: members may run a release whose members cannot change.
     OldCluster,
+    /// The other members do not have all of the member's chunks of files yet.
+    HandOver(HandOverRefusal),
+}
+
+/// Why a member with chunks of files cannot be removed yet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum HandOverRefusal {
+    /// It does not know yet what the others lack.
+    Comparing,
+    /// Too few others have this many of its chunks.
+    Unconfirmed(u64),
+    /// It became unreachable while the request waited.
+    Interrupted,
+}
+
+impl HandOverRefusal {
+    /// Begins the text of a refusal that passes by itself, so that clients can recognize it.
+    pub const IN_PROGRESS: &str = "the member is handing its files over";
+}
+
+impl fmt::Display for HandOverRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match self {
+            Self::Comparing => "it is still comparing its chunks with theirs".to_owned(),
+            Self::Unconfirmed(chunks) => format!("they still lack {chunks} of its chunks"),
+            Self::Interrupted => {
+                return f.write_str(
+                    "the member became unreachable while it handed its files over: start it, and \
+                     repeat the command. Repeating it now removes the member with its copies",
+                );
+            }
+        };
+        write!(f, "{} to the others, and {state}; repeat the command", Self::IN_PROGRESS)
+    }
 }

@@ -3,7 +3,10 @@
 //! # Invariants
 //! - A member writes its [`StoreNote`] before it accepts its first chunk. One without a note has nothing to hand over.
 //! - A member accepts no chunk while its note has a [`HandOver`].
+//! - A member that can be reached is removed only if it has no note, or has handed everything over according to the rows and
+//!   members of the moment of its removal.
 
+use crate::SlotTable;
 use crate::record::{read_stores, write_stores};
 use crate::records::{PutIfUnchanged, damaged};
 use bytes::Bytes;
@@ -122,6 +125,84 @@ pub fn stay(store: StoreId, seen: Revision) -> Command {
     PutIfUnchanged::default().only_if_unchanged(same, seen).and_delete(leaving_key(store)).command()
 }
 
+/// Whether each of `members` has fetched the chunks of its rows in `table`, or has no chunks.
+///
+/// # Errors
+/// A note is damaged, or the state cannot be read.
+pub fn have_fetched(
+    meta: &Reader,
+    table: &SlotTable,
+    members: &BTreeSet<StoreId>,
+) -> Result<bool, ReadError> {
+    for store in members {
+        let note = StoreNote::read(meta, *store)?;
+        if note.is_some_and(|(note, _)| note.fetched_rows < table.newest_version()) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Whether a member may be removed, as far as its chunks are concerned.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Leaving {
+    /// It may, by this change, which holds only while its note and the slot table stay as they are. The caller adds the same
+    /// condition for the members.
+    Allowed(PutIfUnchanged),
+    /// It has not compared its chunks according to the present rows and members yet.
+    Comparing,
+    /// Too few others have confirmed this many of its chunks.
+    Unconfirmed(u64),
+}
+
+impl Leaving {
+    /// Decides as of `meta`, a state of group 0, in which `members` are those with a name.
+    ///
+    /// # Errors
+    /// A record is damaged, or the state cannot be read.
+    pub fn of(
+        meta: &Reader,
+        store: StoreId,
+        members: &BTreeSet<StoreId>,
+    ) -> Result<Self, ReadError> {
+        let same_note = |written| {
+            let change = forget_store(PutIfUnchanged::default(), store);
+            change.only_if_unchanged(KeyRange::single(StoreNote::key(store)), written)
+        };
+        let Some((note, written)) = StoreNote::read(meta, store)? else {
+            return Ok(Self::Allowed(same_note(Revision(0))));
+        };
+        let rows = SlotTable::read(meta)?.map_or(Revision(0), |table| table.newest_version());
+        Ok(match note.hand_over.filter(|it| it.rows == rows && it.members == *members) {
+            None => Self::Comparing,
+            Some(HandOver { unconfirmed: 0, .. }) => {
+                Self::Allowed(same_note(written).only_if_unchanged(SlotTable::pages(), rows))
+            }
+            Some(HandOver { unconfirmed, .. }) => Self::Unconfirmed(unconfirmed),
+        })
+    }
+}
+
+/// The keys of a member's note and of the request that it leave, which its removal deletes.
+#[must_use]
+pub fn store_keys(store: StoreId) -> [Bytes; 2] {
+    [StoreNote::key(store), leaving_key(store)]
+}
+
+/// Adds the deletion of [`store_keys`] to the removal of a member.
+#[must_use]
+pub fn forget_store(removal: PutIfUnchanged, store: StoreId) -> PutIfUnchanged {
+    store_keys(store).into_iter().fold(removal, PutIfUnchanged::and_delete)
+}
+
+/// Whether any member has ever accepted a chunk, and was not removed since.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn has_store_notes(meta: &Reader) -> Result<bool, ReadError> {
+    Ok(!meta.range(&Range::of(KeyRange::prefix(NOTES)))?.keys.is_empty())
+}
+
 fn find(meta: &Reader, key: Bytes) -> Result<Option<KeyValue>, ReadError> {
     Ok(meta.range(&Range::of(KeyRange::single(key)))?.keys.pop())
 }
@@ -129,6 +210,7 @@ fn find(meta: &Reader, key: Bytes) -> Result<Option<KeyValue>, ReadError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::GroupRecords;
     use crate::records::tests::{Meta, members};
 
     const STORE: StoreId = StoreId(2);
@@ -153,6 +235,96 @@ mod tests {
         meta.apply(&ask_to_leave(STORE));
         assert!(!meta.apply(&stay(STORE, seen)));
         assert!(meta.apply(&stay(STORE, seen.next())));
+        assert_eq!(asked_to_leave(&meta.reader(), STORE), Ok(None));
+    }
+
+    fn table(meta: &Meta) -> SlotTable {
+        SlotTable::read(&meta.reader()).unwrap().unwrap()
+    }
+
+    /// Three members, and their table.
+    fn cluster() -> Meta {
+        let mut meta = Meta::new();
+        assert!(meta.apply(&SlotTable::create(&GroupRecords::default(), &members(3), 64).unwrap()));
+        meta
+    }
+
+    fn move_rows(meta: &mut Meta) {
+        assert!(
+            meta.apply(&table(meta).next_moves(&GroupRecords::default(), &members(4)).unwrap())
+        );
+    }
+
+    /// Writes a note that is up to date.
+    fn note(meta: &mut Meta, unconfirmed: Option<u64>) {
+        let rows = table(meta).newest_version();
+        let hand_over =
+            unconfirmed.map(|unconfirmed| HandOver { unconfirmed, rows, members: members(3) });
+        let seen = meta.reader().revision();
+        assert!(meta.apply(&StoreNote { fetched_rows: rows, hand_over }.write(STORE, seen)));
+    }
+
+    fn leaving(meta: &Meta, count: u64) -> Leaving {
+        Leaving::of(&meta.reader(), STORE, &members(count)).unwrap()
+    }
+
+    fn removal(meta: &Meta) -> Command {
+        match leaving(meta, 3) {
+            Leaving::Allowed(removal) => removal.command(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn only_members_with_a_note_have_to_fetch() {
+        let mut meta = cluster();
+        let fetched = |meta: &Meta, count| {
+            have_fetched(&meta.reader(), &table(meta), &members(count)).unwrap()
+        };
+        assert!(fetched(&meta, 3));
+        note(&mut meta, None);
+        assert!(fetched(&meta, 3));
+        move_rows(&mut meta);
+        assert!(!fetched(&meta, 3) && fetched(&meta, 1));
+        note(&mut meta, None);
+        assert!(fetched(&meta, 3));
+    }
+
+    #[test]
+    fn a_hand_over_counts_only_for_the_present_rows_and_members() {
+        let mut meta = cluster();
+        note(&mut meta, None);
+        assert_eq!(leaving(&meta, 3), Leaving::Comparing);
+        note(&mut meta, Some(7));
+        assert_eq!(leaving(&meta, 3), Leaving::Unconfirmed(7));
+        note(&mut meta, Some(0));
+        assert!(matches!(leaving(&meta, 3), Leaving::Allowed(_)));
+        assert_eq!(
+            [leaving(&meta, 2), leaving(&meta, 4)],
+            [Leaving::Comparing, Leaving::Comparing]
+        );
+        move_rows(&mut meta);
+        assert_eq!(leaving(&meta, 3), Leaving::Comparing);
+    }
+
+    #[test]
+    fn a_removal_holds_only_while_note_and_rows_are_unchanged() {
+        let mut meta = cluster();
+        let without_note = removal(&meta);
+        note(&mut meta, Some(0));
+        assert!(!meta.apply(&without_note), "it has got its first chunk");
+        let withdrawn = removal(&meta);
+        note(&mut meta, None);
+        assert!(!meta.apply(&withdrawn), "it accepts chunks again");
+        note(&mut meta, Some(0));
+        let old_rows = removal(&meta);
+        move_rows(&mut meta);
+        assert!(!meta.apply(&old_rows));
+        note(&mut meta, Some(0));
+        meta.apply(&ask_to_leave(STORE));
+        assert_eq!(has_store_notes(&meta.reader()), Ok(true));
+        assert!(meta.apply(&removal(&meta)));
+        assert_eq!(has_store_notes(&meta.reader()), Ok(false));
         assert_eq!(asked_to_leave(&meta.reader(), STORE), Ok(None));
     }
 

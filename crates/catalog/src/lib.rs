@@ -16,7 +16,7 @@
 //!
 //! # Tests
 //! Each module has its own. `tests/suite/stores.rs` simulates stores that create, confirm and leave groups while they crash and see old
-//! states of group 0.
+//! states of group 0, and `tests/suite/slots.rs` members with chunks that come and go.
 
 mod absences;
 mod chunk_stores;
@@ -35,7 +35,10 @@ mod slots;
 mod steps;
 
 pub use absences::Absences;
-pub use chunk_stores::{HandOver, StoreNote, ask_to_leave, asked_to_leave, leaving_key, stay};
+pub use chunk_stores::{
+    HandOver, Leaving, StoreNote, ask_to_leave, asked_to_leave, forget_store, has_store_notes,
+    have_fetched, leaving_key, stay, store_keys,
+};
 pub use health::{ReplicaState, is_available};
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
 pub use place::REPLICAS;
@@ -43,9 +46,7 @@ pub use places::{CAPACITY_MAX, PlaceSettings, Places, ZONE_BYTES_MAX, set_away, 
 pub use plan::{MOVES_MAX, NoPlan, Placement, Plan};
 pub use reach::Reach;
 pub use record::{Duty, GroupRecord, GroupState, Holding};
-pub use records::{
-    GROUPS_MAX, GroupRecords, NewGroup, NoNewGroup, PutIfUnchanged, Replicas, write_if_unchanged,
-};
+pub use records::{GROUPS_MAX, GroupRecords, NewGroup, NoNewGroup, PutIfUnchanged, Replicas};
 pub use replica_log::{LeftGroup, first_record, new_log};
 pub use service_groups::Service;
 pub use sizes::{group_size, group_sizes, note_size};

@@ -141,6 +141,12 @@ impl Plan {
         change.command()
     }
 
+    /// The last step of every plan.
+    #[must_use]
+    pub fn end() -> Command {
+        PutIfUnchanged::default().and_delete(KEY.into()).command()
+    }
+
     /// The next step: another group begins to move, or the plan has been carried out. `None` while enough groups move. What
     /// has become impossible is left out: a member that should get a group is gone, away or draining, or the group would have
     /// fewer copies than the members allow by now.
@@ -169,8 +175,7 @@ impl Plan {
         // A group whose last move goes on comes later.
         let mut left = left.peekable();
         if left.peek().is_none() {
-            return (moving == 0)
-                .then(|| PutIfUnchanged::default().and_delete(KEY.into()).command());
+            return (moving == 0).then(Self::end);
         }
         let (group, placement) =
             left.find(|(group, _)| records.get(**group).is_some_and(|it| !it.is_moving()))?;

@@ -287,16 +287,6 @@ pub(crate) fn damaged(found: &KeyValue, why: &dyn fmt::Display) -> ReadError {
     ReadError::Fatal(Fatal::Corrupt(format!("the record {key} in group 0: {why}")))
 }
 
-/// The command that writes a record in group 0 if nothing in a range was written after a revision.
-#[must_use]
-pub fn write_if_unchanged(
-    (range, seen): (KeyRange, Revision),
-    key: Bytes,
-    value: Bytes,
-) -> Command {
-    PutIfUnchanged::default().only_if_unchanged(range, seen).and_put(key, value).command()
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;

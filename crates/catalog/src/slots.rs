@@ -1,10 +1,13 @@
 //! The table that says which members have which files: the chunks of a file belong to slots, and each row of the table names
 //! the members that have a slot. `docs/format/groups.md` has its bytes.
 //!
+//! A row moves in one step. Its new holders then fetch what they lack, and a former holder keeps its chunks until all holders
+//! have confirmed them. The stores see to that; the table only says where chunks belong.
+//!
 //! # Invariants
-//! - Readers use the *holders* of a slot. While a slot moves, it has *targets*, too, and writers send chunks to both.
-//! - The targets become the holders only when all of them have everything. So no copy is given up before there is another one.
 //! - A change of a row has no effect if the row was changed since it was read.
+//! - A repair changes only rows that lack a holder or name a removed member, and all of them at once: writers need full rows.
+//! - A plan moves at most [`SLOTS_MOVING_MAX`] rows at a time.
 
 use crate::record::{read_stores, write_stores};
 use crate::records::{PutIfUnchanged, damaged};
@@ -34,36 +37,8 @@ pub const SLOTS_MOVING_MAX: usize = SLOTS / 64;
 /// Which members have a slot.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Slot {
-    /// Those that have everything.
+    /// Those that should have its chunks. Members that were removed do not count.
     pub holders: BTreeSet<StoreId>,
-    /// Those that should have it; none if the slot does not move.
-    pub targets: BTreeSet<StoreId>,
-    /// The targets that have everything already.
-    pub complete: BTreeSet<StoreId>,
-}
-
-impl Slot {
-    /// Those that must get new chunks.
-    pub fn writers_send_to(&self) -> impl Iterator<Item = StoreId> {
-        self.holders.union(&self.targets).copied()
-    }
-
-    /// Where the slot is, or is going.
-    fn destination(&self) -> &BTreeSet<StoreId> {
-        if self.targets.is_empty() { &self.holders } else { &self.targets }
-    }
-
-    /// The row once the slot should be on other members.
-    fn moved_to(&self, targets: BTreeSet<StoreId>) -> Self {
-        if targets == self.holders {
-            return Self { targets: BTreeSet::new(), complete: BTreeSet::new(), ..self.clone() };
-        }
-        // A holder has everything.
-        let complete =
-            targets.intersection(&self.holders).chain(targets.intersection(&self.complete));
-        let complete = complete.copied().collect();
-        Self { holders: self.holders.clone(), targets, complete }
-    }
 }
 
 /// See the module's documentation.
@@ -75,12 +50,17 @@ pub struct SlotTable {
 }
 
 impl SlotTable {
+    /// The keys of all pages.
+    pub(crate) fn pages() -> KeyRange {
+        KeyRange::prefix(PREFIX)
+    }
+
     /// The table as of `meta`, a state of group 0; `None` if there is none yet.
     ///
     /// # Errors
     /// A page is damaged or missing, or the state cannot be read.
     pub fn read(meta: &Reader) -> Result<Option<Self>, ReadError> {
-        let found = meta.range(&Range::of(KeyRange::prefix(PREFIX)))?.keys;
+        let found = meta.range(&Range::of(Self::pages()))?.keys;
         if found.is_empty() {
             return Ok(None);
         }
@@ -108,9 +88,8 @@ impl SlotTable {
         assert!(slots.is_multiple_of(PAGE_ROWS), "pages are full");
         let empty = Self { rows: vec![Slot::default(); slots], written: Vec::new() };
         let rows = empty.planned(records, members)?.into_iter();
-        let rows: Vec<Slot> = rows.map(|holders| Slot { holders, ..Slot::default() }).collect();
-        let none =
-            PutIfUnchanged::default().only_if_unchanged(KeyRange::prefix(PREFIX), Revision(0));
+        let rows: Vec<Slot> = rows.map(|holders| Slot { holders }).collect();
+        let none = PutIfUnchanged::default().only_if_unchanged(Self::pages(), Revision(0));
         let put = |change: PutIfUnchanged, (page, rows): (usize, &[Slot])| {
             change.and_put(key(page), encode_page(rows))
         };
@@ -147,76 +126,44 @@ impl SlotTable {
         &self.rows[slot]
     }
 
-    /// The slots that are on their way.
-    pub fn moving(&self) -> impl Iterator<Item = (usize, &Slot)> {
-        self.rows.iter().enumerate().filter(|(_, row)| !row.targets.is_empty())
-    }
-
-    /// The command that lets slots begin to move to where they should be; `None` if enough are on their way, or nothing is left
-    /// to do.
+    /// The command that moves the next slots to where they should be; `None` if nothing is left to do, or too few members
+    /// can have them. The members should [have fetched](crate::have_fetched) the last ones first.
     #[must_use]
     pub fn next_moves(
         &self,
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
-        self.next(records, members, &|_| true)
+        self.change(self.misplaced(records, members)?.take(SLOTS_MOVING_MAX).collect())
     }
 
-    /// Like [`Self::next_moves`], but only for slots that lack a copy, because a member is gone or away, or there were too few.
+    /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few; `None` if
+    /// there is no such slot, or too few members can have them.
     #[must_use]
     pub fn next_repairs(
         &self,
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
-        let is_there = |it: &&StoreId| members.contains(it) && !records.places().is_away(**it);
+        let is_there = |it: &StoreId| members.contains(it) && !records.places().is_away(*it);
         let needed = REPLICAS.min(members.len());
-        let lacks = |row: &Slot| row.destination().iter().filter(is_there).count() < needed;
+        let lacks = |row: &Slot| row.holders.len() < needed || !row.holders.iter().all(is_there);
         // A plan takes longer than a look at every row.
         if !self.rows.iter().any(lacks) {
             return None;
         }
-        self.next(records, members, &lacks)
+        let misplaced = self.misplaced(records, members)?;
+        self.change(misplaced.filter(|(slot, _)| lacks(&self.rows[*slot])).collect())
     }
 
-    fn next(
+    /// The slots that should be on other members, with their new rows; `None` if too few members can have them.
+    fn misplaced(
         &self,
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
-        may_move: &impl Fn(&Slot) -> bool,
-    ) -> Option<Command> {
-        let planned = self.planned(records, members)?;
-        let moving = self.moving().count();
-        let wrong = |(_, (row, planned)): &(usize, (&Slot, BTreeSet<StoreId>))| {
-            row.destination() != planned && may_move(row)
-        };
-        let changes = self.rows.iter().zip(planned).enumerate().filter(wrong);
-        // Those that move already may get other targets.
-        let (again, new): (Vec<_>, Vec<_>) =
-            changes.partition(|(_, (row, _))| !row.targets.is_empty());
-        let new = new.into_iter().take(SLOTS_MOVING_MAX.saturating_sub(moving));
-        let moved = |(slot, (row, planned)): (usize, (&Slot, _))| (slot, row.moved_to(planned));
-        self.change(again.into_iter().chain(new).map(moved).collect())
-    }
-
-    /// The command that notes that `store` has everything of a slot that moves to it; `None` if it does not.
-    #[must_use]
-    pub fn complete(&self, slot: usize, store: StoreId) -> Option<Command> {
-        let mut row = self.rows.get(slot)?.clone();
-        if !row.targets.contains(&store) || !row.complete.insert(store) {
-            return None;
-        }
-        self.change(BTreeMap::from([(slot, row.arrived())]))
-    }
-
-    /// The command that lets all slots arrive that are on their way, because no member has any chunk.
-    #[must_use]
-    pub fn complete_without_chunks(&self) -> Option<Command> {
-        let arrived = |(slot, row): (usize, &Slot)| {
-            (slot, Slot { complete: row.targets.clone(), ..row.clone() }.arrived())
-        };
-        self.change(self.moving().map(arrived).collect())
+    ) -> Option<impl Iterator<Item = (usize, Slot)>> {
+        let planned = self.planned(records, members)?.into_iter().map(|holders| Slot { holders });
+        Some(planned.enumerate().filter(|(slot, row)| *row != self.rows[*slot]))
     }
 
     /// The command that replaces rows, unless their pages were written since.
@@ -245,22 +192,12 @@ impl SlotTable {
         if open.len() < needed || open.is_empty() {
             return None;
         }
-        let row = |row: &Slot| row.destination().iter().map(|store| NodeId(store.0)).collect();
+        let row = |row: &Slot| row.holders.iter().map(|store| NodeId(store.0)).collect();
         let rows: Vec<Vec<NodeId>> = self.rows.iter().map(row).collect();
         let old = synod_placement::SlotTable::from_rows(&rows);
         let new = synod_placement::plan(&old, &records.nodes(&open), needed);
         let members = |slot| new.nodes_of(slot).map(|node| StoreId(node.0)).collect();
         Some((0..self.rows.len()).map(members).collect())
-    }
-}
-
-impl Slot {
-    /// The row, in which the targets are the holders if all of them have everything.
-    fn arrived(self) -> Self {
-        if self.complete.is_superset(&self.targets) {
-            return Self { holders: self.targets, ..Self::default() };
-        }
-        self
     }
 }
 
@@ -272,7 +209,7 @@ fn encode_page(rows: &[Slot]) -> Bytes {
     let mut out = Writer::new();
     out.u8(VERSION);
     for row in rows {
-        for stores in [&row.holders, &row.targets, &row.complete] {
+        for stores in [&row.holders, &BTreeSet::new(), &BTreeSet::new()] {
             write_stores(&mut out, stores);
         }
     }
@@ -285,9 +222,15 @@ fn decode_page(bytes: Bytes) -> Result<Vec<Slot>, DecodeError> {
         VERSION => {}
         other => return Err(DecodeError::UnknownTag("version of the slot table", other.into())),
     }
-    let mut stores = || read_stores(&mut fields);
-    let mut row = || Ok(Slot { holders: stores()?, targets: stores()?, complete: stores()? });
-    (0..PAGE_ROWS).map(|_| row()).collect()
+    (0..PAGE_ROWS).map(|_| decode_row(&mut fields)).collect()
+}
+
+/// Older releases move a row in two steps, and name its targets in between. A cluster with such a member has no chunks, so
+/// the row counts as moved.
+fn decode_row(fields: &mut Fields) -> Result<Slot, DecodeError> {
+    let (holders, targets) = (read_stores(fields)?, read_stores(fields)?);
+    let _complete = read_stores(fields)?;
+    Ok(Slot { holders: if targets.is_empty() { holders } else { targets } })
 }
 
 #[cfg(test)]
@@ -320,13 +263,26 @@ mod tests {
         table(meta).rows.iter().filter(|row| row.holders.contains(&StoreId(store))).count()
     }
 
+    /// Applies a change, and returns the slots that it has moved.
+    fn moved_by(meta: &mut Meta, change: &Command) -> Vec<usize> {
+        let before = table(meta);
+        assert!(meta.apply(change) && !meta.apply(change), "the rows have changed since");
+        let after = table(meta);
+        (0..FEW).filter(|slot| before.slot(*slot) != after.slot(*slot)).collect()
+    }
+
     /// Lets slots move until there is nothing left to do.
     fn settle(meta: &mut Meta, members: &BTreeSet<StoreId>) {
         while let Some(moves) = table(meta).next_moves(&records(meta), members) {
-            assert!(meta.apply(&moves));
-            assert!(table(meta).moving().count() <= SLOTS_MOVING_MAX);
-            assert!(meta.apply(&table(meta).complete_without_chunks().unwrap()));
+            assert!(moved_by(meta, &moves).len() <= SLOTS_MOVING_MAX);
         }
+    }
+
+    fn repair(meta: &mut Meta, members: &BTreeSet<StoreId>) -> Vec<usize> {
+        let repairs = table(meta).next_repairs(&records(meta), members).unwrap();
+        let moved = moved_by(meta, &repairs);
+        assert_eq!(table(meta).next_repairs(&records(meta), members), None, "one step suffices");
+        moved
     }
 
     #[test]
@@ -344,49 +300,41 @@ mod tests {
     }
 
     #[test]
-    fn only_slots_that_lack_a_copy_are_repaired() {
+    fn only_slots_that_lack_a_holder_are_repaired_and_all_at_once() {
         let mut meta = created(2);
-        let row = |meta: &Meta, slot| table(meta).slot(slot).destination().clone();
-        let first = table(&meta).next_repairs(&records(&meta), &members(4)).unwrap();
-        assert!(meta.apply(&first), "there were too few members");
-        settle(&mut meta, &members(4));
+        assert_eq!(repair(&mut meta, &members(4)).len(), FEW, "there were too few members");
         assert!(meta.apply(&set_away(StoreId(3), true)));
         let before = table(&meta);
-        let repair = table(&meta).next_repairs(&records(&meta), &members(5)).unwrap();
-        assert!(meta.apply(&repair));
-        for slot in 0..FEW {
-            let (old, new) = (before.slot(slot).destination().clone(), row(&meta, slot));
-            assert!(old == new || old.contains(&StoreId(3)), "{old:?} became {new:?}");
-            assert!(old == new || !new.contains(&StoreId(3)));
-        }
-        assert!(table(&meta).moving().count() > 0);
+        let lacking = (0..FEW).filter(|slot| before.slot(*slot).holders.contains(&StoreId(3)));
+        assert_eq!(repair(&mut meta, &members(5)), lacking.collect::<Vec<_>>());
+        assert_eq!(held(&meta, 3), 0);
     }
 
     #[test]
-    fn a_slot_stays_until_every_target_has_everything() {
-        let mut meta = created(3);
-        let moves = table(&meta).next_moves(&records(&meta), &members(6)).unwrap();
-        assert!(meta.apply(&moves));
-        let (slot, row) =
-            table(&meta).moving().map(|(slot, row)| (slot, row.clone())).next().unwrap();
-        let new: Vec<StoreId> = row.targets.difference(&row.holders).copied().collect();
-        for store in &new {
-            assert_eq!(table(&meta).slot(slot).holders, members(3));
-            let complete = table(&meta).complete(slot, *store).unwrap();
-            assert!(meta.apply(&complete) && !meta.apply(&complete));
+    fn rows_follow_a_cluster_that_shrinks_to_one_member_and_grows_again() {
+        let mut meta = created(5);
+        for stores in [&[2][..], &[2, 6], &[2, 6, 7]] {
+            let holders: BTreeSet<StoreId> = stores.iter().copied().map(StoreId).collect();
+            repair(&mut meta, &holders);
+            assert!(table(&meta).rows.iter().all(|row| row.holders == holders), "{stores:?}");
         }
-        assert_eq!(table(&meta).slot(slot).holders, row.targets);
-        assert_eq!(table(&meta).complete(slot, new[0]), None);
     }
 
     /// The bytes of the format's description.
     #[test]
     fn a_page_keeps_its_format() {
-        let row = Slot { holders: members(1), targets: members(1), complete: BTreeSet::new() };
-        let bytes = encode_page(&vec![row.clone(); PAGE_ROWS]);
-        assert_eq!(&bytes[..20], b"\x01\x01\x01\0\0\0\0\0\0\0\x01\x01\0\0\0\0\0\0\0\0");
-        assert_eq!(decode_page(bytes), Ok(vec![row; PAGE_ROWS]));
+        let rows = vec![Slot { holders: members(1) }; PAGE_ROWS];
+        let row = b"\x01\x01\0\0\0\0\0\0\0\0\0";
+        assert_eq!(encode_page(&rows), [vec![VERSION], row.repeat(PAGE_ROWS)].concat());
+        assert_eq!(decode_page(encode_page(&rows)), Ok(rows));
         assert_eq!(key(63), "slots/3f");
+    }
+
+    #[test]
+    fn a_row_between_the_two_steps_of_an_older_release_counts_as_moved() {
+        let from_2_to_1 = b"\x01\x02\0\0\0\0\0\0\0\x01\x01\0\0\0\0\0\0\0\0";
+        let page = [vec![VERSION], from_2_to_1.repeat(PAGE_ROWS)].concat();
+        assert_eq!(decode_page(page.into()), Ok(vec![Slot { holders: members(1) }; PAGE_ROWS]));
     }
 
     proptest! {

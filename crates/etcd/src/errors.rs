@@ -11,7 +11,7 @@ pub use table::Error;
 pub use texts::*;
 
 use synod_auth::ChangeRefusal;
-use synod_backend::{Failure, Refused};
+use synod_backend::{Failure, MemberRefusal, Refused};
 use synod_mvcc::{Fatal, ReadError, Refusal};
 use synod_port::grpc::status;
 use tonic::{Code, Status};
@@ -31,6 +31,9 @@ pub fn failure(failure: Failure) -> Status {
         Failure::Refused(Refused::Plan(reason)) => plan_refused(reason),
         Failure::Refused(Refused::Broadcast(reason)) => broadcast_refused(reason),
         Failure::Refused(Refused::Accounts(ChangeRefusal::Files(reason))) => files_refused(reason),
+        Failure::Refused(Refused::Members(MemberRefusal::HandOver(reason))) => {
+            status(Code::FailedPrecondition, &format!("synod: {reason}"), true)
+        }
         Failure::Refused(reason) => Error::from(reason).into(),
         Failure::Unknown(reason) => Error::from(reason).into(),
         Failure::Fatal(reason) => {

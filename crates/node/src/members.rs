@@ -8,6 +8,7 @@
 //! - A store id belongs to one disk: it is claimed once, and never used again after a removal.
 //! - No step leaves a group without a quorum of reachable voters.
 //! - A removed member takes part in a group until the group has removed it, and leaves group 0 last.
+//! - A member that can be reached is removed only once the others have its chunks of files (`hand_over.rs`).
 //!
 //! Members change only in clusters of version 2 or later: the first release drops messages of
 //! stores that did not found the cluster.
@@ -16,6 +17,7 @@ mod change;
 mod check;
 mod continued;
 mod follow;
+mod hand_over;
 mod reconcile;
 mod watch;
 

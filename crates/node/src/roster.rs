@@ -13,7 +13,7 @@ use crate::bootstrap::{BootstrapRecord, LastStart};
 use crate::cluster_version::{SUPPORT_PREFIX, Support};
 use bytes::Bytes;
 use settled::is_settled;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_backend::Member;
 use synod_catalog::WantedMember;
 use synod_codec::DecodeError;
@@ -100,6 +100,12 @@ impl Roster {
             has_joined: member.has_joined(),
         };
         self.members.iter().map(|(store, member)| (*store, wanted(member))).collect()
+    }
+
+    /// The members with a name, which they get when their nodes first start.
+    pub(crate) fn started(&self) -> BTreeSet<StoreId> {
+        let started = self.members.iter().filter(|(_, member)| !member.node.name.is_empty());
+        started.map(|(store, _)| *store).collect()
     }
 
     /// The store of the member called `name`.

@@ -1,62 +1,62 @@
-//! Simulated stores of file chunks, whose slots move while chunks are written, stores are down, and everyone knows a table of
-//! another age.
+//! Simulated stores of chunks. Rows move and members are replaced while writers go by old tables, and every command reaches
+//! group 0 late.
 //!
-//! What a file consists of is in the state of another group, here `Files`, in which the version of the table is noted after each
-//! change. That version keeps writers and moving slots in step.
+//! A store here sees at once what the others have. How real ones confirm copies to each other is tested where they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_catalog::{GroupRecords, SlotTable, set_draining};
+use synod_catalog::{
+    GroupRecords, HandOver, Leaving, PutIfUnchanged, SlotTable, StoreNote, ask_to_leave,
+    asked_to_leave, have_fetched, stay,
+};
 use synod_consensus::{GroupId, StoreId};
-use synod_mvcc::{Command, KeySpace, Revision};
+use synod_mvcc::{Command, KeyRange, KeySpace, Revision};
 use synod_random::SplitMix64;
 use synod_storage::MemoryEngine;
 
-const STORES: u64 = 6;
-const SLOTS: usize = 128;
+const SLOTS: usize = 64;
 const STEPS: usize = 400;
+
+/// The cluster has this many members, or up to two more.
+const MEMBERS_MIN: usize = 3;
+
+/// The copies of an acknowledged chunk: a majority of its row.
+const COPIES_MIN: usize = 2;
+
+/// Stands for the records of the members.
+const MEMBERS_KEY: &str = "members";
 
 /// What goes wrong.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Fault {
     None,
-    /// The targets of a slot become its holders before they have everything.
-    ArriveTooEarly,
-    /// Writers send chunks only to the holders of a slot that moves.
-    SkipTargets,
-    /// Writers do not care whether the table has changed since they read it.
-    TrustOldTable,
-    /// A target looks for the chunks of a slot before the version of the table is noted.
-    LookTooEarly,
+    /// A member is removed although chunks are unconfirmed.
+    IgnoreUnconfirmed,
+    /// A member accepts chunks after it has handed over.
+    AcceptWhileLeaving,
+    /// A hand-over counts whatever rows and members it went by.
+    TrustOldHandOver,
+    /// A removal takes effect whatever has changed since it was decided.
+    RemoveUnconditionally,
 }
 
 /// A chunk, and the slot that it belongs to.
 type Chunk = (u64, usize);
 
-/// The state that says which chunks there are.
-#[derive(Default)]
-struct Files {
-    chunks: BTreeSet<Chunk>,
-    /// The newest version of the table that was noted.
-    version: Revision,
-}
+/// A command on its way to group 0, and the member that it removes.
+type Proposal = (Command, Option<StoreId>);
 
 struct World {
     meta: KeySpace,
     /// The table after each change.
     tables: Vec<SlotTable>,
-    files: Files,
+    /// The members, and what they have.
     stores: BTreeMap<StoreId, BTreeSet<Chunk>>,
-    down: BTreeSet<StoreId>,
-    /// Chunks on their way: which table the writer knows.
-    written: Vec<(Chunk, usize)>,
+    acknowledged: BTreeSet<Chunk>,
+    proposals: Vec<Proposal>,
     random: SplitMix64,
     fault: Fault,
-    moved: usize,
-}
-
-fn newest(table: &SlotTable) -> Revision {
-    (0..table.slots()).map(|slot| table.version(slot)).max().unwrap()
+    removed: usize,
 }
 
 impl World {
@@ -64,16 +64,14 @@ impl World {
         let mut world = Self {
             meta: KeySpace::open(Arc::new(MemoryEngine::new()), GroupId::META, 1).unwrap(),
             tables: Vec::new(),
-            files: Files::default(),
-            stores: (1..=STORES).map(|store| (StoreId(store), BTreeSet::new())).collect(),
-            down: BTreeSet::new(),
-            written: Vec::new(),
+            stores: (1..=4).map(|store| (StoreId(store), BTreeSet::new())).collect(),
+            acknowledged: BTreeSet::new(),
+            proposals: Vec::new(),
             random: SplitMix64::new(seed),
             fault,
-            moved: 0,
+            removed: 0,
         };
-        let create = SlotTable::create(&world.records(), &world.members(), SLOTS).unwrap();
-        world.apply(&create);
+        world.apply(&SlotTable::create(&GroupRecords::default(), &world.members(), SLOTS).unwrap());
         world
     }
 
@@ -81,173 +79,195 @@ impl World {
         self.stores.keys().copied().collect()
     }
 
-    fn records(&self) -> GroupRecords {
-        GroupRecords::read(&self.meta.reader()).unwrap()
-    }
-
     fn below(&mut self, bound: usize) -> usize {
         usize::try_from(self.random.below(bound as u64)).unwrap()
-    }
-
-    fn apply(&mut self, command: &Command) {
-        if crate::apply(&mut self.meta, command) {
-            self.tables.extend(SlotTable::read(&self.meta.reader()).unwrap());
-        }
     }
 
     fn table(&self) -> &SlotTable {
         self.tables.last().unwrap()
     }
 
+    fn note(&self, store: StoreId) -> Option<(StoreNote, Revision)> {
+        StoreNote::read(&self.meta.reader(), store).unwrap()
+    }
+
+    fn apply(&mut self, command: &Command) -> bool {
+        let holds = crate::apply(&mut self.meta, command);
+        let table = SlotTable::read(&self.meta.reader()).unwrap();
+        if table.as_ref() != self.tables.last() {
+            self.tables.extend(table);
+        }
+        holds
+    }
+
     fn step(&mut self) -> Result<(), String> {
-        match self.below(12) {
-            0 => self.toggle(),
-            1 => self.drain(),
-            2 => {
-                let moves = self.table().next_moves(&self.records(), &self.members());
-                moves.into_iter().for_each(|moves| self.apply(&moves));
-            }
-            3 => self.files.version = newest(self.table()),
-            4..=6 => self.copy_to_target(),
-            7 | 8 => self.begin_write(),
-            _ => self.end_write(),
+        let place = self.below(self.stores.len());
+        let store = *self.stores.keys().nth(place).unwrap();
+        match self.below(20) {
+            0 => self.add_member(),
+            1 => self.withdraw_request(store),
+            2 | 3 => self.move_rows(),
+            4..=6 => self.write(),
+            7..=10 => self.remove(store),
+            11..=15 => self.compare(store),
+            _ => self.commit(),
         }
-        self.check()
+        let copies = |chunk: &Chunk| self.stores.values().filter(|it| it.contains(chunk)).count();
+        match self.acknowledged.iter().find(|chunk| copies(chunk) < COPIES_MIN) {
+            Some(chunk) => Err(format!("{chunk:?} has {} copies", copies(chunk))),
+            None => Ok(()),
+        }
     }
 
-    /// At most one store is down at a time. When it comes back, it fetches what it missed.
-    fn toggle(&mut self) {
-        let Some(back) = self.down.pop_first() else {
-            self.down.insert(StoreId(1 + self.random.below(STORES)));
+    /// Applies any of the proposals.
+    fn commit(&mut self) {
+        if self.proposals.is_empty() {
             return;
+        }
+        let place = self.below(self.proposals.len());
+        let (command, removed) = self.proposals.swap_remove(place);
+        if self.apply(&command) && removed.is_some_and(|it| self.stores.remove(&it).is_some()) {
+            self.removed += 1;
+        }
+    }
+
+    fn add_member(&mut self) {
+        if self.stores.len() < MEMBERS_MIN + 2 {
+            self.apply(&change_members(PutIfUnchanged::default()).command());
+            self.stores.insert(StoreId(self.random.below(u64::MAX)), BTreeSet::new());
+        }
+    }
+
+    /// Does what the leader of group 0 does while there is a plan.
+    fn move_rows(&mut self) {
+        let (table, records, members) = (self.table(), GroupRecords::default(), self.members());
+        let may_move = have_fetched(&self.meta.reader(), table, &members).unwrap();
+        let moves = || may_move.then(|| table.next_moves(&records, &members)).flatten();
+        let next = table.next_repairs(&records, &members).or_else(moves);
+        self.proposals.extend(next.map(|command| (command, None)));
+    }
+
+    /// Sends a chunk to a bare majority of its row in a table that may be old.
+    fn write(&mut self) {
+        let known = self.tables.len() - 1 - self.below(self.tables.len().min(3));
+        let chunk = (self.random.below(u64::MAX), self.below(SLOTS));
+        let mut holders = Vec::from_iter(self.tables[known].slot(chunk.1).holders.clone());
+        holders.swap_remove(self.below(holders.len()));
+        if holders.into_iter().filter(|store| self.accept(*store, chunk)).count() >= COPIES_MIN {
+            self.acknowledged.insert(chunk);
+        }
+    }
+
+    fn accept(&mut self, store: StoreId, chunk: Chunk) -> bool {
+        if !self.stores.contains_key(&store) {
+            return false;
+        }
+        let accepts = match self.note(store) {
+            None => self.apply(&StoreNote::default().write(store, Revision(0))),
+            Some((note, _)) => note.hand_over.is_none() || self.fault == Fault::AcceptWhileLeaving,
         };
-        let is_wanted = |chunk: &&Chunk| {
-            let row = self.table().slot(chunk.1);
-            row.writers_send_to().any(|store| store == back)
-                && row.holders.iter().any(|store| self.stores[store].contains(chunk))
-        };
-        let missed: Vec<Chunk> = self.files.chunks.iter().filter(is_wanted).copied().collect();
-        self.stores.get_mut(&back).unwrap().extend(missed);
-    }
-
-    /// At most two stores drain at a time.
-    fn drain(&mut self) {
-        let (store, records) = (StoreId(1 + self.random.below(STORES)), self.records());
-        let draining = self.members().into_iter().filter(|it| records.places().is_draining(*it));
-        let drains = !records.places().is_draining(store);
-        if !drains || draining.count() < 2 {
-            self.apply(&set_draining(store, drains));
-        }
-    }
-
-    /// A target fetches what it lacks of a slot, as far as it knows what there is, and reports that it has everything.
-    fn copy_to_target(&mut self) {
-        let moving: Vec<usize> = self.table().moving().map(|(slot, _)| slot).collect();
-        if moving.is_empty() {
-            return;
-        }
-        let slot = moving[self.below(moving.len())];
-        let (row, version) = (self.table().slot(slot).clone(), self.table().version(slot));
-        if self.fault == Fault::ArriveTooEarly {
-            let arrived = self.table().complete_without_chunks().unwrap();
-            return self.apply(&arrived);
-        }
-        let is_known = self.files.version >= version || self.fault == Fault::LookTooEarly;
-        let missing = row.targets.difference(&row.complete).copied();
-        let Some(target) = missing.into_iter().find(|it| !self.down.contains(it) && is_known)
-        else {
-            return;
-        };
-        let wanted = self.files.chunks.iter().filter(|chunk| chunk.1 == slot).copied();
-        for chunk in wanted.collect::<Vec<_>>() {
-            let up = |store: &&StoreId| !self.down.contains(store);
-            let mut sources = row.holders.iter().filter(up);
-            if !sources.any(|store| self.stores[store].contains(&chunk)) {
-                // Every store that has it is down.
-                return;
-            }
-            self.stores.get_mut(&target).unwrap().insert(chunk);
-        }
-        let complete = self.table().complete(slot, target).unwrap();
-        self.moved += 1;
-        self.apply(&complete);
-    }
-
-    /// A writer chooses a slot by any table that it may know. Slots that move are the interesting ones.
-    fn begin_write(&mut self) {
-        let known = self.tables.len() - 1 - self.below(self.tables.len().min(4));
-        let moving: Vec<usize> = self.table().moving().map(|(slot, _)| slot).collect();
-        let any = self.below(SLOTS);
-        let slot = if moving.is_empty() { any } else { moving[any % moving.len()] };
-        let number = self.random.below(u64::MAX);
-        self.written.push(((number, slot), known));
-    }
-
-    /// Sends a chunk to the stores of its slot. If enough have it, and the table is still the one that the writer knows, the
-    /// chunk becomes part of a file. Otherwise the writer tries again with the table of now.
-    fn end_write(&mut self) {
-        if self.written.is_empty() {
-            return;
-        }
-        let place = self.below(self.written.len());
-        let (chunk, known) = self.written.swap_remove(place);
-        let row = self.tables[known].slot(chunk.1).clone();
-        let skips = self.fault == Fault::SkipTargets;
-        let to = row.writers_send_to().filter(|it| !skips || row.holders.contains(it));
-        for store in to.filter(|store| !self.down.contains(store)) {
+        if accepts {
             self.stores.get_mut(&store).unwrap().insert(chunk);
         }
-        let is_new = newest(&self.tables[known]) >= self.files.version;
-        let is_safe = self.has_majority(&row.holders, chunk)
-            && (skips || row.targets.is_empty() || self.has_majority(&row.targets, chunk));
-        if is_safe && (is_new || self.fault == Fault::TrustOldTable) {
-            self.files.chunks.insert(chunk);
-        } else {
-            self.written.push((chunk, self.tables.len() - 1));
-        }
+        accepts
     }
 
-    fn has_majority(&self, stores: &BTreeSet<StoreId>, chunk: Chunk) -> bool {
-        stores.iter().filter(|it| self.stores[it].contains(&chunk)).count() > stores.len() / 2
+    /// Whether the holders of a chunk other than `store` are enough, and all have it.
+    fn is_confirmed(&self, store: StoreId, chunk: Chunk) -> bool {
+        let holders = self.table().slot(chunk.1).holders.iter().filter(|it| **it != store);
+        let others: Vec<_> = holders.filter_map(|holder| self.stores.get(holder)).collect();
+        others.len() >= COPIES_MIN && others.iter().all(|has| has.contains(&chunk))
     }
 
-    /// Readers find every chunk of a file on each holder of its slot that is not down.
-    fn check(&self) -> Result<(), String> {
-        for chunk in &self.files.chunks {
-            let holders = &self.table().slot(chunk.1).holders;
-            let mut up = holders.difference(&self.down);
-            if let Some(store) = up.find(|store| !self.stores[store].contains(chunk)) {
-                return Err(format!("{store} lacks {chunk:?}, which belongs to {holders:?}"));
+    /// A store fetches what it lacks, frees what belongs to others, and writes its note.
+    fn compare(&mut self, store: StoreId) {
+        for chunk in self.acknowledged.clone() {
+            if self.table().slot(chunk.1).holders.contains(&store) {
+                self.accept(store, chunk);
+            } else if self.is_confirmed(store, chunk) {
+                self.stores.get_mut(&store).unwrap().remove(&chunk);
             }
         }
-        Ok(())
+        let Some((_, written)) = self.note(store) else { return };
+        let held = self.stores[&store].intersection(&self.acknowledged);
+        let unconfirmed = held.filter(|chunk| !self.is_confirmed(store, **chunk)).count() as u64;
+        let rows = self.table().newest_version();
+        let asked = asked_to_leave(&self.meta.reader(), store).unwrap();
+        let hand_over = asked.map(|_| HandOver { unconfirmed, rows, members: self.members() });
+        self.apply(&StoreNote { fetched_rows: rows, hand_over }.write(store, written));
+    }
+
+    fn withdraw_request(&mut self, store: StoreId) {
+        self.apply(&stay(store, self.meta.reader().revision()));
+    }
+
+    /// Does what a node does when the operator removes a member.
+    fn remove(&mut self, store: StoreId) {
+        if self.stores.len() <= MEMBERS_MIN {
+            return;
+        }
+        let meta = self.meta.reader();
+        let hand_over = self.note(store).and_then(|(note, _)| note.hand_over);
+        let has_handed_over = hand_over.is_some_and(|it| it.unconfirmed == 0);
+        let removal = match (Leaving::of(&meta, store, &self.members()).unwrap(), self.fault) {
+            (Leaving::Allowed(_), Fault::RemoveUnconditionally) => PutIfUnchanged::default(),
+            (Leaving::Allowed(removal), _) => {
+                removal.only_if_unchanged(KeyRange::single(MEMBERS_KEY.into()), meta.revision())
+            }
+            (Leaving::Unconfirmed(_), Fault::IgnoreUnconfirmed) => PutIfUnchanged::default(),
+            (Leaving::Comparing, Fault::TrustOldHandOver) if has_handed_over => {
+                PutIfUnchanged::default()
+            }
+            (Leaving::Comparing | Leaving::Unconfirmed(_), _) => {
+                self.apply(&ask_to_leave(store));
+                return;
+            }
+        };
+        let proposal = (change_members(removal).command(), Some(store));
+        if matches!(self.fault, Fault::IgnoreUnconfirmed | Fault::TrustOldHandOver) {
+            // At once, so that the missing conditions are not what goes wrong.
+            self.proposals = vec![proposal];
+            return self.commit();
+        }
+        self.proposals.push(proposal);
     }
 }
 
-/// Returns how many copies of slots have moved, and how many chunks were written.
+fn change_members(change: PutIfUnchanged) -> PutIfUnchanged {
+    change.and_put(MEMBERS_KEY.into(), "changed".into())
+}
+
+/// Returns how many members were removed, and how many chunks were acknowledged.
 fn run(seed: u64, fault: Fault) -> Result<(usize, usize), String> {
     let mut world = World::new(seed, fault);
     for _ in 0..STEPS {
         world.step()?;
+        if world.stores.len() < MEMBERS_MIN {
+            // Only removals without conditions get here.
+            break;
+        }
     }
-    Ok((world.moved, world.files.chunks.len()))
+    Ok((world.removed, world.acknowledged.len()))
 }
 
 #[test]
-fn slots_move_without_losing_a_chunk() {
-    let (mut moved, mut written) = (0, 0);
+fn members_come_and_go_while_every_chunk_keeps_two_copies() {
+    let (mut removed, mut written) = (0, 0);
     for seed in 0..30 {
         let done = run(seed, Fault::None).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        (moved, written) = (moved + done.0, written + done.1);
+        (removed, written) = (removed + done.0, written + done.1);
     }
-    assert!(moved > 300 && written > 300, "{moved} copies moved, {written} chunks were written");
+    assert!(removed > 99 && written > 150, "{removed} members left, {written} chunks were written");
 }
 
 #[test]
 fn injected_faults_are_found() {
-    for fault in
-        [Fault::ArriveTooEarly, Fault::SkipTargets, Fault::TrustOldTable, Fault::LookTooEarly]
-    {
+    for fault in [
+        Fault::IgnoreUnconfirmed,
+        Fault::AcceptWhileLeaving,
+        Fault::TrustOldHandOver,
+        Fault::RemoveUnconditionally,
+    ] {
         let found = (0..300).find_map(|seed| Some((seed, run(seed, fault).err()?)));
         println!("{fault:?}: {found:?}");
         assert!(found.is_some(), "{fault:?}");

@@ -449,7 +449,8 @@ impl From<MemberRefusal> for Error {
             MemberRefusal::TooManyVoters => Self::TooManyVoters,
             MemberRefusal::TooManyLearners => Self::TooManyLearners,
             MemberRefusal::TooFewStarted => Self::TooFewStarted,
-            MemberRefusal::QuorumAtRisk => Self::Unhealthy,
+            // `failure` has a text for each reason of the latter.
+            MemberRefusal::QuorumAtRisk | MemberRefusal::HandOver(_) => Self::Unhealthy,
             MemberRefusal::NotLearner => Self::NotLearner,
             MemberRefusal::NotInSync => Self::LearnerNotReady,
             MemberRefusal::OldCluster => Self::OldCluster,

@@ -9,7 +9,7 @@ use synod_backend::{
 };
 use synod_catalog::{
     GroupRecords, GroupState, KeySpaces, Placement, Plan, Replicas, SLOTS, SlotTable, group_sizes,
-    set_draining,
+    have_fetched, set_draining,
 };
 use synod_consensus::{GroupId, StoreId};
 
@@ -27,15 +27,15 @@ impl NodeHandle {
             return Ok(true);
         }
         let has_plan = plan()?.is_some();
-        let has_settled = self.move_slots(has_plan).await?;
-        if !has_settled || !has_plan {
-            return Ok(has_settled);
+        let have_slots_settled = self.move_slots(has_plan).await?;
+        if !has_plan {
+            return Ok(have_slots_settled);
         }
         self.linearize(&META).await?;
-        let (members, _) = self.voters(Replicas::Few)?;
-        if let Some(step) =
-            plan()?.and_then(|it| it.next_step(&self.group_records().ok()?, &members))
-        {
+        let ((members, _), records) = (self.voters(Replicas::Few)?, self.group_records()?);
+        // Key spaces do not wait for the chunks of files, but the plan stays until those have moved.
+        let step = plan()?.and_then(|plan| plan.next_step(&records, &members));
+        if let Some(step) = step.filter(|step| have_slots_settled || *step != Plan::end()) {
             self.host().change_meta(&step).await?;
         }
         Ok(false)
@@ -43,16 +43,19 @@ impl NodeHandle {
 
     /// Creates the slot table, or takes its next step. Returns whether nothing is left to do.
     async fn move_slots(&self, has_plan: bool) -> Result<bool, Failure> {
-        let (members, _) = self.voters(Replicas::Few)?;
-        let records = self.group_records()?;
-        let table = SlotTable::read(&self.host().status().meta().reader()).map_err(unreadable)?;
-        let next = match table {
+        let (members, reachable) = self.voters(Replicas::Few)?;
+        let (records, meta) = (self.group_records()?, self.host().status().meta().reader());
+        let next = match SlotTable::read(&meta).map_err(unreadable)? {
             None => SlotTable::create(&records, &members, SLOTS),
-            // No member has a chunk yet.
-            Some(table) => table.complete_without_chunks().or_else(|| match has_plan {
-                true => table.next_moves(&records, &members),
-                false => table.next_repairs(&records, &members),
-            }),
+            Some(table) => match table.next_repairs(&records, &members) {
+                // Repairs wait for no member.
+                Some(repairs) => Some(repairs),
+                None if !has_plan => None,
+                None if have_fetched(&meta, &table, &reachable).map_err(unreadable)? => {
+                    table.next_moves(&records, &members)
+                }
+                None => return Ok(false),
+            },
         };
         match next {
             // Without effect if the table has changed since.

@@ -9,6 +9,7 @@ use crate::message::{receive, send};
 use crate::roster::{MemberRecord, MemberState, Roster};
 use std::io;
 use synod_backend::{Backend, Context, Failure, InboundStream, Peers, Service};
+use synod_catalog::PutIfUnchanged;
 use synod_consensus::{GroupId, StoreId};
 use synod_host::random;
 use tokio::time::timeout;
@@ -76,7 +77,9 @@ impl NodeHandle {
                     Place::Taken(store) => return Ok(self.joined(store)),
                     Place::None(text) => return Ok(JoinAnswer::Refused(text)),
                 };
-            if self.write_member(seen, MemberRecord::key(store), record.encode()).await? {
+            let claim =
+                PutIfUnchanged::default().and_put(MemberRecord::key(store), record.encode());
+            if self.write_member(seen, claim).await? {
                 info!(name = %request.name, %store, "a new member joins");
                 return Ok(self.joined(store));
             }

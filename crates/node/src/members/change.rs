@@ -2,13 +2,13 @@
 //! group has followed.
 
 use super::check::{effect_of, has_quorum};
+use super::hand_over::HandOverWait;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_STEP_INTERVAL;
 use crate::roster::{Roster, last_change, member_record};
-use bytes::Bytes;
 use synod_backend::{Backend, Context, Failure, MemberChange, MemberRefusal, Refused, Unknown};
-use synod_catalog::{GroupRecord, GroupRecords, GroupState, write_if_unchanged};
+use synod_catalog::{GroupRecord, GroupRecords, GroupState, PutIfUnchanged};
 use synod_consensus::{GroupId, Membership, StoreId};
 use synod_host::random;
 use synod_mvcc::{KeyRange, ReadError, Revision};
@@ -25,6 +25,7 @@ impl NodeHandle {
     /// See [`synod_backend::Administration::change_members`].
     pub(crate) async fn carry_out_on_members(self, change: MemberChange) -> Result<u64, Failure> {
         self.check_members_can_change()?;
+        let mut hand_over = HandOverWait::new(&self);
         let store = loop {
             self.linearize(&META).await?;
             let seen = self.last_member_change()?;
@@ -33,11 +34,17 @@ impl NodeHandle {
             let draw = StoreId(random::draw().map_err(|error| Failure::Fatal(error.to_string()))?);
             let reachable = |store| self.reaches(store);
             let effect = effect_of(&change, &roster, &groups, &reachable, draw).map_err(refused)?;
-            if self.write_member(seen, effect.key, effect.value).await? {
+            let entry = match change {
+                MemberChange::Remove { .. } => hand_over.removal(effect.store, &roster).await?,
+                _ => Some(PutIfUnchanged::default()),
+            };
+            let Some(entry) = entry else { continue };
+            if self.write_member(seen, entry.and_put(effect.key, effect.value)).await? {
                 break effect.store;
             }
             // Another change came first, and may have made this one invalid.
         };
+        hand_over.warn_of_lost_copies();
         let has_followed = || match change {
             MemberChange::Remove { .. } => !self.is_in_a_working_group(store),
             MemberChange::Promote { .. } => self.votes_where_wanted(store),
@@ -71,15 +78,14 @@ impl NodeHandle {
         last_change(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
-    /// Writes a record in group 0 if no member has changed since `seen`. Returns whether it did.
+    /// Proposes a change of group 0 that holds if no member has changed since `seen`. Returns whether it held.
     pub(crate) async fn write_member(
         &self,
         seen: Revision,
-        key: Bytes,
-        value: Bytes,
+        change: PutIfUnchanged,
     ) -> Result<bool, Failure> {
-        let unchanged = (KeyRange::prefix(member_record::PREFIX), seen);
-        self.host().change_meta(&write_if_unchanged(unchanged, key, value)).await
+        let change = change.only_if_unchanged(KeyRange::prefix(member_record::PREFIX), seen);
+        self.host().change_meta(&change.command()).await
     }
 
     /// Whether `store` votes in every group of this node that should have it.

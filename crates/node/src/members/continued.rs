@@ -9,7 +9,7 @@ use crate::roster::{MemberRecord, MemberState, member_record, node_record, store
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_backend::{Backend, Context, Failure, Refused};
-use synod_catalog::{GroupRecord, GroupState};
+use synod_catalog::{GroupRecord, GroupState, store_keys};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Command, Delete, KeyRange, Put, Range, Txn, TxnOperation};
 
@@ -62,9 +62,13 @@ impl NodeHandle {
             put(GroupRecord::key(group), deleted.encode())
         });
         // The survivor is the founder now, whatever it was before: perhaps a learner, or removed.
-        let range = KeyRange::single(MemberRecord::key(self.store()));
-        let founder = TxnOperation::Delete(Delete { range, want_previous: false });
-        let success = removals.chain(deletions).chain([founder, settled]).collect();
+        let founder = MemberRecord::key(self.store());
+        let notes = others.iter().flat_map(|store| store_keys(*store));
+        let delete = |key| {
+            TxnOperation::Delete(Delete { range: KeyRange::single(key), want_previous: false })
+        };
+        let obsolete = notes.chain([founder]).map(delete);
+        let success = removals.chain(deletions).chain(obsolete).chain([settled]).collect();
         let txn = Txn { compares: Vec::new(), success, failure: Vec::new() };
         self.propose(&META, &Command::Txn(txn)).await.map(drop)
     }

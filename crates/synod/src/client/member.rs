@@ -24,10 +24,19 @@ once it has caught up. The command prints the flags on stderr.
 Example:
   synod member add n4 http://10.0.0.4:2380";
 
+/// Notes for the help of `synod member remove`.
+const REMOVE_HELP: &str = "\
+A member that runs first hands its chunks of files over to the others. The command waits for that,
+and shows what is left. A member that cannot be reached is removed at once, with its copies.
+
+Example:
+  synod member remove n4";
+
 /// Notes for the help of `synod member replace`.
 const REPLACE_HELP: &str = "\
 Removes the member permanently, and adds one with the same name and peer URLs. Then start the node
-with an empty data directory and --initial-cluster-state existing.
+with an empty data directory and --initial-cluster-state existing. If chunks/ of the old directory
+is intact, leave it there.
 
 Example:
   synod member replace n2";
@@ -58,6 +67,7 @@ pub(crate) enum Member {
         member: String,
     },
     /// Remove a member permanently; its node stops
+    #[command(after_help = REMOVE_HELP)]
     Remove {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,

@@ -39,6 +39,9 @@ fn summary(plan: &PlanResponse, applied: bool) -> String {
     let away: Vec<&str> =
         plan.members.iter().filter(|it| it.is_away).map(|it| it.name.as_str()).collect();
     let away = if away.is_empty() { String::new() } else { format!(" Away: {}.", away.join(", ")) };
+    if plan.moves.is_empty() && plan.has_begun && !applied {
+        return format!("the key spaces have arrived; chunks of files may still be moving.{away}");
+    }
     if plan.moves.is_empty() {
         return format!("nothing has to move: every member has its share.{away}");
     }

@@ -5,6 +5,7 @@ use super::super::output::Report;
 use super::super::problem::Problem;
 use super::{find, members};
 use serde_json::json;
+use std::time::{Duration, Instant};
 use synod_api::etcdserverpb::cluster_client::ClusterClient;
 use synod_api::etcdserverpb::{
     Member, MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
@@ -12,8 +13,12 @@ use synod_api::etcdserverpb::{
 };
 use synod_api::synod::cluster::v1::DrainRequest;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient as PlacementClient;
+use synod_backend::HandOverRefusal;
 use synod_client::Kind;
 use synod_etcd::errors::Error;
+
+/// How long a removal waits for a hand-over that makes no progress: longer than the restart of a member that has to fetch.
+const HAND_OVER_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) async fn add(
     cluster: &Cluster,
@@ -129,11 +134,30 @@ pub(super) async fn remove(cluster: &Cluster, wanted: &str) -> Result<Report, Pr
     Ok(report(member.id, &member.name))
 }
 
+/// Removes a member. Keeps trying while it hands its files over and makes progress.
 async fn order_removal(cluster: &Cluster, id: u64) -> Result<(), Problem> {
     let call = |channel| async move {
         ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await
     };
-    cluster.call(Kind::Once, call).await.map(drop).map_err(explain_removal)
+    let (mut shown, mut shown_at) = (String::new(), Instant::now());
+    loop {
+        // The cluster waits before it refuses, so this loop needs no pause.
+        let Err(problem) = cluster.call(Kind::Once, call).await else { return Ok(()) };
+        match hand_over_progress(&problem) {
+            Some(progress) if progress != shown => {
+                eprintln!("{progress}");
+                (shown, shown_at) = (progress.to_owned(), Instant::now());
+            }
+            Some(_) if shown_at.elapsed() < HAND_OVER_STALL_TIMEOUT => {}
+            Some(_) | None => return Err(explain_removal(problem)),
+        }
+    }
+}
+
+/// What a refusal says of a hand-over that goes on, without its advice.
+fn hand_over_progress(problem: &Problem) -> Option<&str> {
+    let Problem::Refused(text) = problem else { return None };
+    text[text.find(HandOverRefusal::IN_PROGRESS)?..].split(';').next()
 }
 
 /// Says what to do about the refusals that etcd's texts leave unexplained.
@@ -202,5 +226,28 @@ fn report(id: u64, name: &str) -> Report {
         json: json!({ "member": id, "name": name }),
         rows: vec![vec![id, name.to_owned()]],
         ..Report::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_backend::{Failure, MemberRefusal, Refused};
+
+    fn problem(reason: MemberRefusal) -> Problem {
+        let status = synod_etcd::errors::failure(Failure::Refused(Refused::Members(reason)));
+        Problem::refused_with(status.message())
+    }
+
+    #[test]
+    fn a_removal_is_repeated_only_while_a_hand_over_goes_on() {
+        let lacking = problem(MemberRefusal::HandOver(HandOverRefusal::Unconfirmed(7)));
+        assert!(hand_over_progress(&lacking).unwrap().ends_with("lack 7 of its chunks"));
+        let comparing = problem(MemberRefusal::HandOver(HandOverRefusal::Comparing));
+        assert!(hand_over_progress(&comparing).is_some());
+        let interrupted = MemberRefusal::HandOver(HandOverRefusal::Interrupted);
+        for reason in [interrupted, MemberRefusal::QuorumAtRisk] {
+            assert_eq!(hand_over_progress(&problem(reason)), None);
+        }
     }
 }
