@@ -1,7 +1,9 @@
 //! Opens a data directory, and creates the groups in it after the bootstrap.
 
+mod chunks;
 mod only_voter;
 
+pub(crate) use chunks::{LOST_AND_FOUND, check_may_found, has_chunks};
 pub(crate) use only_voter::{has_replica, make_only_voter, newest_membership};
 
 use crate::bootstrap::BootstrapRecord;

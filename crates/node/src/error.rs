@@ -7,6 +7,7 @@ use std::io;
 use std::path::PathBuf;
 use synod_consensus::{GroupId, LogIndex};
 use synod_host::HostError;
+use synod_host::paths::CHUNKS_DIRECTORY;
 use synod_mvcc::Fatal;
 use synod_storage::{EngineError, LockError, LogError, OpenError};
 
@@ -42,6 +43,10 @@ pub enum StartErrorCause {
     KeySpaceShared(Vec<String>),
     /// Continuing the cluster from this member would lose these key spaces, and the operator has not named them all.
     KeySpacesWouldBeLost(Vec<AbsentKeySpace>),
+    /// Continuing the cluster from this member would lose its files, and the operator has not accepted that.
+    FilesWouldBeLost,
+    /// The data directory has chunks of files but no member, and the node would be among the founders of a new cluster.
+    ChunksWouldBeFreed,
     /// The members in group 0 cannot be read.
     Unreadable(String),
     /// The log cannot be opened.
@@ -101,6 +106,7 @@ impl StartError {
             Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
+            Cause::FilesWouldBeLost | Cause::ChunksWouldBeFreed => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -167,6 +173,18 @@ impl fmt::Display for StartError {
                     names.join(",")
                 )
             }
+            Cause::FilesWouldBeLost => write!(
+                f,
+                "continuing from {directory} would lose all files, because it has no replica of their \
+                 metadata. Nothing was changed. Continue from another member, or accept the loss with \
+                 `synod recover --data-dir {directory} --confirm --drop-files`"
+            ),
+            Cause::ChunksWouldBeFreed => write!(
+                f,
+                "{directory}/{CHUNKS_DIRECTORY} has chunks of files, which a new cluster would delete. To \
+                 bring them to their cluster, run `synod member add` there, and start this node with \
+                 --initial-cluster-state existing or --join. To begin a new cluster, move them away"
+            ),
             Cause::Unreadable(text) => write!(f, "the data directory {directory}: {text}"),
             Cause::Log(error) => write!(f, "the log in {directory}: {error}"),
             Cause::LogWrite(error) => write!(f, "the log in {directory}: {error}"),

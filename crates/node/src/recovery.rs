@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
-//! - A key space of which the member has no replica is dropped only if the operator names it.
+//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files.
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
 
 mod stopped;
@@ -45,10 +45,23 @@ pub struct Survivor {
     pub groups: Vec<GroupPosition>,
     /// The key spaces that continuing from this member would lose.
     pub absent_key_spaces: Vec<AbsentKeySpace>,
+    /// The group with the metadata of files, if the cluster has one.
+    pub files: Option<GroupId>,
+    /// Whether members have chunks, while this one has no replica of that group. Continuing from it would lose all files.
+    pub lacks_files: bool,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
     /// The peer URL that the cluster knows the member by, if any.
     pub peer_url: Option<String>,
+}
+
+/// What the operator agrees to lose by continuing a cluster from one member.
+#[derive(Clone, Debug, Default)]
+pub struct AcceptedLoss {
+    /// The names of key spaces.
+    pub key_spaces: Vec<String>,
+    /// All files.
+    pub files: bool,
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
@@ -117,7 +130,10 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
     let groups = data.groups.iter().filter(|(_, log)| LeftGroup::in_log(log).is_none());
     let groups = groups.map(position).collect();
     let (cluster, absent_key_spaces) = (member.record.cluster, member.absent_key_spaces()?);
-    Ok(Survivor { cluster, groups, absent_key_spaces, others: others.collect(), peer_url })
+    let (files, others) = (member.files_group()?, others.collect());
+    let lacks_files =
+        member.knows_of_chunks()? && files.and_then(|it| member.replica(it)).is_none();
+    Ok(Survivor { cluster, groups, absent_key_spaces, files, lacks_files, others, peer_url })
 }
 
 fn answers(url: &str) -> bool {
@@ -125,23 +141,25 @@ fn answers(url: &str) -> bool {
     addresses.any(|address| TcpStream::connect_timeout(&address, ANSWER_TIMEOUT).is_ok())
 }
 
-/// Continues the cluster from the member in a data directory, and returns the id of the new cluster. `dropped` names
-/// the key spaces that may be lost by it.
+/// Continues the cluster from the member in a data directory, and returns the id of the new cluster.
 ///
 /// # Errors
-/// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost, and
-/// [`StartErrorCause::KeySpacesWouldBeLost`].
+/// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
+/// [`StartErrorCause::KeySpacesWouldBeLost`] and [`StartErrorCause::FilesWouldBeLost`].
 pub fn continue_alone(
     config: &NodeConfig,
-    dropped: &[String],
+    accepted: &AcceptedLoss,
 ) -> Result<ClusterId, StartErrorCause> {
     let survivor = survey(config)?;
     if survivor.has_majority() {
         let answering = survivor.others.into_iter().filter(|other| other.answers);
         return Err(StartErrorCause::MajorityAnswers(answering.map(|other| other.name).collect()));
     }
-    if survivor.absent_key_spaces.iter().any(|absent| !dropped.contains(&absent.name)) {
+    if survivor.absent_key_spaces.iter().any(|absent| !accepted.key_spaces.contains(&absent.name)) {
         return Err(StartErrorCause::KeySpacesWouldBeLost(survivor.absent_key_spaces));
+    }
+    if survivor.lacks_files && !accepted.files {
+        return Err(StartErrorCause::FilesWouldBeLost);
     }
     let mut data = Data::open(config)?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
@@ -202,7 +220,7 @@ pub(crate) fn continue_once(config: &NodeConfig) -> Result<(), StartErrorCause> 
     let identity = IdentityFile::peek(&disk).map_err(StartErrorCause::Identity)?;
     let Some(record) = identity.and_then(|identity| identity.bootstrap) else { return Ok(()) };
     if record.continues == ClusterId::NONE {
-        return continue_alone(config, &[]).map(drop);
+        return continue_alone(config, &AcceptedLoss::default()).map(drop);
     }
     warn!(cluster = %record.cluster, "this node has continued its cluster before: remove --force-new-cluster");
     Ok(())

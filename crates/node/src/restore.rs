@@ -22,7 +22,8 @@ pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};
 use crate::cluster_version::ClusterVersion;
-use crate::identity::{Identity, IdentityFile};
+use crate::data::{LOST_AND_FOUND, has_chunks};
+use crate::identity::{IDENTITY_FILE, Identity, IdentityFile};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -43,7 +44,7 @@ use synod_transport::ClusterId;
 const GENERATION: Generation = 1;
 
 /// Files that an empty directory may have: that of a file system, and that of a lock.
-const MEANINGLESS_FILES: [&str; 2] = ["lost+found", "LOCK"];
+const MEANINGLESS_FILES: [&str; 2] = [LOST_AND_FOUND, "LOCK"];
 
 /// The first member of a new cluster.
 #[derive(Clone, Debug)]
@@ -172,6 +173,10 @@ impl FirstMember {
 }
 
 fn check_empty(directory: &Path) -> Result<(), RestoreError> {
+    let has_member = directory.join(IDENTITY_FILE).exists();
+    if !has_member && has_chunks(directory).map_err(RestoreError::Directory)? {
+        return Err(RestoreError::HasChunks(directory.to_owned()));
+    }
     let files = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         files => files.map_err(RestoreError::Directory)?,

@@ -6,6 +6,7 @@
 //! - The groups are durable in the log before they run.
 //! - Before a node votes again, it has asked the others whether its data is that of a copy.
 //! - Before a restored node first serves, it has asked the listed peers whether they are restores, too.
+//! - A directory with chunks of files never becomes that of a founder.
 
 mod bootstrap;
 mod members;
@@ -13,7 +14,7 @@ mod members;
 use crate::accounts::Realms;
 use crate::bootstrap::BootstrapRecord;
 use crate::config::NodeConfig;
-use crate::data::{Data, install};
+use crate::data::{Data, check_may_found, install};
 use crate::error::{StartError, StartErrorCause};
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
@@ -59,6 +60,9 @@ async fn start_node(
     }
     if config.join.is_some() && join::is_newcomer(&config)? {
         join::join(&config).await?;
+    }
+    if config.may_bootstrap && join::is_newcomer(&config)? {
+        check_may_found(&config.data_directory)?;
     }
     let again = peer_listeners.iter().map(TcpListener::try_clone).collect::<Result<_, _>>();
     let again = again.map_err(StartErrorCause::Listener)?;

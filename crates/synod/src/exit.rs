@@ -76,6 +76,8 @@ impl Exit {
             | StartErrorCause::MajorityAnswers(_)
             | StartErrorCause::KeySpaceElsewhere(_)
             | StartErrorCause::KeySpacesWouldBeLost(_)
+            | StartErrorCause::FilesWouldBeLost
+            | StartErrorCause::ChunksWouldBeFreed
             | StartErrorCause::KeySpaceShared(_) => Self::CannotStart,
             StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Self::Refused,
             StartErrorCause::Stopped | StartErrorCause::System(_) => Self::Other,

@@ -6,7 +6,9 @@ use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use synod_node::recovery::{StoppedMember, Survivor, continue_alone, continue_key_space, survey};
+use synod_node::recovery::{
+    AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, survey,
+};
 use synod_node::{StartError, StartErrorCause};
 
 pub(crate) const HELP: &str = "\
@@ -15,8 +17,9 @@ on every survivor, and continue from the one with the highest LAST TERM, then th
 INDEX, in the groups whose data matters most. Writes that only lost members had are gone.
 
 With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
-its node, and add new members with `synod member add`. Empty the data directories of the other old
-members: they can neither join with them nor return to their cluster.
+its node, and add new members with `synod member add`. In the data directories of the other old
+members, delete everything but chunks/, and add them as new members: they cannot return to their
+cluster, but chunks/ has parts of files that this member may lack.
 
 A member may have no replica of some key spaces. The command names them and the members that have
 them, and continues only if --drop-keyspaces names them all. Save them first, and empty no directory
@@ -52,6 +55,10 @@ pub(crate) struct RecoverFlags {
         conflicts_with = "keyspace"
     )]
     drop_keyspaces: Vec<String>,
+
+    /// Accept the loss of all files, if this member has no replica of their metadata
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_files: bool,
 }
 
 pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
@@ -76,10 +83,12 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
         ));
     }
     if flags.confirm {
-        let cluster = continue_alone(&config, &flags.drop_keyspaces)?;
+        let key_spaces = flags.drop_keyspaces.clone();
+        let cluster =
+            continue_alone(&config, &AcceptedLoss { key_spaces, files: flags.drop_files })?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
-             `synod member add`\n",
+             `synod member add`. Keep chunks/ in the data directories of other survivors\n",
             config.name
         ));
     }
@@ -92,13 +101,17 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
         let (last, committed) = (group.last.0, group.committed.0);
-        let key_space = group.key_space.as_deref().unwrap_or_default();
+        let service = if survivor.files == Some(group.group) { "(files)" } else { "" };
+        let key_space = group.key_space.as_deref().unwrap_or(service);
         let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
         let _ = writeln!(text, "{}", line.trim_end());
     }
     text.push('\n');
     for absent in &survivor.absent_key_spaces {
         let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
+    }
+    if survivor.lacks_files {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: all files");
     }
     for other in &survivor.others {
         let state = if other.answers { "answers" } else { "does not answer" };

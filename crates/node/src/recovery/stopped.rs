@@ -14,7 +14,7 @@ use crate::roster::Roster;
 use std::path::Path;
 use synod_auth::{Accounts, Realm};
 use synod_backend::BackupSource;
-use synod_catalog::{GroupRecord, KeySpaces};
+use synod_catalog::{GroupRecord, KeySpaces, Service, has_store_notes};
 use synod_consensus::GroupId;
 use synod_host::BOOTSTRAP_GROUPS;
 use synod_mvcc::{KeySpace, ReadError, Reader};
@@ -104,6 +104,15 @@ impl StoppedMember {
             absent.push(AbsentKeySpace { name: name.to_owned(), hosts, was_moving });
         }
         Ok(absent)
+    }
+
+    pub(super) fn files_group(&self) -> Result<Option<GroupId>, StartErrorCause> {
+        Service::Files.group(&self.meta).map_err(unreadable)
+    }
+
+    /// Whether any member has chunks of files, as far as this one knows.
+    pub(super) fn knows_of_chunks(&self) -> Result<bool, StartErrorCause> {
+        has_store_notes(&self.meta).map_err(unreadable)
     }
 
     pub(super) fn roster(&self) -> Result<Roster, StartErrorCause> {

@@ -16,6 +16,8 @@ use synod_storage::LockError;
 pub enum RestoreError {
     /// The directory has files.
     NotEmpty(PathBuf),
+    /// The directory has no member, but chunks of files.
+    HasChunks(PathBuf),
     /// The directory cannot be created or read.
     Directory(io::Error),
     /// Another process uses the directory.
@@ -77,6 +79,12 @@ impl fmt::Display for RestoreError {
             Self::NotEmpty(path) => write!(
                 f,
                 "{} has files, and a restore never changes existing data: choose another --data-dir",
+                path.display()
+            ),
+            Self::HasChunks(path) => write!(
+                f,
+                "{} has chunks of files, which the restored cluster would delete: choose another \
+                 --data-dir, or move them away",
                 path.display()
             ),
             Self::Directory(error) => write!(f, "cannot use the data directory: {error}"),

@@ -4,6 +4,7 @@ use crate::bootstrap::{
     AbsenceRequest, Bootstrap, BootstrapConfig, BootstrapObstacle, BootstrapRecord,
 };
 use crate::config::NodeConfig;
+use crate::data::check_may_found;
 use crate::error::StartErrorCause;
 use crate::identity::{Identity, IdentityFile};
 use crate::peer_admission::PeerAdmission;
@@ -57,7 +58,7 @@ pub(super) async fn wait_until_bootstrapped(
     }
     let mut notice_due = Instant::now() + WAITING_NOTICE_INTERVAL;
     loop {
-        save_record_if_chosen(admission, transport, identity)?;
+        save_record_if_chosen(data_directory, admission, transport, identity)?;
         {
             let bootstrap = admission.bootstrap();
             if let Some(failure) = bootstrap.failure() {
@@ -102,11 +103,14 @@ fn refuse(request: &AbsenceRequest, obstacle: &BootstrapObstacle) {
 
 /// Makes a chosen record durable, then sends it to the peers.
 fn save_record_if_chosen(
+    data_directory: &Path,
     admission: &PeerAdmission,
     transport: &Transport<PeerAdmission>,
     identity: &mut IdentityFile,
 ) -> Result<(), StartErrorCause> {
     let Some(record) = admission.bootstrap().record_to_save().cloned() else { return Ok(()) };
+    // Also a node that only wants to join is among the founders if its peers begin a new cluster.
+    check_may_found(data_directory)?;
     identity.save_bootstrap_record(&record).map_err(StartErrorCause::Identity)?;
     admission.bootstrap().record_saved();
     info!(cluster = %record.cluster, members = %record.names(), "the cluster is bootstrapped");

@@ -3,6 +3,7 @@
 mod common;
 
 mod accounts;
+mod chunks;
 mod cluster;
 mod cluster_version;
 mod compaction;

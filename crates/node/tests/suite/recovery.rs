@@ -9,6 +9,7 @@ use synod_backend::{Administration, Backend, Context, KeySpaceChange, MemberChan
 use synod_catalog::KeySpaces;
 use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{KeyRange, Range};
+use synod_node::recovery::AcceptedLoss;
 use synod_node::{Node, NodeConfig, StartErrorCause, StopReason, recovery};
 use tokio::time::sleep;
 
@@ -23,7 +24,8 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         assert_eq!(get(&nodes["c"], "key").await.as_deref(), Some("value"));
         let cluster = nodes["c"].handle().cluster();
         nodes.remove("c").unwrap().stop().await;
-        let refused = recovery::continue_alone(&env.config("c"), &[]).unwrap_err();
+        let refused =
+            recovery::continue_alone(&env.config("c"), &AcceptedLoss::default()).unwrap_err();
         assert!(matches!(refused, StartErrorCause::MajorityAnswers(_)), "{refused:?}");
         for (name, node) in std::mem::take(&mut nodes) {
             node.stop().await;
@@ -137,7 +139,7 @@ async fn the_last_copy_of_a_key_space_continues_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_directory_has_nothing_to_continue() {
     let env = TestEnv::new(&["a"], Protocol::Raft);
-    let refused = recovery::continue_alone(&env.config("a"), &[]).unwrap_err();
+    let refused = recovery::continue_alone(&env.config("a"), &AcceptedLoss::default()).unwrap_err();
     assert!(matches!(refused, StartErrorCause::NothingToContinue), "{refused:?}");
     let config = NodeConfig { force_new_cluster: true, ..env.config("a") };
     env.start_with(config).await.unwrap().stop().await;

@@ -177,6 +177,13 @@ async fn a_restore_changes_no_data_and_leaves_none_after_an_error() {
     assert!(matches!(old, Err(RestoreError::NotEmpty(_))), "{old:?}");
     assert!(env.start_with(alone(&env, "old")).await.is_ok());
 
+    let chunks = env.data("new").join("chunks");
+    fs::create_dir_all(chunks.join("index")).unwrap();
+    let state = RestoredState { records: readable(&before), applied };
+    let with_chunks = first_member(&env, "new").restore(state, Vec::new(), AS_IT_WAS);
+    assert!(matches!(with_chunks, Err(RestoreError::HasChunks(_))), "{with_chunks:?}");
+    fs::remove_dir_all(chunks).unwrap();
+
     let new = first_member(&env, "new");
     let broken = || readable(&before).take(before.len() - 1);
     let failed = new.restore(RestoredState { records: broken(), applied }, Vec::new(), AS_IT_WAS);
