@@ -50,6 +50,15 @@ pub mod v3electionpb {
 
 /// Synod's own packages.
 pub mod synod {
+    /// Access keys, and rights to files.
+    pub mod access {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.access.v1.rs");
+        }
+    }
+
     /// Backups of a cluster.
     pub mod backup {
         /// Version 1.

@@ -109,10 +109,10 @@ impl Accounts {
         Some(KeySecret(digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()))
     }
 
-    /// The secret behind all access keys; `None` until the first one is created.
+    /// The secret behind all access keys; `None` while there are none.
     #[must_use]
     pub fn master_secret(&self) -> Option<&MasterSecret> {
-        self.master_secret.as_ref()
+        self.master_secret.as_ref().filter(|_| !self.keys.is_empty())
     }
 }
 

@@ -357,7 +357,7 @@ impl Accounts {
         Ok(User { roles, ..user.clone() })
     }
 
-    /// `drawn` becomes the master secret if there is none yet.
+    /// `drawn` becomes the master secret if no key depends on the present one. So deleting all keys replaces a leaked one.
     fn add_key(
         &self,
         user: &str,
@@ -372,10 +372,11 @@ impl Accounts {
         if self.keys_of(user).count() >= ACCESS_KEYS_MAX {
             return Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys));
         }
-        let fingerprint = self.master_secret().unwrap_or(drawn).fingerprint();
+        let present = self.master_secret();
+        let fingerprint = present.unwrap_or(drawn).fingerprint();
         let key = AccessKey { user: user.to_owned(), created_at, fingerprint };
         let mut writes = vec![key_write(id, Some(&key))];
-        if self.master_secret.is_none() {
+        if present.is_none() {
             writes.push((records::master_secret_key(), Some(records::encode_master_secret(drawn))));
         }
         Ok(writes)
@@ -591,6 +592,18 @@ mod tests {
         world.user("ann");
         assert_eq!(secret(&world, &id), None);
         assert_eq!(world.accounts.keys().map(|(id, _)| id).collect::<Vec<_>>(), [other]);
+    }
+
+    #[test]
+    fn a_master_secret_ends_with_its_last_key() {
+        let mut world = World::default();
+        world.user("ann");
+        let id = world.key("ann", 1).unwrap();
+        let first = world.accounts.master_secret().unwrap().clone();
+        world.change(Change::DeleteKey { id }).unwrap();
+        assert_eq!(world.accounts.master_secret(), None);
+        world.key("ann", 2).unwrap();
+        assert_ne!(world.accounts.master_secret().unwrap(), &first);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::accounts::{Accounts, Role, Settings, User};
 use crate::change::{Change, ChangeRefusal};
-use crate::{Grant, Password, Permission, Resource, records};
+use crate::{Grant, MasterSecret, Password, Permission, Resource, records};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_codec::DecodeError;
@@ -67,7 +67,7 @@ impl Accounts {
     }
 
     /// The records of everything, in the order of their keys; none if [`Self::is_new`]. `token_secret`
-    /// replaces the one that signs tokens, which never leaves its cluster.
+    /// replaces the one that signs tokens, which never leaves its cluster. The [`MasterSecret`] is left out.
     #[must_use]
     pub fn records(&self, token_secret: [u8; 32]) -> Vec<(Bytes, Bytes)> {
         if self.is_new() {
@@ -77,7 +77,34 @@ impl Accounts {
         let role = |(name, role)| (records::role_key(name), records::encode_role(role));
         let user = |(name, user)| (records::user_key(name), records::encode_user(user));
         let settings = (records::settings_key(), records::encode_settings(&settings));
-        self.roles().map(role).chain([settings]).chain(self.users().map(user)).collect()
+        let key = |(id, key)| (records::access_key_key(id), records::encode_access_key(key));
+        let before_settings = self.keys().map(key).chain(self.roles().map(role));
+        before_settings.chain([settings]).chain(self.users().map(user)).collect()
+    }
+
+    /// The records with which a cluster begins. They have the access keys only if their [`MasterSecret`] is known.
+    #[must_use]
+    pub fn founding_records(&self, token_secret: [u8; 32]) -> Vec<(Bytes, Bytes)> {
+        let Some(master) = self.master_secret() else {
+            let mut without_keys = self.clone();
+            without_keys.keys.clear();
+            return without_keys.records(token_secret);
+        };
+        let mut all = self.records(token_secret);
+        all.push((records::master_secret_key(), records::encode_master_secret(master)));
+        all
+    }
+
+    /// Adds the secret that [`Self::records`] left out. Returns `false`, and changes nothing, if the access keys were
+    /// derived from another one.
+    #[must_use]
+    pub fn restore_master_secret(&mut self, secret: MasterSecret) -> bool {
+        let fingerprint = secret.fingerprint();
+        let fits = self.keys().all(|(_, key)| key.fingerprint == fingerprint);
+        if fits {
+            self.master_secret = Some(secret);
+        }
+        fits
     }
 
     /// Reads [`Self::records`].
@@ -172,6 +199,32 @@ mod tests {
         accounts.carry_out(&delete).unwrap();
         assert_eq!(accounts.carry_out(&delete), Err(ChangeRefusal::UserNotFound));
         assert!(accounts.rights_of("ann").is_none());
+    }
+
+    #[test]
+    fn access_keys_are_restored_only_with_their_master_secret() {
+        let (mut accounts, id) = (sample(), crate::AccessKey::new_id([1; 18]));
+        let resource = Resource::Files { bucket: "photos".into(), prefix: "ann/".into() };
+        let grant = Grant { resource, permission: Permission::Read };
+        accounts.carry_out(&Change::GrantRight { role: "reader".into(), grant }).unwrap();
+        let add = Change::AddKey { user: "ann".into(), id: id.clone(), created_at: 5 };
+        for (key, value) in add.decide(&accounts, Revision::FIRST, [9; 32]).unwrap().unwrap().writes
+        {
+            accounts.apply(&key, value).unwrap();
+        }
+        let backup = accounts.records([0; 32]);
+        assert!(backup.is_sorted());
+        assert!(!backup.iter().any(|(_, value)| value.windows(32).any(|it| it == [9; 32])));
+
+        let mut saved = Accounts::of_records(backup).unwrap();
+        let founded =
+            |saved: &Accounts| Accounts::of_records(saved.founding_records([7; 32])).unwrap();
+        assert!(!saved.restore_master_secret(MasterSecret([8; 32])));
+        assert_eq!(founded(&saved).keys().count(), 0);
+        assert!(founded(&saved).roles().eq(accounts.roles()));
+        assert!(saved.restore_master_secret(MasterSecret([9; 32])));
+        let secrets = [founded(&saved), accounts].map(|it| it.secret_of(&id).unwrap());
+        assert_eq!(secrets[0].reveal(), secrets[1].reveal());
     }
 
     #[test]

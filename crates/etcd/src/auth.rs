@@ -198,15 +198,7 @@ impl pb::auth_server::Auth for Auth {
         request: Request<pb::AuthRoleGetRequest>,
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let (call, pb::AuthRoleGetRequest { role }) = self.0.admit(request)?;
-        let user = call.access.user().map(str::to_owned);
-        let has_it = call.access.read_accounts(|accounts| {
-            let user = user.and_then(|user| accounts.user(&user));
-            user.is_some_and(|user| accounts.roles_of(user).any(|own| own == role))
-        });
-        if !has_it.await.map_err(failure)? {
-            call.require_root().await?;
-        }
-        call.require_login().await?;
+        call.require_role(&role).await?;
         let perm = call.access.read_accounts(|accounts| {
             let found = accounts.role(&role)?;
             Some(if role == ROOT {

@@ -109,6 +109,18 @@ impl Call {
         self.access.require_root().await.map_err(failure)
     }
 
+    /// Refuses everybody but administrators and the users who have this role.
+    pub async fn require_role(&self, role: &str) -> Result<(), Status> {
+        let has_it = self.access.read_accounts(|accounts| {
+            let user = self.access.user().and_then(|user| accounts.user(user));
+            user.is_some_and(|user| accounts.roles_of(user).any(|own| own == role))
+        });
+        if !has_it.await.map_err(failure)? {
+            self.require_root().await?;
+        }
+        self.require_login().await
+    }
+
     /// Proposes a command, and returns the reply with the revision after it. A command that an
     /// intent blocked had no effect, so it is proposed again once the intent is resolved.
     pub async fn propose(&self, command: Command) -> Result<(Reply, Revision), Status> {

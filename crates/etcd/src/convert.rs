@@ -9,7 +9,7 @@ mod txn;
 mod watch;
 mod write;
 
-pub use accounts::accounts_of_etcd;
+pub use accounts::{accounts_of_etcd, allowed_by, type_allowing};
 pub(crate) use accounts::{grant, password, permission, to_etcd};
 pub use logged::logged_write;
 pub(crate) use read::{range, range_reply};

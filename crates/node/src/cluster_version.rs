@@ -37,6 +37,7 @@ pub enum ClusterVersion {
     /// - Files: their keys in the group of `Service::Files`, and their chunks, which travel over `Service::CHUNKS`.
     /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
     /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
+    /// - Access keys and rights to files (`accounts.rs`).
     V3 = 3,
 }
 

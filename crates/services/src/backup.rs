@@ -91,7 +91,7 @@ fn permit(call: &Call) -> Result<OwnedSemaphorePermit, Status> {
     permit.map_err(|_| too_many_snapshots(CONCURRENT_SNAPSHOTS_MAX))
 }
 
-/// The secret that signs tokens stays here.
+/// The secrets of tokens and of access keys stay here.
 fn account_records(accounts: &Accounts) -> Vec<pb::AccountsRecord> {
     let record = |(key, value)| pb::AccountsRecord { key, value };
     accounts.records([0; 32]).into_iter().map(record).collect()

@@ -1,5 +1,5 @@
-//! Synod's own gRPC services on the client port: backups, broadcasts, the cluster's version and placement, key spaces,
-//! locks, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's version and placement,
+//! key spaces, locks, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
@@ -11,6 +11,7 @@
 //! The tests of `synod-etcd` cover the whole port, and `routes.rs` there lists the rights that each call needs. The
 //! tests of the binary use the services through its commands.
 
+mod access;
 mod backup;
 mod broadcasts;
 mod cluster;

@@ -1,5 +1,6 @@
 //! Serves the whole API of the client port: etcd's services and Synod's own.
 
+use crate::access::Access;
 use crate::backup::Backup;
 use crate::broadcasts::Broadcasts;
 use crate::cluster::Cluster;
@@ -7,6 +8,7 @@ use crate::key_spaces::KeySpaces;
 use crate::locks::Locks;
 use crate::tree::Tree;
 use futures::future::BoxFuture;
+use synod_api::synod::access::v1::access_server::AccessServer;
 use synod_api::synod::backup::v1::backup_server::BackupServer;
 use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
@@ -29,6 +31,7 @@ fn add_services(routes: Routes, base: &ServiceBase, locks: &LockPort) -> Routes 
         };
     }
     routes
+        .add_service(service!(AccessServer, Access(base.clone())))
         .add_service(service!(BackupServer, Backup(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone())))

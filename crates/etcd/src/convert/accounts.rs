@@ -13,14 +13,30 @@ use synod_auth::{
 use synod_backend::draw;
 use synod_etcd_file::{self as file, AccountsChange, AccountsRequest, FileError};
 
-/// Converts a right. A type that etcd does not know gives nothing there, and reading here, which is the
-/// smallest right.
-pub(crate) fn grant(permission: authpb::Permission) -> Grant {
-    let allowed = match permission.perm_type() {
+/// What a type of right allows.
+#[must_use]
+pub fn allowed_by(perm_type: Type) -> Permission {
+    match perm_type {
         Type::Read => Permission::Read,
         Type::Write => Permission::Write,
         Type::Readwrite => Permission::ReadWrite,
-    };
+    }
+}
+
+/// The inverse of [`allowed_by`].
+#[must_use]
+pub fn type_allowing(permission: Permission) -> Type {
+    match permission {
+        Permission::Read => Type::Read,
+        Permission::Write => Type::Write,
+        Permission::ReadWrite => Type::Readwrite,
+    }
+}
+
+/// Converts a right. A type that etcd does not know gives nothing there, and reading here, which is the
+/// smallest right.
+pub(crate) fn grant(permission: authpb::Permission) -> Grant {
+    let allowed = allowed_by(permission.perm_type());
     let resource = Resource::Keys { key: permission.key, range_end: permission.range_end };
     Grant { resource, permission: allowed }
 }
@@ -28,13 +44,8 @@ pub(crate) fn grant(permission: authpb::Permission) -> Grant {
 /// Converts a right; `None` if it is not about keys, which are all that etcd knows.
 pub(crate) fn permission(grant: &Grant) -> Option<authpb::Permission> {
     let Resource::Keys { key, range_end } = &grant.resource else { return None };
-    let perm_type = match grant.permission {
-        Permission::Read => Type::Read,
-        Permission::Write => Type::Write,
-        Permission::ReadWrite => Type::Readwrite,
-    };
     Some(authpb::Permission {
-        perm_type: perm_type.into(),
+        perm_type: type_allowing(grant.permission).into(),
         key: key.clone(),
         range_end: range_end.clone(),
     })

@@ -4,12 +4,16 @@
 
 use crate::common::{GROUP, TestEnv, put, until_done};
 use bytes::Bytes;
-use synod_auth::{Caller, Change, Denied, HashCost, Password};
-use synod_backend::{
-    ALARMS_MAX, AccessControl, Alarm, AlarmChange, AlarmKind, AlarmRefusal, Backend, Context,
-    Credentials, Failure, Refused,
+use synod_auth::{
+    AccessKey, Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password,
+    Permission, ROOT, Resource,
 };
-use synod_consensus::Protocol;
+use synod_backend::{
+    ALARMS_MAX, AccessControl, Administration, Alarm, AlarmChange, AlarmKind, AlarmRefusal,
+    AuditedRequest, Backend, Context, Credentials, Failure, Refused,
+};
+use synod_catalog::Service;
+use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{Command, Put};
 use synod_node::{ClusterVersion, Node, NodeConfig};
 
@@ -95,4 +99,78 @@ async fn alarms_need_version_3_and_are_limited() {
         assert_eq!(handle.alarms().raised().len(), accepted);
         node.stop().await;
     }
+}
+
+/// The group of files, once it serves at this node.
+async fn files_group(node: &Node) -> Context {
+    until_done(|| async {
+        let meta = node.handle().reader(&Context::new(GroupId::META))?;
+        let group = Service::Files.group(&meta).unwrap();
+        let context = Context::new(group.ok_or(Failure::Refused(Refused::UnknownGroup))?);
+        node.handle().linearize(&context).await.map(|()| context)
+    })
+    .await
+}
+
+/// An access key for `root`, and its id.
+pub(crate) fn add_key() -> (Change, String) {
+    let id = AccessKey::new_id([1; 18]);
+    (Change::AddKey { user: ROOT.into(), id: id.clone(), created_at: 0 }, id)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_group_of_files_requires_a_change_of_rights_before_it_returns() {
+    let env = TestEnv::new(&["a", "b"], Protocol::Raft);
+    let nodes = env.start_all(|_| {}).await;
+    let (a, b) = (nodes["a"].handle(), nodes["b"].handle());
+    let (_, files) = (files_group(&nodes["a"]).await, files_group(&nodes["b"]).await);
+    found(&nodes["a"]).await;
+    let (add, id) = add_key();
+    a.change_accounts(add, Caller::Node).await.unwrap();
+    let (control, audited) = (AccessControl::from(b), AuditedRequest::new(None, "", String::new()));
+    let access = control.admit_key(files.clone(), &id, |_| true, audited).await.unwrap();
+    let command = Command::Put(Put { key: Bytes::from_static(b"key"), ..Put::default() });
+    access.propose_needing(&[], &command).await.unwrap().result.unwrap();
+
+    a.change_accounts(Change::DeleteKey { id }, Caller::Node).await.unwrap();
+    assert_eq!(a.reader(&files).unwrap().required_rights(), a.accounts().version());
+    let refused = access.propose_needing(&[], &command).await.unwrap_err();
+    assert_eq!(refused, Failure::Refused(Refused::Denied(Denied::UnknownKey)));
+    for node in nodes.into_values() {
+        node.stop().await;
+    }
+}
+
+/// Members of an older release would stop at the records.
+#[tokio::test(flavor = "multi_thread")]
+async fn access_keys_and_rights_to_files_need_version_3() {
+    let env = TestEnv::new(&["n1"], Protocol::Paxos);
+    let config = NodeConfig { founding_version: ClusterVersion::V2, ..env.config("n1") };
+    let node = env.start_with(config).await.unwrap();
+    let (handle, files) = (node.handle(), files_group(&node).await);
+    found(&node).await;
+    handle.change_accounts(add_role("role"), Caller::Node).await.unwrap();
+    let resource = Resource::Files { bucket: "photos".into(), prefix: String::new() };
+    let grant = Grant { resource, permission: Permission::Read };
+    let changes = [add_key().0, Change::GrantRight { role: "role".into(), grant }];
+    for change in changes.clone() {
+        let refusal = Refused::Accounts(ChangeRefusal::Files(FilesRefusal::OldCluster));
+        assert_eq!(
+            handle.change_accounts(change, Caller::Node).await,
+            Err(Failure::Refused(refusal))
+        );
+    }
+    let required = || handle.reader(&files).unwrap().required_rights();
+    assert_eq!(required(), 0);
+
+    // The group's leader makes up for the changes from before the upgrade.
+    until_done(|| async {
+        handle.upgrade_cluster(&CONTEXT).await?;
+        if required() > 0 { Ok(()) } else { Err(Failure::Refused(Refused::OldRights)) }
+    })
+    .await;
+    for change in changes {
+        handle.change_accounts(change, Caller::Node).await.unwrap();
+    }
+    node.stop().await;
 }

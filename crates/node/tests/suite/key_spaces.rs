@@ -5,7 +5,7 @@
 use crate::common::{TestEnv, get, put, put_command, until_done, with_timeout};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_auth::{Caller, Change, Denied, HashCost, Password};
+use synod_auth::{Caller, Change, ChangeRefusal, Denied, FilesRefusal, HashCost, Password};
 use synod_backend::{
     AccessControl, Administration, Backend, Context, Credentials, Failure, KeySpaceChange,
     KeySpaceRefusal, MemberChange, Refused,
@@ -204,6 +204,10 @@ async fn the_rights_of_an_administrator_end_with_the_key_space() {
     let password = Password::hash("secret", HashCost { bcrypt: 4 }, [[1; 16], [2; 16]]).unwrap();
     let found = || Change::Found { password: password.clone() };
     until_done(|| port.change_accounts(found(), Caller::Node)).await;
+
+    let no_files = Refused::Accounts(ChangeRefusal::Files(FilesRefusal::KeySpace));
+    let added = port.change_accounts(crate::accounts::add_key().0, Caller::Node).await;
+    assert_eq!(added, Err(Failure::Refused(no_files)));
 
     let elsewhere = AccessControl::from(port_of(&nodes["b"], "orders").await);
     let command = put_command("key", "value");

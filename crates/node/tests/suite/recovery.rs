@@ -5,6 +5,7 @@
 use crate::common::{TestEnv, get, put, put_command, until_done, with_timeout};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use synod_auth::{Caller, Change, ROOT};
 use synod_backend::{Administration, Backend, Context, KeySpaceChange, MemberChange};
 use synod_catalog::KeySpaces;
 use synod_consensus::{GroupId, Protocol};
@@ -21,6 +22,12 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         let mut env = TestEnv::new(&["a", "b", "c"], protocol);
         let mut nodes = env.start_all(|_| {}).await;
         put(&nodes["a"], "key", "value").await;
+        let (add_key, id) = crate::accounts::add_key();
+        for change in [Change::AddUser { name: ROOT.into(), password: None }, add_key] {
+            until_done(|| nodes["c"].handle().change_accounts(change.clone(), Caller::Node)).await;
+        }
+        let secret = |node: &Node| node.handle().accounts().read().secret_of(&id).unwrap();
+        let before = secret(&nodes["c"]);
         assert_eq!(get(&nodes["c"], "key").await.as_deref(), Some("value"));
         let cluster = nodes["c"].handle().cluster();
         nodes.remove("c").unwrap().stop().await;
@@ -42,6 +49,7 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         assert_ne!(c.handle().cluster(), cluster);
         assert_eq!(get(&c, "key").await.as_deref(), Some("value"), "{protocol}");
         put(&c, "key", "alone").await;
+        assert_eq!(secret(&c).reveal(), before.reveal(), "access keys are kept");
 
         // The setting may stay: a restart continues nothing again.
         let new_cluster = c.handle().cluster();

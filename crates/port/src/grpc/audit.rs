@@ -12,13 +12,15 @@ use synod_backend::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 6] = [
+pub(super) const ONLY_SHOWING: [&str; 8] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
     "/etcdserverpb.Auth/UserList",
     "/etcdserverpb.Maintenance/Hash",
     "/etcdserverpb.Maintenance/HashKV",
+    "/synod.access.v1.Access/ListKeys",
+    "/synod.access.v1.Access/ListRights",
 ];
 
 /// The message of a call, as far as it has arrived.

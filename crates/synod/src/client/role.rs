@@ -1,5 +1,7 @@
 //! `synod role`.
 
+mod files;
+
 use super::connection::Cluster;
 use super::output::Report;
 use super::problem::Problem;
@@ -7,18 +9,26 @@ use super::range::Keys;
 use super::user::names;
 use super::{Global, text};
 use clap::{Subcommand, ValueEnum};
-use serde_json::{Map, Value};
+use files::Files;
+use serde_json::{Map, Value, json};
 use synod_api::authpb::{Permission, permission::Type};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
+use synod_api::synod::access::v1::FileRight;
 use synod_client::Kind;
+
+/// Notes for the help of `synod role grant-permission`.
+const GRANT_HELP: &str = "\
+Examples:
+  synod role grant-permission reader read --prefix /config/
+  synod role grant-permission uploader write --files photos/incoming/";
 
 /// What a right allows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(crate) enum Allowed {
-    /// To read keys, and to watch them.
+    /// To read and watch keys, or to read and list files.
     Read,
-    /// To write and delete keys.
+    /// To write and delete keys or files.
     Write,
     /// Both.
     Readwrite,
@@ -44,8 +54,8 @@ pub(crate) enum Role {
     },
     /// Print all roles
     List,
-    /// Give a role the right to some keys. It replaces the role's right to exactly these keys
-    #[command(after_help = "Example:\n  synod role grant-permission reader read --prefix /config/")]
+    /// Give a role the right to some keys or files. It replaces the role's right to exactly these
+    #[command(after_help = GRANT_HELP)]
     GrantPermission {
         /// Name of the role
         role: String,
@@ -54,13 +64,17 @@ pub(crate) enum Role {
         allowed: Allowed,
         #[command(flatten)]
         keys: Keys,
+        #[command(flatten)]
+        files: Files,
     },
-    /// Take a right from a role. Give the keys as they were given to `grant-permission`
+    /// Take a right from a role. Give the keys or files as they were given to `grant-permission`
     RevokePermission {
         /// Name of the role
         role: String,
         #[command(flatten)]
         keys: Keys,
+        #[command(flatten)]
+        files: Files,
     },
 }
 
@@ -91,7 +105,8 @@ impl Role {
                     let request = request.clone();
                     async move { AuthClient::new(channel).role_get(request).await }
                 };
-                Ok(rights(&cluster.call(Kind::Read, get).await?.perm))
+                let to_keys = cluster.call(Kind::Read, get).await?.perm;
+                Ok(rights(&to_keys, &files::list(cluster, &request.role).await?))
             }
             Self::List => {
                 let list = |channel| async move {
@@ -99,13 +114,16 @@ impl Role {
                 };
                 Ok(names("role", cluster.call(Kind::Read, list).await?.roles))
             }
-            Self::GrantPermission { role, allowed, keys } => {
-                let span = keys.span(global.hex)?;
+            Self::GrantPermission { role, allowed, keys, files } => {
                 let perm_type = match allowed {
                     Allowed::Read => Type::Read,
                     Allowed::Write => Type::Write,
                     Allowed::Readwrite => Type::Readwrite,
                 };
+                if let Some(path) = files.path {
+                    return files::grant(cluster, role, perm_type, &path).await;
+                }
+                let span = keys.span(global.hex)?;
                 let perm = Some(Permission {
                     perm_type: perm_type.into(),
                     key: span.key.into(),
@@ -119,7 +137,10 @@ impl Role {
                 cluster.call(Kind::Repeatable, grant).await?;
                 Ok(Report::default())
             }
-            Self::RevokePermission { role, keys } => {
+            Self::RevokePermission { role, keys, files } => {
+                if let Some(path) = files.path {
+                    return files::revoke(cluster, role, &path).await;
+                }
                 let span = keys.span(global.hex)?;
                 let (key, range_end) = (span.key.into(), span.range_end.into());
                 let request = pb::AuthRoleRevokePermissionRequest { role, key, range_end };
@@ -134,34 +155,39 @@ impl Role {
     }
 }
 
-fn rights(rights: &[Permission]) -> Report {
+fn rights(to_keys: &[Permission], to_files: &[FileRight]) -> Report {
     let row = |right: &Permission| {
         let end = match right.range_end.as_ref() {
             [] => String::new(),
             [0] => "(no end)".to_owned(),
             end => text::readable(end),
         };
-        vec![allowed(right).to_owned(), text::readable(&right.key), end]
+        vec![allowed(right.perm_type()).to_owned(), text::readable(&right.key), end]
     };
     let object = |right: &Permission| {
         let mut object = Map::new();
-        object.insert("allowed".to_owned(), Value::from(allowed(right)));
+        object.insert("allowed".to_owned(), Value::from(allowed(right.perm_type())));
         text::put(&mut object, "key", &right.key);
         text::put(&mut object, "range_end", &right.range_end);
         Value::Object(object)
     };
-    let rows: Vec<_> = rights.iter().map(row).collect();
+    let file_row = |right: &FileRight| {
+        let path = text::readable(files::path_of(right).as_bytes());
+        vec![allowed(right.perm_type()).to_owned(), path, "(files)".to_owned()]
+    };
+    let file_object = |right: &FileRight| json!({ "allowed": allowed(right.perm_type()), "bucket": right.bucket, "prefix": right.prefix });
+    let rows: Vec<_> = to_keys.iter().map(row).chain(to_files.iter().map(file_row)).collect();
     Report {
         plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
         columns: vec!["allowed", "key", "range end"],
-        json: rights.iter().map(object).collect(),
+        json: to_keys.iter().map(object).chain(to_files.iter().map(file_object)).collect(),
         rows,
         ..Report::default()
     }
 }
 
-fn allowed(right: &Permission) -> &'static str {
-    match right.perm_type() {
+fn allowed(perm_type: Type) -> &'static str {
+    match perm_type {
         Type::Read => "read",
         Type::Write => "write",
         Type::Readwrite => "readwrite",

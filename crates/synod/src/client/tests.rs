@@ -314,3 +314,68 @@ async fn wrong_arguments_are_found_before_anything_is_connected() {
     assert!(Cluster::new(&global("http://a:1,b:2")).is_ok());
     assert_eq!(global("a:1").timeout, Duration::from_secs(5));
 }
+
+#[tokio::test]
+async fn rights_to_files_stand_beside_those_to_keys() {
+    let shell = Shell::start().await;
+    let role = async |line: &str| shell.plain(&line.split(' ').collect::<Vec<_>>()).await;
+    for line in [
+        "role add r",
+        "role grant-permission r read --files *",
+        "role grant-permission r write --files photos/a/b",
+        "role grant-permission r readwrite --files s3://photos/a/b",
+        "role grant-permission r write photos",
+    ] {
+        assert_eq!(role(line).await, said("", 0), "{line}");
+    }
+    let files = "read\t*\t(files)\nreadwrite\tphotos/a/b\t(files)\n";
+    assert_eq!(role("role get r").await, said(&format!("write\tphotos\t\n{files}"), 0));
+    let expected = json!({ "allowed": "readwrite", "bucket": "photos", "prefix": "a/b" });
+    assert_eq!(shell.json(&["role", "get", "r"]).await[2], expected);
+    assert_eq!(role("role revoke-permission r photos").await, said("", 0));
+    assert_eq!(role("role revoke-permission r --files photos").await.1, 5);
+    assert_eq!(role("role get r").await, said(files, 0));
+    assert_eq!(role("role revoke-permission r --files photos/a/b").await, said("", 0));
+    assert_eq!(role("role get r").await, said("read\t*\t(files)\n", 0));
+    let (text, code) = role("role grant-permission r read --files Photos").await;
+    assert!(code == 5 && text.contains("lower-case"), "{text}");
+    for wrong in [&[][..], &["key", "--files", "abc"], &["--all", "--files", "abc"]] {
+        let line = [&["synod", "role", "revoke-permission", "r"], wrong].concat();
+        assert!(CommandLine::try_parse_from(line).is_err(), "{wrong:?}");
+    }
+}
+
+#[tokio::test]
+async fn access_keys_are_created_listed_and_deleted() {
+    use synod_backend::Backend;
+    let shell = Shell::start().await;
+    assert_eq!(shell.plain(&["user", "key", "create", "ann"]).await.1, 5);
+    for user in ["ann", "bob"] {
+        shell.run(&["user", "add", user, "--no-password"]).await.unwrap();
+    }
+    let (printed, _) = shell.plain(&["user", "key", "create", "ann"]).await;
+    shell.run(&["user", "key", "create", "bob"]).await.unwrap();
+    let listed = shell.json(&["user", "key", "list", "ann"]).await;
+    let id = listed[0]["access_key_id"].as_str().unwrap();
+    let secret = shell.backend.accounts().read().secret_of(id).unwrap();
+    let secret = secret.reveal();
+    assert_eq!(
+        printed,
+        format!("export AWS_ACCESS_KEY_ID={id}\nexport AWS_SECRET_ACCESS_KEY={secret}\n")
+    );
+    assert_eq!((id.len(), secret.len(), listed.as_array().unwrap().len()), (20, 40, 1));
+    let (all, _) = shell.plain(&["user", "key", "list"]).await;
+    assert!(all.lines().count() == 2 && !all.contains(secret), "{all}");
+
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("secret");
+    let (text, code) = shell.plain(&["user", "key", "export-secret", file.to_str().unwrap()]).await;
+    assert!(code == 5 && text.contains("synod auth enable") && !file.exists(), "{text}");
+
+    assert_eq!(shell.plain(&["user", "key", "delete", secret]).await.1, 2);
+    assert_eq!(shell.plain(&["user", "key", "delete", id]).await, said("", 0));
+    assert_eq!(shell.plain(&["user", "key", "delete", id]).await.1, 5);
+    shell.run(&["user", "delete", "bob"]).await.unwrap();
+    assert_eq!(shell.plain(&["user", "key", "list"]).await, said("", 0));
+    assert_eq!(shell.plain(&["user", "key", "list", "bob"]).await.1, 5);
+}

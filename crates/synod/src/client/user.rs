@@ -1,5 +1,9 @@
 //! `synod user`.
 
+mod key;
+
+pub(super) use key::read_master_secret;
+
 use super::connection::Cluster;
 use super::credentials::{ask_for_new, read_password};
 use super::output::Report;
@@ -38,7 +42,7 @@ pub(crate) enum User {
         #[arg(long)]
         no_password: bool,
     },
-    /// Delete a user, and end all logins of that name
+    /// Delete a user with its access keys, and end all logins of that name
     Delete {
         /// Name of the user
         name: String,
@@ -72,6 +76,9 @@ pub(crate) enum User {
         /// Name of the role
         role: String,
     },
+    /// Manage the access keys with which S3's clients sign their requests
+    #[command(subcommand)]
+    Key(key::Key),
 }
 
 impl User {
@@ -145,6 +152,7 @@ impl User {
                 cluster.call(Kind::Once, revoke).await?;
                 Ok(Report::default())
             }
+            Self::Key(command) => command.run(cluster).await,
         }
     }
 }

@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 22] = [
+const NAMES: [&str; 24] = [
     "ID",
     "id",
     "isLearner",
@@ -29,6 +29,8 @@ const NAMES: [&str; 22] = [
     "topic",
     "port",
     "quota_bytes",
+    "bucket",
+    "prefix",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

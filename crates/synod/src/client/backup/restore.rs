@@ -5,6 +5,7 @@ mod key_space;
 use super::{lacks, lines, origin, refused, saved};
 use crate::client::output::Report;
 use crate::client::problem::Problem;
+use crate::client::user::read_master_secret;
 use crate::client::{Global, etcd_data};
 use crate::process::create_private_files;
 use crate::server::{HostPort, check_name, has_etcd_member};
@@ -28,7 +29,8 @@ pub(super) const HELP: &str = "\
 Works offline. The new cluster has this one member, and a new id; `synod member add` adds others. It
 has the keys, versions and leases of the backup, the users with their passwords and roles, and the
 key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
-on one node only: every restore is a cluster of its own.
+on one node only: every restore is a cluster of its own. Access keys are kept only with
+--key-secret-file.
 
 Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
 skips 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from
@@ -55,8 +57,14 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for one key space.
-const OF_NEW_CLUSTER: [&str; 5] =
-    ["name", "data_dir", "initial_advertise_peer_urls", "consensus", "skip_keyspaces"];
+const OF_NEW_CLUSTER: [&str; 6] = [
+    "name",
+    "data_dir",
+    "initial_advertise_peer_urls",
+    "consensus",
+    "skip_keyspaces",
+    "key_secret_file",
+];
 
 /// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
 #[derive(Args, Clone, Debug)]
@@ -80,6 +88,9 @@ pub(crate) struct Restore {
     /// Key spaces to omit from the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     skip_keyspaces: Vec<String>,
+    /// The file of `synod user key export-secret`; without it, access keys must be created anew
+    #[arg(long, value_name = "FILE")]
+    key_secret_file: Option<PathBuf>,
     /// Name of the node
     #[arg(long, default_value = "default", value_name = "NAME")]
     name: String,
@@ -182,6 +193,7 @@ impl Restore {
         let backup = backup.map_err(refused)?;
         let manifest = backup.manifest();
         member.accounts = accounts(&backup, manifest.first())?;
+        self.add_master_secret(&mut member.accounts)?;
         member.restored_from = RestoredFrom {
             backup: backup.fingerprint(),
             cluster: ClusterId(manifest.origin().id_for_clients()),
@@ -198,8 +210,21 @@ impl Restore {
             member.restore(state(&backup, manifest.first()), self.key_spaces(&backup)?, policy);
         if restored.is_ok() {
             self.describe(&backup);
+            warn_of_lost_keys(&member.accounts);
         }
         Ok((backup.name().to_owned(), restored))
+    }
+
+    fn add_master_secret(&self, accounts: &mut Accounts) -> Result<(), Problem> {
+        let Some(file) = &self.key_secret_file else { return Ok(()) };
+        if accounts.restore_master_secret(read_master_secret(file)?) {
+            return Ok(());
+        }
+        Err(Problem::Refused(format!(
+            "the access keys of this backup were not derived from the secret in {}: it is of another cluster, or \
+             of another time. Give the right file, or omit --key-secret-file and create the keys anew",
+            file.display()
+        )))
     }
 
     /// The key spaces of the new cluster.
@@ -262,9 +287,10 @@ impl Restore {
     /// Restores a snapshot or a data directory of an etcd, and returns its path.
     fn restore_etcd(&self, mut member: FirstMember, policy: RevisionPolicy) -> Restored {
         let name = self.source.display().to_string();
-        if self.backup.is_some() {
+        if self.backup.is_some() || self.key_secret_file.is_some() {
+            let flag = if self.backup.is_some() { "--backup" } else { "--key-secret-file" };
             return Err(Problem::Usage(format!(
-                "--backup is for directories of `synod backup create`, and {name} is the data of an etcd"
+                "{flag} is for directories of `synod backup create`, and {name} is the data of an etcd"
             )));
         }
         let unreadable = |error: FileError| Problem::Refused(format!("{name}: {error}"));
@@ -275,6 +301,16 @@ impl Restore {
         let history = etcd_data::history(&mut database, writes).map_err(unreadable)?;
         let restored = member.restore_history(history, policy);
         Ok((name, restored))
+    }
+}
+
+fn warn_of_lost_keys(accounts: &Accounts) {
+    let keys = accounts.keys().count();
+    if keys > 0 && accounts.master_secret().is_none() {
+        eprintln!(
+            "WARNING: the new cluster lacks the access keys of the backup ({keys}), because backups leave out their \
+             secret. Create them anew with `synod user key create`, or restore again with --key-secret-file"
+        );
     }
 }
 

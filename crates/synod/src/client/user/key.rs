@@ -1,0 +1,168 @@
+//! `synod user key`.
+
+use crate::client::connection::Cluster;
+use crate::client::output::Report;
+use crate::client::problem::Problem;
+use crate::client::text::{self, readable};
+use clap::Subcommand;
+use jiff::Timestamp;
+use serde_json::json;
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use synod_api::synod::access::v1 as pb;
+use synod_api::synod::access::v1::access_client::AccessClient;
+use synod_auth::{AccessKey, MasterSecret};
+use synod_client::Kind;
+
+/// Notes for the help of `synod user key create`.
+const CREATE_HELP: &str = "\
+The key has the rights of its user. Its secret is printed only now.
+
+Example:
+  synod user add ann --no-password
+  synod role add photos
+  synod role grant-permission photos readwrite --files photos/ann/
+  synod user grant-role ann photos
+  eval \"$(synod user key create ann)\"";
+
+/// Subcommands of `synod user key`.
+#[derive(Subcommand, Clone, Debug)]
+pub(crate) enum Key {
+    /// Create an access key, and print its id and secret
+    #[command(after_help = CREATE_HELP)]
+    Create {
+        /// Name of the user
+        name: String,
+    },
+    /// Print the ids of access keys
+    List {
+        /// Name of the user [default: all users]
+        name: Option<String>,
+    },
+    /// Delete an access key, and end the requests that use it
+    Delete {
+        /// The key's id, as in AWS_ACCESS_KEY_ID
+        id: String,
+    },
+    /// Save the master secret, with which `synod backup restore --key-secret-file` keeps the access keys
+    ExportSecret {
+        /// A new file. Whoever has it and a key's id can use that key
+        file: PathBuf,
+    },
+}
+
+impl Key {
+    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+        match self {
+            Self::Create { name } => create(cluster, name).await,
+            Self::List { name } => list(cluster, name.unwrap_or_default()).await,
+            Self::Delete { id } => delete(cluster, id).await,
+            Self::ExportSecret { file } => export_secret(cluster, &file).await,
+        }
+    }
+}
+
+async fn create(cluster: &Cluster, user: String) -> Result<Report, Problem> {
+    let create = |channel| {
+        let request = pb::CreateKeyRequest { user: user.clone() };
+        async move { AccessClient::new(channel).create_key(request).await }
+    };
+    let pb::CreateKeyResponse { id, secret, has_new_master_secret, .. } =
+        cluster.call(Kind::Once, create).await?;
+    if has_new_master_secret {
+        eprintln!(
+            "the cluster has a new master secret, which backups leave out: save it with `synod user key \
+             export-secret FILE` to keep access keys after a restore"
+        );
+    }
+    // Shells evaluate these lines.
+    if ![&id, &secret].iter().all(|text| text.bytes().all(|byte| byte.is_ascii_alphanumeric())) {
+        return Err(Problem::Unknown("the member has sent a malformed access key".into()));
+    }
+    let plain = format!("export AWS_ACCESS_KEY_ID={id}\nexport AWS_SECRET_ACCESS_KEY={secret}\n");
+    Ok(Report {
+        plain: plain.into_bytes(),
+        columns: vec!["access key id", "secret access key"],
+        json: json!({ "user": user, "access_key_id": id, "secret_access_key": secret }),
+        rows: vec![vec![id, secret]],
+        ..Report::default()
+    })
+}
+
+async fn list(cluster: &Cluster, user: String) -> Result<Report, Problem> {
+    let list = |channel| {
+        let request = pb::ListKeysRequest { user: user.clone() };
+        async move { AccessClient::new(channel).list_keys(request).await }
+    };
+    let mut keys = cluster.call(Kind::Read, list).await?.keys;
+    keys.sort_by(|one, other| (&one.user, one.created_at).cmp(&(&other.user, other.created_at)));
+    let row = |key: &pb::Key| {
+        vec![readable(key.id.as_bytes()), readable(key.user.as_bytes()), created(key)]
+    };
+    let object = |key: &pb::Key| json!({ "access_key_id": key.id, "user": key.user, "created": created(key) });
+    let rows: Vec<_> = keys.iter().map(row).collect();
+    Ok(Report {
+        plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
+        columns: vec!["access key id", "user", "created"],
+        json: keys.iter().map(object).collect(),
+        rows,
+        ..Report::default()
+    })
+}
+
+/// In UTC, as in RFC 3339.
+fn created(key: &pb::Key) -> String {
+    let time = i64::try_from(key.created_at).ok().and_then(|it| Timestamp::from_second(it).ok());
+    time.unwrap_or(Timestamp::MAX).to_string()
+}
+
+async fn delete(cluster: &Cluster, id: String) -> Result<Report, Problem> {
+    // A secret in this place must not reach the audit log.
+    if !AccessKey::is_id(&id) {
+        let text = "this is not the id of an access key: `synod user key list` shows the ids";
+        return Err(Problem::Usage(text.into()));
+    }
+    let delete = |channel| {
+        let request = pb::DeleteKeyRequest { id: id.clone() };
+        async move { AccessClient::new(channel).delete_key(request).await }
+    };
+    cluster.call(Kind::Once, delete).await?;
+    Ok(Report::default())
+}
+
+async fn export_secret(cluster: &Cluster, file: &Path) -> Result<Report, Problem> {
+    let export = |channel| async move {
+        AccessClient::new(channel).export_secret(pb::ExportSecretRequest {}).await
+    };
+    let secret = cluster.call(Kind::Read, export).await?.master_secret;
+    if secret.is_empty() {
+        let text = "the cluster has no master secret until it has an access key: `synod user key create NAME`";
+        return Err(Problem::Refused(text.into()));
+    }
+    write_private(file, &(text::hex(&secret) + "\n")).map_err(|error| {
+        Problem::Usage(format!("cannot create {}: {error}; name a new file", file.display()))
+    })?;
+    Ok(Report::default())
+}
+
+/// Never replaces a file, which may have the secret of older backups.
+fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+/// Reads a file of `synod user key export-secret`.
+pub(in crate::client) fn read_master_secret(file: &Path) -> Result<MasterSecret, Problem> {
+    let unusable = |why: String| {
+        Problem::Usage(format!("cannot read the master secret from {}: {why}", file.display()))
+    };
+    let digits = synod_text::read_secret(file).map_err(|error| unusable(error.to_string()))?;
+    // The error of the conversion would show the file's content.
+    let secret = text::bytes(digits.trim(), true).ok().and_then(|bytes| bytes.try_into().ok());
+    let malformed =
+        || unusable("`synod user key export-secret` writes 64 hexadecimal digits".into());
+    secret.map(MasterSecret).ok_or_else(malformed)
+}
