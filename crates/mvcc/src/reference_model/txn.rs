@@ -109,7 +109,7 @@ impl ReferenceModel {
         txn.compares.iter().all(|compare| self.holds(compare))
     }
 
-    fn last_change(&self, range: &crate::KeyRange) -> crate::Revision {
+    fn last_change(&self, range: &KeyRange) -> crate::Revision {
         if range.end != crate::RangeEnd::Single {
             return self.revision;
         }

@@ -1,0 +1,86 @@
+//! Checks the records against each other. This reads all of them, in constant memory.
+
+use crate::limits::REPORTED_NAMES_MAX;
+use crate::state::blob_of;
+use crate::{Blob, Error, Name, Object, State, keys, piece_in};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The result of [`State::check`].
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct RecordCheck {
+    /// The number of objects.
+    pub objects: u64,
+    /// Their size in bytes.
+    pub bytes: u64,
+    /// The number of objects that lack a piece or their inline bytes.
+    pub broken: u64,
+    /// The first of those.
+    pub broken_names: Vec<Name>,
+    /// The number of blobs that have bytes and no owner.
+    pub orphans: u64,
+}
+
+impl State {
+    /// Checks that every object has its bytes, and that all bytes have an owner.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn check(&self) -> Result<RecordCheck, Error> {
+        let (mut check, mut owned) = (RecordCheck::default(), 0);
+        for found in self.objects() {
+            let (name, object) = found?;
+            check.objects += 1;
+            check.bytes += object.size;
+            if self.is_whole(&object)? {
+                owned += u64::from(object.size > 0 || !object.runs.is_empty());
+            } else {
+                check.broken += 1;
+                check
+                    .broken_names
+                    .extend((check.broken_names.len() < REPORTED_NAMES_MAX).then_some(name));
+            }
+        }
+        for found in
+            [keys::UPLOADS, keys::DELETED].into_iter().flat_map(|it| self.scan(keys::prefixed(it)))
+        {
+            owned += self.page(keys::pieces_of(blob_of(&found?)?), 1)?.keys.len() as u64;
+        }
+        // A blob has at most one owner, so counting is enough.
+        check.orphans =
+            (self.count(keys::INLINE)? + self.blobs_with_pieces()?).saturating_sub(owned);
+        Ok(check)
+    }
+
+    /// The first objects that have one of these blobs.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn names_of(&self, blobs: &BTreeSet<Blob>) -> Result<Vec<Name>, Error> {
+        let is_wanted = |found: &Result<(Name, Object), Error>| {
+            found.as_ref().map_or(true, |(_, object)| blobs.contains(&object.blob))
+        };
+        let found = self.objects().filter(is_wanted).take(blobs.len().min(REPORTED_NAMES_MAX));
+        found.map(|found| Ok(found?.0)).collect()
+    }
+
+    fn is_whole(&self, object: &Object) -> Result<bool, Error> {
+        if object.runs.is_empty() {
+            return Ok(self.inline_bytes(object).is_ok());
+        }
+        let stored =
+            self.parts(object.blob, 1).map(|it| it.map(|(part, piece)| (part, piece.digests.size)));
+        let sizes = stored.collect::<Result<BTreeMap<_, _>, _>>()?;
+        Ok(object
+            .pieces()
+            .all(|(id, bytes)| sizes.get(&id.part) == Some(&(bytes.end - bytes.start))))
+    }
+
+    fn blobs_with_pieces(&self) -> Result<u64, Error> {
+        let (mut count, mut last) = (0, None);
+        for found in self.scan(keys::prefixed(keys::PIECES)) {
+            let blob = piece_in(&found?.key).map(|id| id.blob);
+            count += u64::from(std::mem::replace(&mut last, blob) != blob);
+        }
+        Ok(count)
+    }
+}

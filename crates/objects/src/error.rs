@@ -1,0 +1,114 @@
+//! Why a request is not carried out. Protocols have their own codes for these.
+
+use crate::limits::*;
+use std::fmt;
+use synod_mvcc::ReadError;
+
+/// Why a request is certainly not carried out.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Refusal {
+    /// See [`crate::check_bucket_name`].
+    InvalidBucketName,
+    /// The key is empty or contains a zero byte.
+    InvalidKey,
+    /// The key is longer than [`KEY_BYTES_MAX`].
+    KeyTooLong,
+    /// The headers are larger than [`HEADERS_BYTES_MAX`], or a CORS configuration than [`CORS_BYTES_MAX`].
+    MetadataTooLarge,
+    /// A put or part is larger than [`PIECE_BYTES_MAX`].
+    TooLarge,
+    /// There are [`BUCKETS_MAX`] buckets already.
+    TooManyBuckets,
+    /// The bucket does not exist.
+    NoSuchBucket,
+    /// The object does not exist.
+    NoSuchKey,
+    /// The upload was completed or aborted, or never existed.
+    NoSuchUpload,
+    /// The bucket has objects.
+    BucketNotEmpty,
+    /// A condition does not hold.
+    PreconditionFailed,
+    /// The reader has this version of the object already.
+    NotModified,
+    /// A part number is 0 or above [`PARTS_MAX`].
+    InvalidPartNumber,
+    /// A completion lists no part.
+    NoParts,
+    /// A completion does not list its parts in ascending order.
+    InvalidPartOrder,
+    /// This part was not uploaded, or has another ETag or checksum than the completion lists.
+    InvalidPart(u16),
+    /// This part is not the last one, and smaller than [`PART_BYTES_MIN`].
+    PartTooSmall(u16),
+    /// The object does not have the declared checksum.
+    ChecksumMismatch,
+    /// The object does not have the declared size.
+    SizeMismatch,
+    /// The gateway lost its lease during the upload, so stores may have freed the chunks.
+    WriterEnded,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InvalidBucketName => f.write_str(
+                "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, begins and ends with a letter or digit, and is no IP address",
+            ),
+            Self::InvalidKey => f.write_str("a key is not empty and contains no zero byte"),
+            Self::KeyTooLong => write!(f, "a key has at most {KEY_BYTES_MAX} bytes"),
+            Self::MetadataTooLarge => write!(
+                f,
+                "an object has at most {HEADERS_BYTES_MAX} bytes of headers, and a CORS configuration {CORS_BYTES_MAX} bytes"
+            ),
+            Self::TooLarge => f.write_str("a put or part has at most 5 GiB: use a multipart upload with smaller parts"),
+            Self::TooManyBuckets => write!(f, "a cluster has at most {BUCKETS_MAX} buckets: use prefixes instead"),
+            Self::NoSuchBucket => f.write_str("the bucket does not exist"),
+            Self::NoSuchKey => f.write_str("the object does not exist"),
+            Self::NoSuchUpload => f.write_str("the upload does not exist: it may have been completed or aborted"),
+            Self::BucketNotEmpty => f.write_str("the bucket has objects: delete them first"),
+            Self::PreconditionFailed => f.write_str("the object does not meet a condition of the request"),
+            Self::NotModified => f.write_str("the object was not modified"),
+            Self::InvalidPartNumber => write!(f, "a part number is between 1 and {PARTS_MAX}"),
+            Self::NoParts => f.write_str("an upload needs at least one part"),
+            Self::InvalidPartOrder => f.write_str("parts must be listed in ascending order, each once"),
+            Self::InvalidPart(part) => write!(f, "part {part} was not uploaded, or has another ETag or checksum"),
+            Self::PartTooSmall(part) => write!(f, "part {part} is too small: every part but the last has at least 5 MiB"),
+            Self::ChecksumMismatch => f.write_str("the object does not have the declared checksum"),
+            Self::SizeMismatch => f.write_str("the object does not have the declared size"),
+            Self::WriterEnded => f.write_str("this node lost contact with the cluster during the upload: upload again"),
+        }
+    }
+}
+
+/// Why a state gives no result.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Error {
+    /// The state refuses the request.
+    Refused(Refusal),
+    /// The state cannot be read; the text is for the operator.
+    Unreadable(String),
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<ReadError> for Error {
+    fn from(error: ReadError) -> Self {
+        Self::Unreadable(error.to_string())
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => refusal.fmt(f),
+            Self::Unreadable(text) => write!(f, "cannot read the metadata of files: {text}"),
+        }
+    }
+}
+
+impl std::error::Error for Error {}

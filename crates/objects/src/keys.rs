@@ -1,0 +1,96 @@
+//! The keys of the group of files. `docs/format/files.md` lists them.
+
+use crate::{Blob, Name, PieceId, WriterId};
+use bytes::Bytes;
+use synod_mvcc::{KeyRange, RangeEnd};
+
+pub(crate) const BUCKETS: &[u8] = b"b";
+pub(crate) const CORS: &[u8] = b"c";
+pub(crate) const DELETED: &[u8] = b"d";
+pub(crate) const HOLDS: &[u8] = b"h";
+pub(crate) const INLINE: &[u8] = b"i";
+pub(crate) const OBJECTS: &[u8] = b"o";
+pub(crate) const PIECES: &[u8] = b"p";
+pub(crate) const UPLOADS: &[u8] = b"u";
+pub(crate) const WRITERS: &[u8] = b"w";
+
+pub(crate) fn bucket(name: &str) -> Bytes {
+    [BUCKETS, name.as_bytes()].concat().into()
+}
+
+pub(crate) fn cors(bucket: &str) -> Bytes {
+    [CORS, bucket.as_bytes()].concat().into()
+}
+
+/// What the keys of a bucket's objects or uploads begin with, followed by the beginning of a key.
+pub(crate) fn within(kind: &[u8], bucket: &str, prefix: &str) -> Bytes {
+    [kind, bucket.as_bytes(), &[0], prefix.as_bytes()].concat().into()
+}
+
+pub(crate) fn object(name: &Name) -> Bytes {
+    within(OBJECTS, name.bucket(), name.key())
+}
+
+pub(crate) fn upload(name: &Name, blob: Blob) -> Bytes {
+    [&within(UPLOADS, name.bucket(), name.key())[..], &[0], &blob.0].concat().into()
+}
+
+pub(crate) fn inline(blob: Blob) -> Bytes {
+    [INLINE, &blob.0].concat().into()
+}
+
+pub(crate) fn piece(id: PieceId) -> Bytes {
+    [PIECES, &id.blob.0, &id.part.to_be_bytes()].concat().into()
+}
+
+pub(crate) fn pieces_of(blob: Blob) -> KeyRange {
+    prefixed(&[PIECES, &blob.0].concat())
+}
+
+pub(crate) fn deleted(since_ms: u64, blob: Blob) -> Bytes {
+    [DELETED, &since_ms.to_be_bytes(), &blob.0].concat().into()
+}
+
+pub(crate) fn writer(kind: &[u8], id: WriterId) -> Bytes {
+    [kind, &id.0.to_be_bytes()].concat().into()
+}
+
+/// All keys that begin with `prefix`, which begins with a kind.
+pub(crate) fn prefixed(prefix: &[u8]) -> KeyRange {
+    KeyRange { start: Bytes::copy_from_slice(prefix), end: RangeEnd::Before(behind(prefix)) }
+}
+
+/// The first key behind all that begin with `prefix`, which begins with a kind.
+pub(crate) fn behind(prefix: &[u8]) -> Bytes {
+    let last = prefix.iter().rposition(|it| *it < u8::MAX).expect("a kind is a letter");
+    [&prefix[..last], &[prefix[last] + 1]].concat().into()
+}
+
+/// The key that follows `key` directly.
+pub(crate) fn next(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+/// The name in the key of an object or upload.
+pub(crate) fn name_in(key: &[u8]) -> Option<Name> {
+    let mut texts = key.get(1..)?.split(|it| *it == 0).map(str::from_utf8);
+    Name::new(texts.next()?.ok()?, texts.next()?.ok()?).ok()
+}
+
+/// The blob at the end of the key of an upload, of inline bytes, or of a deleted blob.
+pub(crate) fn blob_in(key: &[u8]) -> Option<Blob> {
+    key.last_chunk().copied().map(Blob)
+}
+
+/// The range of the keys of all pieces, for those who follow their changes.
+#[must_use]
+pub fn all_pieces() -> KeyRange {
+    prefixed(PIECES)
+}
+
+/// The piece that has this key.
+#[must_use]
+pub fn piece_in(key: &[u8]) -> Option<PieceId> {
+    let (blob, part) = key.strip_prefix(PIECES)?.split_first_chunk()?;
+    Some(PieceId { blob: Blob(*blob), part: u16::from_be_bytes(part.try_into().ok()?) })
+}

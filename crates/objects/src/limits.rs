@@ -1,0 +1,45 @@
+//! The limits of names, objects and entries, each with its reason.
+
+/// The longest key of an object, in bytes, as in S3.
+pub const KEY_BYTES_MAX: usize = 1024;
+
+/// The number of buckets of a cluster, as in S3. They are listed in one response.
+pub const BUCKETS_MAX: u64 = 10_000;
+
+/// The size of the names and values of an object's headers, in bytes. S3 allows 2 KiB of user metadata in a request head of 8 KiB.
+pub const HEADERS_BYTES_MAX: usize = 8 << 10;
+
+/// The size of a bucket's CORS configuration, in bytes, as in S3.
+pub const CORS_BYTES_MAX: usize = 64 << 10;
+
+/// The largest object that is stored with its metadata, in bytes. Every member stores those, in both log and tables.
+pub const INLINE_BYTES_MAX: usize = 4 << 10;
+
+/// The largest single put or part, in bytes, as in S3.
+pub const PIECE_BYTES_MAX: u64 = 5 << 30;
+
+/// The smallest part except for the last one, in bytes, as in S3.
+pub const PART_BYTES_MIN: u64 = 5 << 20;
+
+/// The highest part number, as in S3.
+pub const PARTS_MAX: u16 = 10_000;
+
+/// The number of results of one page of a listing, as in S3.
+pub const PAGE_RESULTS_MAX: usize = 1000;
+
+/// The number of keys that one entry changes. All groups share the thread that applies entries, and this takes it a few
+/// milliseconds.
+pub const ENTRY_KEYS_MAX: usize = 500;
+
+/// The time to live of the lease of a writer or a backup, in seconds. It outlasts several elections, and the chunks of a
+/// gateway that died are freed soon after it.
+pub const LEASE_TTL_SECONDS: i64 = 60;
+
+/// The number of chunks that a store compares with the pieces at a time. It bounds the memory of a walk.
+pub const COMPARED_CHUNKS_MAX: usize = 2048;
+
+/// The number of names in the report of a check. More would not help its reader.
+pub const REPORTED_NAMES_MAX: usize = 1000;
+
+/// The size of the keys and values that are read at a time, in bytes.
+pub(crate) const PAGE_BYTES_MAX: usize = 1 << 20;

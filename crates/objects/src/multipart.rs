@@ -1,0 +1,241 @@
+//! Decides on multipart uploads.
+//!
+//! # Invariants
+//! Every part writes the key of its upload again. So a completion that finds that key unchanged has seen the pieces as
+//! they stay.
+
+use crate::entry::Witness;
+use crate::limits::{PART_BYTES_MIN, PARTS_MAX};
+use crate::state::blob_of;
+use crate::{
+    Algorithm, Blob, Checksum, ChecksumType, Conditions, Decision, Entry, Error, Etag, Name, Now,
+    Object, Original, Piece, PieceId, Refusal, Run, State, Upload, check_headers, keys, md5,
+};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_mvcc::KeyValue;
+
+/// What a client says when it completes an upload.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Completion {
+    /// The parts of the object, ascending.
+    pub parts: Vec<CompletedPart>,
+    /// The conditions on the object that it replaces.
+    pub conditions: Conditions,
+    /// The checksum that the object must have, of the upload's type.
+    pub checksum: Option<Checksum>,
+    /// The size that the object must have.
+    pub size: Option<u64>,
+    /// Set for an object from a backup.
+    pub original: Option<Original>,
+}
+
+/// A part, as a completion lists it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CompletedPart {
+    /// Its number.
+    pub number: u16,
+    /// Its ETag, without quotes.
+    pub etag: String,
+    /// Checksums that it must have.
+    pub checksums: Vec<Checksum>,
+}
+
+impl State {
+    /// Begins an upload, with a blob that nothing else has.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`] or [`Refusal::MetadataTooLarge`].
+    pub fn create_upload(
+        &self,
+        name: &Name,
+        blob: Blob,
+        upload: &Upload,
+    ) -> Result<Decision<()>, Error> {
+        check_headers(&upload.headers)?;
+        let bucket = self.bucket_key(name.bucket())?;
+        let entry = Entry::putting(self, keys::upload(name, blob), upload.encode());
+        Ok(Decision::Propose(entry.if_created(bucket.key, bucket.create_revision), ()))
+    }
+
+    /// The upload that a part is for, before its bytes are sent.
+    ///
+    /// # Errors
+    /// [`Refusal::InvalidPartNumber`], [`Refusal::NoSuchBucket`] or [`Refusal::NoSuchUpload`].
+    pub fn check_part(&self, name: &Name, id: PieceId) -> Result<Upload, Error> {
+        if !(1..=PARTS_MAX).contains(&id.part) {
+            return Err(Refusal::InvalidPartNumber.into());
+        }
+        self.upload(name, id.blob)
+    }
+
+    /// Adds or replaces a part. A majority of its holders has each of its chunks on disk.
+    ///
+    /// # Errors
+    /// As [`State::check_part`], and [`Refusal::WriterEnded`].
+    pub fn put_part(&self, name: &Name, id: PieceId, piece: &Piece) -> Result<Decision<()>, Error> {
+        self.check_part(name, id)?;
+        let upload = self.upload_key(name, id.blob)?;
+        let entry = Entry::putting(self, keys::piece(id), piece.encode())
+            .if_created(upload.key.clone(), upload.create_revision)
+            .put(upload.key, upload.value);
+        Ok(Decision::Propose(self.while_writing(entry, piece)?, ()))
+    }
+
+    /// Makes an object of an upload. A completion that is repeated gets the same object again, while it exists.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchUpload`], the list does not fit the parts, or a condition does not hold.
+    pub fn complete_upload(
+        &self,
+        name: &Name,
+        blob: Blob,
+        completion: &Completion,
+        now: Now,
+    ) -> Result<Decision<Object>, Error> {
+        if let Some(object) = self.object(name)?.filter(|object| object.blob == blob) {
+            let is_same =
+                self.listed_parts(blob, completion).is_ok_and(|it| runs(&it) == object.runs);
+            return if is_same {
+                Ok(Decision::Done(object))
+            } else {
+                Err(Refusal::NoSuchUpload.into())
+            };
+        }
+        let upload = self.upload(name, blob)?;
+        let parts = self.listed_parts(blob, completion)?;
+        let mut object = assemble(blob, upload, &parts, now)?;
+        check_declared(&object, &parts, completion)?;
+        if let Some(original) = &completion.original {
+            object = original.applied_to(object)?;
+        }
+        let key = keys::upload(name, blob);
+        let entry = self.replacing(name, &object, &completion.conditions, now)?;
+        Ok(Decision::Propose(entry.if_unchanged(key.clone()).delete(key), object))
+    }
+
+    /// Gives up an upload and its parts.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`] or [`Refusal::NoSuchUpload`].
+    pub fn abort_upload(&self, name: &Name, blob: Blob, now: Now) -> Result<Decision<()>, Error> {
+        self.bucket_key(name.bucket())?;
+        Ok(Decision::Propose(self.abortion(&self.upload_key(name, blob)?, now)?, ()))
+    }
+
+    /// The entry that aborts an upload, whatever parts are added meanwhile.
+    pub(crate) fn abortion(&self, upload: &KeyValue, now: Now) -> Result<Entry, Error> {
+        let deleted = keys::deleted(now.time_ms, blob_of(upload)?);
+        // The value tells this entry from the deletion of the completed object.
+        let value = Bytes::copy_from_slice(&now.write_id.to_le_bytes());
+        let entry = Entry::new(self, deleted.clone(), Witness::Put(value.clone()));
+        let entry = entry.if_created(upload.key.clone(), upload.create_revision);
+        Ok(entry.delete(upload.key.clone()).put(deleted, value))
+    }
+
+    fn upload_key(&self, name: &Name, blob: Blob) -> Result<KeyValue, Error> {
+        Ok(self.find(keys::upload(name, blob))?.ok_or(Refusal::NoSuchUpload)?)
+    }
+
+    /// The pieces that a completion lists, if they can form an object.
+    fn listed_parts(
+        &self,
+        blob: Blob,
+        completion: &Completion,
+    ) -> Result<Vec<(u16, Piece)>, Error> {
+        if !completion.parts.is_sorted_by(|one, next| one.number < next.number) {
+            return Err(Refusal::InvalidPartOrder.into());
+        }
+        let mut stored = self.parts(blob, 1).collect::<Result<BTreeMap<_, _>, _>>()?;
+        let take = |listed: &CompletedPart| {
+            let piece = stored.remove(&listed.number).filter(|piece| listed.describes(piece));
+            piece.map(|piece| (listed.number, piece)).ok_or(Refusal::InvalidPart(listed.number))
+        };
+        let parts = completion.parts.iter().map(take).collect::<Result<Vec<_>, _>>()?;
+        let (_, before_last) = parts.split_last().ok_or(Refusal::NoParts)?;
+        match before_last.iter().find(|(_, piece)| piece.digests.size < PART_BYTES_MIN) {
+            Some((number, _)) => Err(Refusal::PartTooSmall(*number).into()),
+            None => Ok(parts),
+        }
+    }
+}
+
+impl CompletedPart {
+    fn describes(&self, piece: &Piece) -> bool {
+        let has =
+            |checksum: &Checksum| piece.digests.checksum(checksum.algorithm) == Some(checksum);
+        self.etag.eq_ignore_ascii_case(&piece.etag().to_string()) && self.checksums.iter().all(has)
+    }
+}
+
+fn assemble(
+    blob: Blob,
+    upload: Upload,
+    parts: &[(u16, Piece)],
+    now: Now,
+) -> Result<Object, Refusal> {
+    let md5s: Vec<u8> = parts.iter().flat_map(|(_, piece)| piece.digests.md5).collect();
+    let count = u16::try_from(parts.len()).map_err(|_| Refusal::InvalidPartNumber)?;
+    let chosen = |(algorithm, kind)| Ok((checksum(parts, algorithm, kind)?, kind));
+    Ok(Object {
+        blob,
+        write_id: now.write_id,
+        size: parts.iter().map(|(_, piece)| piece.digests.size).sum(),
+        modified_ms: now.time_ms,
+        etag: Etag { md5: md5(&md5s), parts: count },
+        crc64: checksum(parts, Algorithm::Crc64Nvme, ChecksumType::FullObject)?.crc(),
+        checksum: upload.checksum.map(chosen).transpose()?,
+        headers: upload.headers,
+        runs: runs(parts),
+    })
+}
+
+fn checksum(
+    parts: &[(u16, Piece)],
+    algorithm: Algorithm,
+    kind: ChecksumType,
+) -> Result<Checksum, Refusal> {
+    let of_part = |(number, piece): &(u16, Piece)| {
+        let checksum = piece.digests.checksum(algorithm).ok_or(Refusal::InvalidPart(*number))?;
+        Ok((checksum.clone(), piece.digests.size))
+    };
+    let checksums = parts.iter().map(of_part).collect::<Result<Vec<_>, _>>()?;
+    match kind {
+        ChecksumType::FullObject => {
+            Checksum::combined(algorithm, &checksums).ok_or(Refusal::ChecksumMismatch)
+        }
+        ChecksumType::Composite => {
+            let values: Vec<u8> = checksums.into_iter().flat_map(|(it, _)| it.value).collect();
+            Ok(Checksum::of(algorithm, &values))
+        }
+    }
+}
+
+fn check_declared(
+    object: &Object,
+    parts: &[(u16, Piece)],
+    completion: &Completion,
+) -> Result<(), Refusal> {
+    if completion.size.is_some_and(|size| size != object.size) {
+        return Err(Refusal::SizeMismatch);
+    }
+    let Some(declared) = &completion.checksum else { return Ok(()) };
+    let actual = match &object.checksum {
+        Some((actual, _)) if actual.algorithm == declared.algorithm => actual.clone(),
+        _ => checksum(parts, declared.algorithm, ChecksumType::FullObject)?,
+    };
+    if actual == *declared { Ok(()) } else { Err(Refusal::ChecksumMismatch) }
+}
+
+fn runs(parts: &[(u16, Piece)]) -> Vec<Run> {
+    let mut runs: Vec<Run> = Vec::new();
+    for (number, piece) in parts {
+        match runs.last_mut() {
+            Some(run) if run.first + run.count == *number && run.size == piece.digests.size => {
+                run.count += 1
+            }
+            _ => runs.push(Run { first: *number, count: 1, size: piece.digests.size }),
+        }
+    }
+    runs
+}

@@ -1,0 +1,154 @@
+//! The values of the keys: buckets, objects, uploads and pieces. `codec.rs` encodes them.
+
+use crate::limits::HEADERS_BYTES_MAX;
+use crate::{Algorithm, Blob, Checksum, ChecksumType, ChunkId, Digests, PieceId, Refusal, Stamp};
+use bytes::Bytes;
+use std::fmt;
+use std::ops::Range;
+
+/// A bucket.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Bucket {
+    /// Its name.
+    pub name: String,
+    /// When it was created, in milliseconds since 1970.
+    pub created_ms: u64,
+}
+
+/// The headers that are returned with an object, user metadata included. Names are in lower case.
+pub type Headers = Vec<(String, Bytes)>;
+
+/// Checks the size of an object's headers.
+///
+/// # Errors
+/// [`Refusal::MetadataTooLarge`].
+pub fn check_headers(headers: &Headers) -> Result<(), Refusal> {
+    let bytes: usize = headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+    if bytes > HEADERS_BYTES_MAX { Err(Refusal::MetadataTooLarge) } else { Ok(()) }
+}
+
+/// An ETag. It is displayed without quotes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Etag {
+    /// The MD5 of the bytes, or of the parts' MD5s.
+    pub md5: [u8; 16],
+    /// The number of parts of a multipart upload; 0 for a single put or a part.
+    pub parts: u16,
+}
+
+impl fmt::Display for Etag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.md5))?;
+        if self.parts > 0 { write!(f, "-{}", self.parts) } else { Ok(()) }
+    }
+}
+
+/// Parts of equal size with consecutive numbers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Run {
+    /// The number of the first one.
+    pub first: u16,
+    /// How many there are.
+    pub count: u16,
+    /// The size of each, in bytes.
+    pub size: u64,
+}
+
+/// An object.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Object {
+    /// Its bytes.
+    pub blob: Blob,
+    /// A random number that identifies the write of this record.
+    pub write_id: u64,
+    /// Its size in bytes.
+    pub size: u64,
+    /// When it was written, in milliseconds since 1970.
+    pub modified_ms: u64,
+    /// Its ETag.
+    pub etag: Etag,
+    /// The CRC-64/NVME of all its bytes.
+    pub crc64: u64,
+    /// The checksum that its writer chose.
+    pub checksum: Option<(Checksum, ChecksumType)>,
+    /// Its headers.
+    pub headers: Headers,
+    /// Its pieces in order; none if its bytes are stored with the metadata.
+    pub runs: Vec<Run>,
+}
+
+impl Object {
+    /// Its pieces, with the bytes of the object that each has.
+    pub fn pieces(&self) -> impl Iterator<Item = (PieceId, Range<u64>)> + '_ {
+        let parts = self
+            .runs
+            .iter()
+            .flat_map(|run| (0..run.count).map(move |at| (run.first.saturating_add(at), run.size)));
+        parts.scan(0, |offset: &mut u64, (part, size)| {
+            let start = std::mem::replace(offset, offset.saturating_add(size));
+            Some((PieceId { blob: self.blob, part }, start..*offset))
+        })
+    }
+}
+
+/// What an object keeps when it is restored from a backup.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Original {
+    /// See [`Object::modified_ms`].
+    pub modified_ms: u64,
+    /// See [`Object::crc64`]. Other bytes are refused.
+    pub crc64: u64,
+    /// See [`Object::checksum`].
+    pub checksum: Option<(Checksum, ChecksumType)>,
+}
+
+impl Original {
+    pub(crate) fn applied_to(&self, object: Object) -> Result<Object, Refusal> {
+        if object.crc64 != self.crc64 {
+            return Err(Refusal::ChecksumMismatch);
+        }
+        Ok(Object { modified_ms: self.modified_ms, checksum: self.checksum.clone(), ..object })
+    }
+}
+
+/// An open multipart upload.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Upload {
+    /// When it began, in milliseconds since 1970.
+    pub created_ms: u64,
+    /// The checksum that the object gets. It is computed for every part.
+    pub checksum: Option<(Algorithm, ChecksumType)>,
+    /// The object's headers.
+    pub headers: Headers,
+}
+
+/// The chunks of a put or of a part.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Piece {
+    /// The attempt that wrote them.
+    pub stamp: Stamp,
+    /// The row of the slot table that names their holders.
+    pub slot: u16,
+    /// The size of each but the last one, in bytes; never 0.
+    pub chunk_bytes: u32,
+    /// When it was written, in milliseconds since 1970.
+    pub written_ms: u64,
+    /// Its size and hashes.
+    pub digests: Digests,
+}
+
+impl Piece {
+    /// Its ETag as a part.
+    #[must_use]
+    pub fn etag(&self) -> Etag {
+        Etag { md5: self.digests.md5, parts: 0 }
+    }
+
+    /// The chunk at a position and its size; `None` behind the last one.
+    #[must_use]
+    pub fn chunk(&self, piece: PieceId, index: u32) -> Option<(ChunkId, u32)> {
+        let rest = self.digests.size.checked_sub(u64::from(index) * u64::from(self.chunk_bytes))?;
+        let length = u32::try_from(rest).unwrap_or(u32::MAX).min(self.chunk_bytes);
+        (length > 0).then_some((ChunkId { piece, stamp: self.stamp, index }, length))
+    }
+}
