@@ -1,1 +1,50 @@
-//! Stores and reads files on the nodes of a cluster.
+//! Stores and reads files on the nodes of a cluster, for any protocol.
+//!
+//! A node has two roles. As a **gateway** it serves the calls of [`Files`]: it splits bodies into chunks, sends them to the
+//! members of a row, and commits the entries that `synod-objects` decides on. As a **store** it keeps chunks on its disk,
+//! serves them to gateways, and repairs itself. [`FilesService`] starts both. `docs/internals/files.md` explains the design.
+//!
+//! # Invariants
+//! - An acknowledged write is synced on a majority of its stores, and of the group's members.
+//! - A read returns exactly the bytes that were written, or fails.
+//! - Memory is bounded whatever the number and size of requests: see [`limits`].
+//! - No protocol's codes or texts are here.
+//!
+//! # Tests
+//! `tests/suite/` runs the service on real nodes in one process. `clients/files.py` kills nodes under real clients, and the
+//! simulator runs the decisions.
+
+mod cluster;
+mod collect;
+mod commit;
+mod error;
+mod fetch;
+mod files;
+mod get;
+mod hold;
+mod key_locks;
+pub mod limits;
+mod memory;
+mod put;
+mod repair;
+mod send;
+mod service;
+mod shared;
+mod status;
+mod store;
+mod stores;
+mod writers;
+
+pub use error::Error;
+pub use files::{Files, Parts};
+pub use get::{Download, OpenObject};
+pub use hold::Hold;
+pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
+pub use service::{DIRECTORY, FilesOptions, FilesService};
+pub use status::{Check, Condition, MemberStore, Problems, Status, StoreStatus};
+pub use synod_objects::{
+    Algorithm, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, CompletedPart, Completion,
+    Conditions, Counts, Digests, Etag, Etags, Hasher, Headers, ListRequest, Listed, Name, Object,
+    Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, State, Upload, check_bucket_name,
+    md5,
+};

@@ -1,0 +1,131 @@
+//! Carries out the decisions of [`State`]: proposes their entries until each request has one outcome.
+//!
+//! # Invariants
+//! - No refusal rests on a state that may be behind.
+//! - A request is decided again only after its entry was certainly refused.
+
+use crate::Error;
+use crate::cluster::{Cluster, confirm};
+use crate::error::is_transient;
+use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use crate::shared::now;
+use synod_auth::Need;
+use synod_backend::{Access, Failure};
+use synod_objects::{Decision, Entry, Now, State};
+use tokio::time::{Instant, sleep};
+
+/// One request of a client, with the rights that it needs.
+#[derive(Debug)]
+pub(crate) struct Request<'a> {
+    cluster: &'a Cluster,
+    access: Access,
+    needs: &'a [Need],
+}
+
+impl<'a> Request<'a> {
+    pub(crate) fn new(
+        cluster: &'a Cluster,
+        access: &Access,
+        needs: &'a [Need],
+    ) -> Result<Self, Error> {
+        Ok(Self { cluster, access: cluster.client(access)?, needs })
+    }
+
+    /// Refuses a caller who lacks the rights by now.
+    pub(crate) async fn require_rights(&self) -> Result<(), Error> {
+        Ok(self.access.require_all(self.needs).await?)
+    }
+
+    /// The local state, if the caller has the rights.
+    async fn state(&self) -> Result<State, Error> {
+        // First the data, then the rights: they are at least as new as what is shown.
+        let state = self.cluster.state()?;
+        self.require_rights().await?;
+        Ok(state)
+    }
+
+    /// The same with every write that was acknowledged before this call.
+    pub(crate) async fn confirmed_state(&self) -> Result<State, Error> {
+        confirm(&self.access).await?;
+        self.state().await
+    }
+
+    /// Checks something on the local state, and on a confirmed one if that refuses.
+    pub(crate) async fn check<T>(
+        &self,
+        check: impl Fn(&State) -> Result<T, synod_objects::Error>,
+    ) -> Result<T, Error> {
+        let checked = check(&self.state().await?);
+        if let Err(synod_objects::Error::Refused(_)) = checked {
+            return Ok(check(&self.confirmed_state().await?)?);
+        }
+        Ok(checked?)
+    }
+
+    /// Decides on a write until its entry takes effect. The first try goes by the local state, which saves a round.
+    pub(crate) async fn write<T>(
+        &self,
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_objects::Error>,
+    ) -> Result<T, Error> {
+        let decision = decide(&self.state().await?, now()?);
+        if let Ok(Decision::Propose(entry, result)) = decision
+            && self.propose_one(entry).await?
+        {
+            return Ok(result);
+        }
+        self.write_confirmed(decide).await
+    }
+
+    /// The same on confirmed states alone.
+    pub(crate) async fn write_confirmed<T>(
+        &self,
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_objects::Error>,
+    ) -> Result<T, Error> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        confirm(&self.access).await?;
+        loop {
+            let decision = decide(&self.state().await?, now()?)?;
+            match decision {
+                Decision::Done(result) => return Ok(result),
+                Decision::Propose(entry, result) => {
+                    if self.propose_one(entry).await? {
+                        return Ok(result);
+                    }
+                }
+            }
+            if Instant::now() > deadline {
+                return Err(Error::Unavailable("other clients keep changing this object"));
+            }
+        }
+    }
+
+    async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {
+        self.propose(&[entry]).await?.pop().flatten().ok_or(Error::Unknown)
+    }
+
+    /// Proposes entries until they were applied once. Returns whether each took effect; `None` if that is not known.
+    pub(crate) async fn propose(&self, entries: &[Entry]) -> Result<Vec<Option<bool>>, Error> {
+        let (command, deadline) = (Entry::command(entries), Instant::now() + WAIT_TIMEOUT);
+        let mut may_have_been_applied = false;
+        let applied = loop {
+            let failure = match self.access.propose_needing(self.needs, &command).await {
+                Ok(applied) => break applied,
+                Err(failure) => failure,
+            };
+            may_have_been_applied |= matches!(failure, Failure::Unknown(_));
+            if !is_transient(&failure) || Instant::now() > deadline {
+                return Err(if may_have_been_applied { Error::Unknown } else { failure.into() });
+            }
+            sleep(RETRY_DELAY).await;
+        };
+        let effects = Entry::effects(&applied)?;
+        if !may_have_been_applied {
+            return Ok(effects.into_iter().map(Some).collect());
+        }
+        let state = self.cluster.state().map_err(|_| Error::Unknown)?;
+        let outcome = |(entry, is_done): (&Entry, bool)| {
+            if is_done { Ok(Some(true)) } else { entry.took_effect(&state) }
+        };
+        Ok(entries.iter().zip(effects).map(outcome).collect::<Result<_, _>>()?)
+    }
+}

@@ -1,0 +1,283 @@
+//! What a store has yet to look at, and what it found there last. It is only in memory: a walk finds it all again.
+
+use crate::limits::{
+    EXAMINE_DELAY_MAX, EXAMINE_DELAY_MIN, EXAMINED_PIECES_MAX, QUEUED_PIECES_MAX,
+    REPORTED_NAMES_MAX,
+};
+use crate::shared::lock;
+use crate::status::Problems;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Mutex;
+use std::time::Duration;
+use synod_chunks::ChunkName;
+use synod_mvcc::Revision;
+use synod_objects::{Blob, ChunkId, PieceId, Span};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// How long after it had to forget pieces a store walks again. Meanwhile it works off those that it remembers.
+const OVERFLOW_WALK_DELAY: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Default)]
+pub(crate) struct Backlog {
+    inner: Mutex<Inner>,
+    /// The last request for a walk that was met, and the version of the rows that this walk went by.
+    pub(super) walked: watch::Sender<(u64, Revision)>,
+}
+
+#[derive(Debug, Default)]
+struct Inner {
+    pieces: BTreeMap<PieceId, Queued>,
+    by_time: BTreeSet<(Instant, PieceId)>,
+    suspects: BTreeSet<ChunkName>,
+    /// Since when pieces had to be forgotten, and the problems of those.
+    overflow: Option<(Instant, Problems)>,
+    wanted: Wanted,
+    is_walking: bool,
+    summary: Summary,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Queued {
+    due: Instant,
+    delay: Duration,
+    /// Counts the hints since it was last examined. One may arrive during an examination.
+    hints: u64,
+    problems: Problems,
+}
+
+/// The walk that operators, or lost events, ask for.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Wanted {
+    /// Counts the requests.
+    number: u64,
+    pub(super) verifies: bool,
+}
+
+/// The backlog's part of [`crate::StoreStatus`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) is_comparing: bool,
+    pub(crate) unexamined: u64,
+    pub(crate) problems: Problems,
+    pub(crate) fetched: u64,
+    pub(crate) replaced: u64,
+    pub(crate) freed: u64,
+    pub(crate) lost_reads: u64,
+}
+
+impl Backlog {
+    /// Has the store look at a piece soon.
+    pub(crate) fn hint(&self, id: PieceId) {
+        lock(&self.inner).hint(id);
+    }
+
+    /// Has the store verify a chunk soon. Until then it does not confirm that copy.
+    pub(crate) fn suspect(&self, name: ChunkName) {
+        let mut inner = lock(&self.inner);
+        if inner.suspects.len() < QUEUED_PIECES_MAX && inner.suspects.insert(name) {
+            inner.hint(ChunkId::from(name).piece);
+        }
+    }
+
+    pub(crate) fn is_suspect(&self, name: ChunkName) -> bool {
+        lock(&self.inner).suspects.contains(&name)
+    }
+
+    pub(super) fn clear_suspicion(&self, name: ChunkName) {
+        lock(&self.inner).suspects.remove(&name);
+    }
+
+    /// Asks for a walk that begins after this call, and returns its number.
+    pub(super) fn want_walk(&self, verifies: bool) -> u64 {
+        let wanted = &mut lock(&self.inner).wanted;
+        *wanted = Wanted { number: wanted.number + 1, verifies: wanted.verifies || verifies };
+        wanted.number
+    }
+
+    /// The same, and waits for its end.
+    pub(crate) async fn walk(&self, verifies: bool) {
+        let number = self.want_walk(verifies);
+        let _ = self.walked.subscribe().wait_for(|(walked, _)| *walked >= number).await;
+    }
+
+    /// Begins a walk if one `is_due` or was asked for.
+    pub(super) fn begin_walk(&self, is_due: bool, now: Instant) -> Option<Wanted> {
+        let mut inner = lock(&self.inner);
+        let has_forgotten =
+            inner.overflow.is_some_and(|(since, _)| now > since + OVERFLOW_WALK_DELAY);
+        if !is_due && !has_forgotten && inner.wanted.number == self.walked.borrow().0 {
+            return None;
+        }
+        (inner.is_walking, inner.overflow) = (true, None);
+        let wanted = inner.wanted;
+        inner.wanted.verifies = false;
+        Some(wanted)
+    }
+
+    pub(super) fn end_walk(&self, wanted: Wanted, rows: Revision) {
+        lock(&self.inner).is_walking = false;
+        self.walked.send_replace((wanted.number, rows));
+    }
+
+    /// The pieces whose time has come, each with the number of its hints. They stay until they are settled.
+    pub(super) fn due(&self, now: Instant) -> Vec<(PieceId, u64)> {
+        let inner = lock(&self.inner);
+        let due = inner.by_time.iter().take_while(|(due, _)| *due <= now).take(EXAMINED_PIECES_MAX);
+        due.map(|(_, id)| (*id, inner.pieces[id].hints)).collect()
+    }
+
+    /// Records what was found in pieces that were [due](Self::due).
+    pub(super) fn settle(&self, examined: &[(PieceId, u64)], found: &BTreeMap<PieceId, Problems>) {
+        let mut inner = lock(&self.inner);
+        for (id, hints) in examined {
+            inner.settle(*id, *hints, found.get(id).copied().unwrap_or_default());
+        }
+    }
+
+    /// Records what a walk has found in the pieces from `first` up to `end`.
+    pub(super) fn settle_range(
+        &self,
+        first: PieceId,
+        end: Option<PieceId>,
+        mut found: BTreeMap<PieceId, Problems>,
+    ) {
+        let mut inner = lock(&self.inner);
+        for (id, _) in inner
+            .pieces
+            .range((Bound::Included(first), end.map_or(Bound::Unbounded, Bound::Excluded)))
+        {
+            found.entry(*id).or_default();
+        }
+        found.into_iter().for_each(|(id, problems)| inner.settle(id, 0, problems));
+    }
+
+    /// Whether no chunk of the piece was lost at the last look.
+    pub(super) fn is_newly_lost(&self, id: PieceId) -> bool {
+        lock(&self.inner).pieces.get(&id).is_none_or(|it| it.problems.lost == 0)
+    }
+
+    pub(crate) fn lost_blobs(&self) -> Vec<Blob> {
+        let inner = lock(&self.inner);
+        let lost = inner.pieces.iter().filter(|(_, it)| it.problems.lost > 0);
+        let blobs: BTreeSet<Blob> = lost.map(|(id, _)| id.blob).collect();
+        blobs.into_iter().take(REPORTED_NAMES_MAX).collect()
+    }
+
+    pub(crate) fn count_lost_read(&self) {
+        self.count(|summary| summary.lost_reads += 1);
+    }
+
+    pub(super) fn count(&self, count: impl FnOnce(&mut Summary)) {
+        count(&mut lock(&self.inner).summary);
+    }
+
+    pub(crate) fn summary(&self) -> Summary {
+        let has_walked = self.walked.borrow().1 > Revision(0);
+        let inner = lock(&self.inner);
+        let forgotten = inner.overflow.map(|(_, problems)| problems);
+        Summary {
+            is_comparing: inner.is_walking || !has_walked || forgotten.is_some(),
+            problems: inner
+                .summary
+                .problems
+                .combine(forgotten.unwrap_or_default(), u64::saturating_add),
+            ..inner.summary
+        }
+    }
+}
+
+impl Inner {
+    fn hint(&mut self, id: PieceId) {
+        let due = Instant::now() + EXAMINE_DELAY_MIN;
+        let new = Queued { due, delay: EXAMINE_DELAY_MIN, hints: 1, problems: Problems::default() };
+        let again = |old: Queued| Queued { due: due.min(old.due), hints: old.hints + 1, ..old };
+        let queued = self.remove(id).map_or(new, again);
+        self.insert(id, queued);
+    }
+
+    fn settle(&mut self, id: PieceId, seen_hints: u64, problems: Problems) {
+        let old = self.remove(id);
+        let hints = old.map_or(0, |old| old.hints - seen_hints);
+        if hints == 0 && problems == Problems::default() {
+            let span = Span::of(id);
+            // The store does not have these, or has freed them.
+            let gone: Vec<ChunkName> =
+                self.suspects.range(span.first..=span.last).copied().collect();
+            gone.iter().for_each(|name| drop(self.suspects.remove(name)));
+            return;
+        }
+        let delay = old
+            .filter(|_| hints == 0)
+            .map_or(EXAMINE_DELAY_MIN, |old| (old.delay * 2).min(EXAMINE_DELAY_MAX));
+        self.insert(id, Queued { due: Instant::now() + delay, delay, hints, problems });
+    }
+
+    fn insert(&mut self, id: PieceId, queued: Queued) {
+        if self.pieces.len() >= QUEUED_PIECES_MAX {
+            let (_, forgotten) =
+                self.overflow.get_or_insert_with(|| (Instant::now(), Problems::default()));
+            *forgotten = forgotten.combine(queued.problems, u64::saturating_add);
+            return;
+        }
+        self.summary.unexamined += u64::from(queued.hints > 0);
+        self.summary.problems = self.summary.problems.combine(queued.problems, u64::saturating_add);
+        self.by_time.insert((queued.due, id));
+        self.pieces.insert(id, queued);
+    }
+
+    fn remove(&mut self, id: PieceId) -> Option<Queued> {
+        let queued = self.pieces.remove(&id)?;
+        self.summary.unexamined -= u64::from(queued.hints > 0);
+        self.summary.problems = self.summary.problems.combine(queued.problems, u64::saturating_sub);
+        self.by_time.remove(&(queued.due, id));
+        Some(queued)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn later() -> Instant {
+        Instant::now() + 2 * OVERFLOW_WALK_DELAY
+    }
+
+    fn piece(number: usize) -> PieceId {
+        PieceId { blob: Blob((number as u128).to_be_bytes()), part: 1 }
+    }
+
+    #[test]
+    fn a_hint_during_an_examination_is_not_lost() {
+        let backlog = Backlog::default();
+        backlog.hint(piece(1));
+        let due = backlog.due(later());
+        backlog.hint(piece(1));
+        backlog.settle(&due, &BTreeMap::new());
+        assert_eq!(backlog.summary().unexamined, 1);
+        backlog.settle(&backlog.due(later()), &BTreeMap::new());
+        assert_eq!((backlog.summary().unexamined, backlog.due(later())), (0, Vec::new()));
+    }
+
+    #[test]
+    fn forgotten_pieces_are_counted_and_lead_to_another_walk() {
+        let backlog = Backlog::default();
+        let began = Instant::now();
+        let wanted = backlog.begin_walk(true, began).unwrap();
+        let missing = Problems { missing: 1, ..Problems::default() };
+        backlog.settle_range(
+            piece(0),
+            None,
+            (0..=QUEUED_PIECES_MAX).map(|it| (piece(it), missing)).collect(),
+        );
+        backlog.end_walk(wanted, Revision(1));
+        let summary = backlog.summary();
+        assert_eq!(
+            (summary.problems.missing, summary.is_comparing),
+            (QUEUED_PIECES_MAX as u64 + 1, true)
+        );
+        assert!(backlog.begin_walk(false, began).is_none());
+        assert!(backlog.begin_walk(false, later()).is_some());
+    }
+}

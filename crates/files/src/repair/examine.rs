@@ -1,0 +1,131 @@
+//! Compares spans of the store with the pieces, and acts on the findings.
+
+use super::hand_over::hand_over;
+use crate::Error;
+use crate::fetch::read_chunk;
+use crate::limits::{FETCHING_BYTES_MAX, FETCHING_CHUNKS_MAX};
+use crate::memory::Budget;
+use crate::shared::{Shared, blocking};
+use crate::status::{Condition, Problems};
+use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_chunks::{ChunkName, IndexEntry};
+use synod_objects::{ChunkId, Finding, PieceId, Span};
+use tracing::{info, warn};
+
+/// Compares the beginning of each span. Returns the findings, and the spans that are left.
+pub(super) async fn compare(
+    shared: &Arc<Shared>,
+    spans: Vec<Span>,
+) -> Result<(Vec<(IndexEntry, Finding)>, Vec<Span>), Error> {
+    // In this order: only a state that was confirmed after a chunk was found can show that the chunk is garbage.
+    let held = shared.store.list(spans).await?;
+    let state = shared.cluster.confirmed_state().await?;
+    let (own, placement) = (shared.cluster.own, shared.cluster.placement()?);
+    blocking(move || {
+        let (mut findings, mut rests) = (Vec::new(), Vec::new());
+        for (span, held) in held {
+            let comparison = state.compare((own, &placement), span, &held)?;
+            findings.extend(comparison.findings);
+            rests.extend(comparison.rest);
+        }
+        Ok::<_, Error>((findings, rests))
+    })
+    .await
+}
+
+/// Puts the beginning of each span in order, and adds what remains wrong to `found`. Returns the spans that are left.
+pub(super) async fn examine(
+    shared: &Arc<Shared>,
+    spans: Vec<Span>,
+    verifies: bool,
+    found: &mut BTreeMap<PieceId, Problems>,
+) -> Result<Vec<Span>, Error> {
+    let (findings, rests) = compare(shared, spans).await?;
+    let all = |wanted: Finding| {
+        findings.iter().filter(move |(_, it)| *it == wanted).map(|(chunk, _)| *chunk)
+    };
+    let mut add = |chunk: IndexEntry, problems: Problems| {
+        let sum = found.entry(ChunkId::from(chunk.name).piece).or_default();
+        *sum = sum.combine(problems, u64::saturating_add);
+    };
+    free(shared, all(Finding::Garbage).map(|chunk| chunk.name).collect()).await?;
+    all(Finding::Uncommitted)
+        .for_each(|it| add(it, Problems { uncommitted: 1, ..Problems::default() }));
+    let mut wanted: Vec<(IndexEntry, bool)> =
+        all(Finding::Missing).map(|chunk| (chunk, false)).collect();
+    for chunk in all(Finding::InPlace).collect::<Vec<_>>() {
+        if (verifies || shared.backlog.is_suspect(chunk.name)) && is_damaged(shared, chunk).await? {
+            wanted.push((chunk, true));
+        }
+    }
+    let memory = Budget::new(FETCHING_BYTES_MAX);
+    let fetches: Vec<_> = wanted
+        .into_iter()
+        .map(|(chunk, is_damaged)| fetch(shared, &memory, chunk, is_damaged))
+        .collect();
+    let failures: Vec<_> =
+        stream::iter(fetches).buffer_unordered(FETCHING_CHUNKS_MAX).collect().await;
+    failures.into_iter().flatten().for_each(|(chunk, problems)| add(chunk, problems));
+    let kept = hand_over(shared, all(Finding::Misplaced).collect()).await?;
+    kept.into_iter().for_each(|it| add(it, Problems { misplaced: 1, ..Problems::default() }));
+    Ok(rests)
+}
+
+async fn free(shared: &Shared, names: Vec<ChunkName>) -> Result<(), Error> {
+    let count = names.len() as u64;
+    if count > 0 {
+        shared.store.run(move |store| store.free(&names)).await?;
+        shared.backlog.count(|summary| summary.freed += count);
+    }
+    Ok(())
+}
+
+async fn is_damaged(shared: &Shared, chunk: IndexEntry) -> Result<bool, Error> {
+    let is_damaged = shared.store.is_damaged(chunk).await?;
+    if is_damaged {
+        shared.backlog.suspect(chunk.name);
+    } else {
+        shared.backlog.clear_suspicion(chunk.name);
+    }
+    Ok(is_damaged)
+}
+
+/// Fetches a chunk, or returns what is wrong with it still. A damaged copy stays until there is a whole one: its other blocks
+/// may be the last intact ones.
+async fn fetch(
+    shared: &Arc<Shared>,
+    memory: &Budget,
+    chunk: IndexEntry,
+    is_damaged: bool,
+) -> Option<(IndexEntry, Problems)> {
+    let problems = Problems {
+        missing: (!is_damaged).into(),
+        damaged: is_damaged.into(),
+        ..Problems::default()
+    };
+    if shared.store.condition() != Condition::Accepts {
+        return Some((chunk, problems));
+    }
+    let _memory = memory.take(chunk.length as usize).await;
+    let fetched = match read_chunk(shared, chunk).await {
+        Ok(fetched) => fetched,
+        Err(Error::Lost) => {
+            if shared.backlog.is_newly_lost(ChunkId::from(chunk.name).piece) {
+                warn!(chunk = %chunk.name, "no member has an intact copy of a chunk: see `synod files lost`");
+            }
+            return Some((chunk, Problems { lost: 1, ..problems }));
+        }
+        Err(_) => return Some((chunk, problems)),
+    };
+    if shared.store.put(fetched, is_damaged).await.is_err() {
+        return Some((chunk, problems));
+    }
+    if is_damaged {
+        info!(chunk = %chunk.name, "replaced a damaged copy of a chunk");
+    }
+    shared.backlog.clear_suspicion(chunk.name);
+    shared.backlog.count(|it| *(if is_damaged { &mut it.replaced } else { &mut it.fetched }) += 1);
+    None
+}

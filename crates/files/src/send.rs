@@ -1,0 +1,185 @@
+//! Sends the chunks of a piece to the members of one row.
+
+use crate::Error;
+use crate::error::STOPPING;
+use crate::limits::{RETRY_DELAY, SENDING_CHUNKS_MAX, SLOW_TIMEOUT, STORE_TIMEOUT, WAIT_TIMEOUT};
+use crate::memory::Share;
+use crate::shared::{Shared, random};
+use crate::status::Condition;
+use crate::stores::{self, Request, Response};
+use crate::writers::LeasedKey;
+use futures::stream::{FuturesUnordered, StreamExt};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use synod_chunks::{Blocks, Chunk};
+use synod_consensus::StoreId;
+use synod_objects::{ChunkId, Digests, Piece};
+use synod_objects::{PieceId, Placement};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout_at};
+
+const TOO_FEW: Error = Error::Unavailable("too few members accept chunks");
+
+/// Refuses a put of any size while no row has a quorum with space left: the reserve is for deletions and for consensus.
+pub(crate) async fn check_space(shared: &Arc<Shared>) -> Result<(), Error> {
+    let placement = shared.cluster.placement()?;
+    refuse_if_full(&placement, &stores::conditions(shared, &placement).await)
+}
+
+fn refuse_if_full(
+    placement: &Placement,
+    conditions: &BTreeMap<StoreId, Condition>,
+) -> Result<(), Error> {
+    let with_space = members(conditions, |it| it != Condition::Full);
+    let is_full = with_space.len() < conditions.len() && placement.choose(0, &with_space).is_none();
+    if is_full { Err(Error::Full) } else { Ok(()) }
+}
+
+fn members(
+    conditions: &BTreeMap<StoreId, Condition>,
+    wanted: impl Fn(Condition) -> bool,
+) -> BTreeSet<StoreId> {
+    conditions.iter().filter(|(_, it)| wanted(**it)).map(|(store, _)| *store).collect()
+}
+
+/// Chooses the row for a piece. Passes over members that are down, full or slow, as far as a quorum allows.
+pub(crate) async fn choose_slot(shared: &Arc<Shared>) -> Result<u16, Error> {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
+    loop {
+        let (placement, random) = (shared.cluster.placement()?, random()?);
+        let conditions = stores::conditions(shared, &placement).await;
+        let among =
+            |wanted: fn(Condition) -> bool| placement.choose(random, &members(&conditions, wanted));
+        let slot = among(|it| it == Condition::Accepts)
+            .or_else(|| among(|it| matches!(it, Condition::Accepts | Condition::Slow)));
+        if let Some(slot) = slot {
+            return Ok(slot);
+        }
+        refuse_if_full(&placement, &conditions)?;
+        if Instant::now() > deadline {
+            return Err(TOO_FEW);
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Sends chunks in order, a few at a time.
+#[derive(Debug)]
+pub(crate) struct ChunkSender {
+    shared: Arc<Shared>,
+    writer: Arc<LeasedKey>,
+    next: ChunkId,
+    slot: u16,
+    chunk_bytes: usize,
+    /// Whether each chunk on its way has reached a quorum.
+    quorums: VecDeque<oneshot::Receiver<Result<(), Error>>>,
+}
+
+impl ChunkSender {
+    /// Returns once the key of its writer is committed.
+    pub(crate) async fn begin(
+        shared: &Arc<Shared>,
+        piece: PieceId,
+        slot: u16,
+        chunk_bytes: usize,
+    ) -> Result<Self, Error> {
+        let (stamp, writer) = shared.writers.stamp(shared).await?;
+        let next = ChunkId { piece, stamp, index: 0 };
+        Ok(Self {
+            shared: Arc::clone(shared),
+            writer,
+            next,
+            slot,
+            chunk_bytes,
+            quorums: VecDeque::new(),
+        })
+    }
+
+    pub(crate) fn chunk_bytes(&self) -> usize {
+        self.chunk_bytes
+    }
+
+    pub(crate) async fn send(&mut self, blocks: Blocks) -> Result<(), Error> {
+        self.wait_until_at_most(SENDING_CHUNKS_MAX - 1).await?;
+        let memory = self.shared.memory.sending.take(blocks.data.len()).await;
+        let chunk = Chunk { name: self.next.into(), slot: self.slot, blocks };
+        self.next.index += 1;
+        let (reached, quorum) = oneshot::channel();
+        self.quorums.push_back(quorum);
+        let placement = self.shared.cluster.placement()?;
+        self.shared.spawn(replicate(Arc::clone(&self.shared), placement, chunk, reached, memory));
+        Ok(())
+    }
+
+    /// Waits until a quorum has every chunk. The writer must live until the piece is committed.
+    pub(crate) async fn finish(
+        mut self,
+        digests: Digests,
+        written_ms: u64,
+    ) -> Result<(Piece, Arc<LeasedKey>), Error> {
+        self.wait_until_at_most(0).await?;
+        let chunk_bytes = u32::try_from(self.chunk_bytes).expect("a chunk has at most 4 MiB");
+        Ok((
+            Piece { stamp: self.next.stamp, slot: self.slot, chunk_bytes, written_ms, digests },
+            self.writer,
+        ))
+    }
+
+    async fn wait_until_at_most(&mut self, chunks: usize) -> Result<(), Error> {
+        while self.quorums.len() > chunks
+            && let Some(quorum) = self.quorums.pop_front()
+        {
+            quorum.await.map_err(|_| STOPPING)??;
+        }
+        Ok(())
+    }
+}
+
+/// Sends a chunk to all holders, and reports when a quorum has it. A holder that misses it fetches it later.
+async fn replicate(
+    shared: Arc<Shared>,
+    placement: Arc<Placement>,
+    chunk: Chunk,
+    reached: oneshot::Sender<Result<(), Error>>,
+    _memory: Share,
+) {
+    let holders = placement.holders(chunk.slot);
+    let attempt = |holder: StoreId, delay| {
+        let (shared, chunk) = (&shared, &chunk);
+        async move {
+            if let Some(delay) = delay {
+                sleep(delay).await;
+            }
+            (holder, stores::ask(shared, holder, Request::Put(chunk.clone())).await)
+        }
+    };
+    let mut attempts: FuturesUnordered<_> = holders.iter().map(|it| attempt(*it, None)).collect();
+    let mut open: BTreeSet<StoreId> = holders.iter().copied().collect();
+    let (mut copies, mut failure, deadline) = (0, TOO_FEW, Instant::now() + STORE_TIMEOUT);
+    while copies < placement.quorum()
+        && copies + open.len() >= placement.quorum()
+        && let Ok(Some((holder, response))) = timeout_at(deadline, attempts.next()).await
+    {
+        match response {
+            Some(Response::Done) => copies += 1,
+            Some(Response::Refused(Condition::Full)) => failure = Error::Full,
+            Some(Response::Refused(_)) => {}
+            _ => {
+                attempts.push(attempt(holder, Some(RETRY_DELAY)));
+                continue;
+            }
+        }
+        open.remove(&holder);
+    }
+    let has_quorum = copies >= placement.quorum();
+    // The upload may have been given up.
+    let _ = reached.send(if has_quorum { Ok(()) } else { Err(failure) });
+    // Waiting for the last copy holds the memory, which slows uploads to the pace of a store that works.
+    open.retain(|holder| has_quorum && shared.stores.condition(*holder) == Condition::Accepts);
+    let deadline = Instant::now() + SLOW_TIMEOUT;
+    while !open.is_empty() {
+        let Ok(Some((holder, _))) = timeout_at(deadline, attempts.next()).await else { break };
+        open.remove(&holder);
+    }
+    open.into_iter().for_each(|holder| shared.stores.note_slow(holder));
+}
