@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_backend::{SharedAccounts, SharedAlarms};
-use synod_catalog::Service;
+use synod_catalog::{GroupRecord, Service};
 use synod_consensus::GroupId;
 use synod_host::{BOOTSTRAP_GROUPS, StopReason};
 use synod_mvcc::{
-    Event, KeyRange, Range, Reader, Revision, WatchLimits, WatchMessage, WatchPoll, WatchRequest,
-    WatchStream,
+    Event, KeyRange, Range, ReadError, Reader, Revision, WatchLimits, WatchMessage, WatchPoll,
+    WatchRequest, WatchStream,
 };
 use tokio::sync::watch;
 
@@ -56,17 +56,15 @@ impl Realms {
         group: GroupId,
         meta: &Reader,
     ) -> Result<Arc<AccountsCopy>, Unreadable> {
-        if BOOTSTRAP_GROUPS.contains(&group) {
+        // Before the known copies: one may be from a time when `meta` lacked the service's record.
+        if BOOTSTRAP_GROUPS.contains(&group)
+            || is_of_service(group, meta).map_err(|error| error.to_string())?
+        {
             return Ok(Arc::clone(&self.cluster));
         }
         let mut key_spaces = self.lock();
         if let Some(known) = key_spaces.get(&group) {
             return Ok(Arc::clone(known));
-        }
-        for service in Service::ALL {
-            if service.group(meta).map_err(|error| error.to_string())? == Some(group) {
-                return Ok(Arc::clone(&self.cluster));
-            }
         }
         let copy = Arc::new(AccountsCopy::load(Realm::KeySpace(group), meta)?);
         key_spaces.insert(group, Arc::clone(&copy));
@@ -77,6 +75,14 @@ impl Realms {
     pub(crate) fn forget(&self, group: GroupId) {
         self.lock().remove(&group);
     }
+}
+
+fn is_of_service(group: GroupId, meta: &Reader) -> Result<bool, ReadError> {
+    // Spares key spaces, which are on few members, the records of all groups.
+    if GroupRecord::read(meta, group)?.is_none_or(|record| record.hosts.is_some()) {
+        return Ok(false);
+    }
+    Service::ALL.iter().try_fold(false, |found, it| Ok(found || it.group(meta)? == Some(group)))
 }
 
 impl AccountsCopy {
@@ -164,5 +170,26 @@ async fn follow(node: &NodeHandle, copy: &AccountsCopy) -> Result<(), Unreadable
                 return Ok(());
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+    use synod_backend::{Backend, MemoryBackend};
+    use synod_consensus::StoreId;
+
+    /// After a restart, a node may host the group before it has applied the group's record again.
+    #[tokio::test]
+    async fn the_group_of_files_has_the_accounts_of_the_cluster_once_its_record_is_known() {
+        let backend = MemoryBackend::start();
+        let meta = || backend.reader(&MemoryBackend::CONTEXT).unwrap();
+        let realms = Realms::load(&meta()).unwrap();
+        let new = Service::Files.create(&meta(), 1, &BTreeSet::from([StoreId(1)]));
+        let new = new.unwrap().unwrap().unwrap();
+        realms.of(new.group, &meta()).unwrap();
+        backend.propose(&MemoryBackend::CONTEXT, &new.change.command()).await.unwrap();
+        assert_eq!(realms.of(new.group, &meta()).unwrap().realm, Realm::Cluster);
     }
 }

@@ -81,6 +81,9 @@ async fn continue_after(node: &NodeHandle, group: GroupId, required: u64) {
 /// Completes, while this node leads `group`, the changes of rights that another node has begun. Runs as
 /// long as the node.
 pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
+    if !node.await_group_record(group).await {
+        return;
+    }
     let Some(shared) = node.host().status().group(group) else { return };
     let Ok(copy) = node.accounts_of(group) else { return };
     let accounts = &copy.accounts;

@@ -96,12 +96,8 @@ fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) 
 
 /// Compacts the history of a group: that of files always, that of the others as `configured`.
 async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Retention>) {
-    let mut changed = node.host().status().meta().revision_changed();
-    // After a restart, group 0 may have yet to apply the entry that created the group.
-    while group >= GroupId::FIRST_CREATED && !matches!(node.group_record(group), Ok(Some(_))) {
-        if changed.changed().await.is_err() {
-            return;
-        }
+    if !node.await_group_record(group).await {
+        return;
     }
     let is_files = node.files_group() == Ok(Some(group));
     let retention = if is_files { Some(Retention::Period(FILES_HISTORY)) } else { configured };
@@ -111,6 +107,18 @@ async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Re
 }
 
 impl NodeHandle {
+    /// Waits until this node knows what a hosted group is for: after a restart, group 0 may have yet to apply the entry
+    /// that created it. Returns `false` if the node stops first.
+    pub(crate) async fn await_group_record(&self, group: GroupId) -> bool {
+        let mut changed = self.host().status().meta().revision_changed();
+        while group >= GroupId::FIRST_CREATED && !matches!(self.group_record(group), Ok(Some(_))) {
+            if changed.changed().await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Does what only the leader of group 0 does. Returns whether nothing is left to do.
     async fn see_to_groups(
         &self,
