@@ -1,0 +1,82 @@
+//! Percent-encoding, hexadecimal and decimal numbers as S3 uses them.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use std::fmt::Write;
+use std::str::FromStr;
+
+/// All but the unreserved characters of RFC 3986.
+const COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const PATH: &AsciiSet = &COMPONENT.remove(b'/');
+
+/// Encodes a name or value of a query.
+pub(crate) fn encode_component(text: &str) -> String {
+    utf8_percent_encode(text, COMPONENT).to_string()
+}
+
+/// Encodes a path or a key: slashes stay.
+pub(crate) fn encode_path(text: &str) -> String {
+    utf8_percent_encode(text, PATH).to_string()
+}
+
+/// Decodes a path, in which `+` is not a space. `None` if the result is not UTF-8.
+pub(crate) fn decode_path(text: &str) -> Option<String> {
+    percent_decode_str(text).decode_utf8().ok().map(Into::into)
+}
+
+/// Decodes a name or value of a query, in which `+` is a space.
+pub(crate) fn decode_component(text: &str) -> Option<String> {
+    decode_path(&text.replace('+', " "))
+}
+
+/// Lower-case hexadecimal digits.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("a string accepts every write");
+        text
+    })
+}
+
+/// Exactly `N` bytes from hexadecimal digits of either case.
+pub(crate) fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let byte = |&[high, low]: &[u8; 2]| u8::try_from(digit(high)? << 4 | digit(low)?).ok();
+    pairs.iter().map(byte).collect::<Option<Vec<u8>>>()?.try_into().ok()
+}
+
+/// A number of decimal digits only: `str::parse` would also accept a sign.
+pub(crate) fn decimal<T: FromStr>(text: &str) -> Option<T> {
+    text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok())?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn a_plus_is_a_space_only_in_a_query() {
+        assert_eq!(decode_path("a+b%20c%2Fd").unwrap(), "a+b c/d");
+        assert_eq!(decode_component("a+b%2Bc").unwrap(), "a b+c");
+        assert_eq!(encode_path("a+b c/~ü*"), "a%2Bb%20c/~%C3%BC%2A");
+        assert_eq!(decode_path("%ff"), None);
+    }
+
+    #[test]
+    fn numbers_have_only_digits() {
+        assert_eq!(["7", "+7", "", "256"].map(decimal::<u8>), [Some(7), None, None, None]);
+        assert_eq!(
+            ["aF", "+f", "a", "aaaa", "é"].map(from_hex),
+            [Some([0xaf]), None, None, None, None]
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn encodings_round_trip(text in any::<String>(), bytes in any::<[u8; 5]>()) {
+            prop_assert_eq!(decode_path(&encode_path(&text)), Some(text.clone()));
+            prop_assert_eq!(decode_component(&encode_component(&text)), Some(text));
+            prop_assert_eq!(from_hex(&hex(&bytes)), Some(bytes));
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! S3's errors: a code that clients act on, its status, and a message for people.
+
+use crate::limits::QUOTED_CHARS_MAX;
+use crate::xml::Document;
+use http::{HeaderName, StatusCode};
+
+macro_rules! codes {
+    ($($status:ident: $($code:ident)+;)+) => {
+        /// The error codes, spelled as on the wire.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub(crate) enum Code {
+            $($($code,)+)+
+        }
+
+        impl Code {
+            pub(crate) fn name(self) -> &'static str {
+                match self {
+                    $($(Self::$code => stringify!($code),)+)+
+                }
+            }
+
+            pub(crate) fn status(self) -> StatusCode {
+                match self {
+                    $($(Self::$code)|+ => StatusCode::$status,)+
+                }
+            }
+        }
+    };
+}
+
+codes! {
+    BAD_REQUEST: AuthorizationHeaderMalformed AuthorizationQueryParametersError BadDigest EntityTooLarge EntityTooSmall
+        IncompleteBody InvalidArgument InvalidBucketName InvalidDigest InvalidPart InvalidPartOrder InvalidRequest InvalidURI
+        KeyTooLongError MalformedTrailerError MalformedXML MaxMessageLengthExceeded MetadataTooLarge RequestTimeout TooManyBuckets
+        XAmzContentSHA256Mismatch;
+    FORBIDDEN: AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
+    NOT_FOUND: NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey NoSuchLifecycleConfiguration NoSuchTagSet
+        NoSuchUpload ObjectLockConfigurationNotFoundError ServerSideEncryptionConfigurationNotFoundError;
+    METHOD_NOT_ALLOWED: MethodNotAllowed;
+    CONFLICT: BucketNotEmpty;
+    LENGTH_REQUIRED: MissingContentLength;
+    PRECONDITION_FAILED: PreconditionFailed;
+    RANGE_NOT_SATISFIABLE: InvalidPartNumber InvalidRange;
+    INTERNAL_SERVER_ERROR: InternalError;
+    NOT_IMPLEMENTED: NotImplemented;
+    SERVICE_UNAVAILABLE: ServiceUnavailable SlowDown;
+    INSUFFICIENT_STORAGE: InsufficientStorage;
+}
+
+impl Code {
+    /// An error with this code.
+    pub(crate) fn because(self, message: impl Into<String>) -> Error {
+        Error { code: self, message: message.into(), header: None }
+    }
+}
+
+/// Tells a client that its write may have been carried out.
+const OUTCOME: HeaderName = HeaderName::from_static("synod-outcome");
+
+/// Why a request failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Error {
+    pub(crate) code: Code,
+    pub(crate) message: String,
+    /// A header that the response needs beside the usual ones.
+    pub(crate) header: Option<(HeaderName, String)>,
+}
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+impl Error {
+    /// Refuses a feature by its name.
+    pub(crate) fn unsupported(feature: impl std::fmt::Display) -> Self {
+        Code::NotImplemented.because(format!("Synod does not support {feature}."))
+    }
+
+    /// Refuses the value of a header or parameter.
+    pub(crate) fn invalid(name: &str, value: &str, expected: &str) -> Self {
+        Code::InvalidArgument
+            .because(format!("{name} is {}, but must be {expected}.", quoted(value)))
+    }
+
+    pub(crate) fn with_header(self, name: HeaderName, value: String) -> Self {
+        Self { header: Some((name, value)), ..self }
+    }
+
+    /// Marks a request that may have been carried out.
+    pub(crate) fn with_unknown_outcome(self) -> Self {
+        self.with_header(OUTCOME, "unknown".into())
+    }
+
+    pub(crate) fn is_outcome_unknown(&self) -> bool {
+        self.header.as_ref().is_some_and(|(name, _)| name == OUTCOME)
+    }
+
+    /// The body of the response. `resource` is the path of the request.
+    pub(crate) fn document(&self, resource: &str, request_id: &str) -> Document {
+        // SDKs do not recognize errors that have a namespace.
+        Document::without_namespace("Error", |xml| {
+            xml.text("Code", self.code.name()).text("Message", &self.message);
+            xml.text("Resource", resource).text("RequestId", request_id);
+        })
+    }
+}
+
+/// A client's text for a message: shortened, in quotes, with control characters escaped.
+pub(crate) fn quoted(text: &str) -> String {
+    match text.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => format!("{:?}...", &text[..end]),
+        None => format!("{text:?}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quoted_text_is_short_and_has_no_control_characters() {
+        assert_eq!(quoted("a\x1b[0m\n"), r#""a\u{1b}[0m\n""#);
+        assert_eq!(quoted(&"ä".repeat(5000)), format!("\"{}\"...", "ä".repeat(100)));
+    }
+}

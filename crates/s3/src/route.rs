@@ -1,0 +1,139 @@
+//! Which operation a request selects, by its method, path, query and headers.
+
+mod support;
+#[cfg(test)]
+mod tests;
+mod unsupported;
+
+pub(crate) use support::{check_support, check_version};
+
+use crate::error::{Code, Error, Result};
+use crate::head::Head;
+
+/// The header that makes a put a copy.
+pub(crate) const COPY_SOURCE: &str = "x-amz-copy-source";
+
+macro_rules! operations {
+    ($($name:ident)+) => {
+        /// The operations that Synod supports, named as in AWS's API.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub(crate) enum Operation {
+            $($name,)+
+        }
+
+        impl Operation {
+            /// Its name in metrics and in the audit log.
+            pub(crate) fn name(self) -> &'static str {
+                match self {
+                    $(Self::$name => stringify!($name),)+
+                }
+            }
+        }
+    };
+}
+
+operations! {
+    ListBuckets CreateBucket HeadBucket DeleteBucket ListObjects ListObjectsV2
+    GetBucketCors PutBucketCors DeleteBucketCors Preflight
+    GetBucketAcl GetBucketEncryption GetBucketLifecycleConfiguration GetBucketLocation GetBucketPolicy GetBucketTagging
+    GetBucketVersioning GetObjectLockConfiguration GetObjectAcl GetObjectTagging
+    PutObject GetObject HeadObject CopyObject DeleteObject DeleteObjects
+    CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload AbortMultipartUpload ListParts ListMultipartUploads
+}
+
+/// The parameters that select a supported operation.
+const SELECTORS: [&str; 13] = [
+    "acl",
+    "cors",
+    "delete",
+    "encryption",
+    "lifecycle",
+    "list-type",
+    "location",
+    "object-lock",
+    "policy",
+    "tagging",
+    "uploadId",
+    "uploads",
+    "versioning",
+];
+
+impl Operation {
+    pub(crate) fn of(head: &Head) -> Result<Self> {
+        let method = head.method.as_str();
+        if method == "OPTIONS" {
+            // The query is that of the request that the browser asks about.
+            return Ok(Self::Preflight);
+        }
+        let mut selectors = head.query.keys().map(String::as_str).filter(|name| is_selector(name));
+        let selector = selectors.next().unwrap_or_default();
+        if let Some(other) = selectors.next() {
+            let message = format!(
+                "The parameters {selector} and {other} select different operations. Send one."
+            );
+            return Err(Code::InvalidArgument.because(message));
+        }
+        let operation = match (head.bucket.as_str(), head.key.as_str()) {
+            ("", _) => (method == "GET" && selector.is_empty()).then_some(Self::ListBuckets),
+            (_, "") => Self::of_bucket(method, selector),
+            _ => Self::of_object(method, selector, head.headers.contains_key(COPY_SOURCE)),
+        };
+        operation.ok_or_else(|| refusal(head, selector))
+    }
+
+    fn of_bucket(method: &str, selector: &str) -> Option<Self> {
+        Some(match (method, selector) {
+            ("PUT", "") => Self::CreateBucket,
+            ("HEAD", "") => Self::HeadBucket,
+            ("DELETE", "") => Self::DeleteBucket,
+            ("GET", "") => Self::ListObjects,
+            ("GET", "list-type") => Self::ListObjectsV2,
+            ("GET", "uploads") => Self::ListMultipartUploads,
+            ("POST", "delete") => Self::DeleteObjects,
+            ("GET", "cors") => Self::GetBucketCors,
+            ("PUT", "cors") => Self::PutBucketCors,
+            ("DELETE", "cors") => Self::DeleteBucketCors,
+            ("GET", "acl") => Self::GetBucketAcl,
+            ("GET", "encryption") => Self::GetBucketEncryption,
+            ("GET", "lifecycle") => Self::GetBucketLifecycleConfiguration,
+            ("GET", "location") => Self::GetBucketLocation,
+            ("GET", "object-lock") => Self::GetObjectLockConfiguration,
+            ("GET", "policy") => Self::GetBucketPolicy,
+            ("GET", "tagging") => Self::GetBucketTagging,
+            ("GET", "versioning") => Self::GetBucketVersioning,
+            _ => return None,
+        })
+    }
+
+    fn of_object(method: &str, selector: &str, is_copy: bool) -> Option<Self> {
+        Some(match (method, selector) {
+            ("PUT", "") if is_copy => Self::CopyObject,
+            ("PUT", "") => Self::PutObject,
+            ("GET", "") => Self::GetObject,
+            ("HEAD", "") => Self::HeadObject,
+            ("DELETE", "") => Self::DeleteObject,
+            ("POST", "uploads") => Self::CreateMultipartUpload,
+            ("PUT", "uploadId") if is_copy => Self::UploadPartCopy,
+            ("PUT", "uploadId") => Self::UploadPart,
+            ("POST", "uploadId") => Self::CompleteMultipartUpload,
+            ("DELETE", "uploadId") => Self::AbortMultipartUpload,
+            ("GET", "uploadId") => Self::ListParts,
+            ("GET", "acl") => Self::GetObjectAcl,
+            ("GET", "tagging") => Self::GetObjectTagging,
+            _ => return None,
+        })
+    }
+}
+
+fn is_selector(name: &str) -> bool {
+    SELECTORS.contains(&name) || unsupported::is_selector(name)
+}
+
+fn refusal(head: &Head, selector: &str) -> Error {
+    match unsupported::operation(head, selector) {
+        Some(name) => Error::unsupported(format_args!("the operation {name}")),
+        None => {
+            Code::MethodNotAllowed.because("S3 has no operation with this method, path and query.")
+        }
+    }
+}

@@ -1,0 +1,85 @@
+use super::Operation::*;
+use super::*;
+use crate::head::tests::head;
+
+fn route(line: &str, headers: &[(&str, &str)]) -> Result<Operation> {
+    let head = head(line, headers);
+    let operation = Operation::of(&head)?;
+    check_support(operation, &head).map(|()| operation)
+}
+
+#[test]
+fn requests_of_real_clients_select_their_operation() {
+    for (line, operation) in [
+        ("GET /?x-id=ListBuckets", ListBuckets),
+        ("PUT /b/", CreateBucket),
+        ("GET /b/?list-type=2&delimiter=&prefix=&fetch-owner=true", ListObjectsV2),
+        ("GET /b?marker=&max-keys=1000", ListObjects),
+        ("GET /b/?location=", GetBucketLocation),
+        ("POST /b?delete", DeleteObjects),
+        ("PUT /b/k?x-id=PutObject", PutObject),
+        ("GET /b/k?versionId=null&cache=7", GetObject),
+        ("PUT /b/k?partNumber=1&uploadId=a", UploadPart),
+        ("OPTIONS /b/k?uploads&acl", Preflight),
+    ] {
+        let defaults = [("x-amz-acl", "private"), ("x-amz-storage-class", "STANDARD")];
+        assert_eq!(route(line, &defaults), Ok(operation), "{line}");
+    }
+    assert_eq!(
+        route("PUT /b/k?partNumber=1&uploadId=a", &[(COPY_SOURCE, "b/a")]),
+        Ok(UploadPartCopy)
+    );
+}
+
+#[test]
+fn unsupported_operations_and_parameters_are_refused_by_name() {
+    for (line, name) in [
+        ("PUT /b?versioning", "PutBucketVersioning"),
+        ("DELETE /b?policy", "DeleteBucketPolicy"),
+        ("GET /b?versions&prefix=a", "ListObjectVersions"),
+        ("POST /b", "PostObject"),
+        ("PUT /b/k?tagging", "PutObjectTagging"),
+        ("GET /b/k?attributes", "GetObjectAttributes"),
+        ("PUT /b/k?future", "future"),
+        ("DELETE /b?future=1", "future"),
+        ("GET /b/k?future", "future"),
+        ("PUT /b/k?partNumber=1", "partNumber"),
+        ("DELETE /b/k?versionId=3", "versionId"),
+        ("PUT /b/k?x-amz-tagging=a%3Db", "x-amz-tagging"),
+    ] {
+        let error = route(line, &[]).unwrap_err();
+        assert!(
+            error.code == Code::NotImplemented && error.message.contains(name),
+            "{line}: {error:?}"
+        );
+    }
+    for line in ["PATCH /b/k", "DELETE /", "POST /b/k", "DELETE /b/k?cors", "DELETE /b?uploads"] {
+        assert_eq!(route(line, &[]).unwrap_err().code, Code::MethodNotAllowed, "{line}");
+    }
+    assert_eq!(route("GET /b?acl&cors", &[]).unwrap_err().code, Code::InvalidArgument);
+}
+
+#[test]
+fn unsupported_headers_and_conditions_are_refused_by_name() {
+    for (line, name, value) in [
+        ("PUT /b/k", "x-amz-server-side-encryption", "AES256"),
+        ("PUT /b/k", "x-amz-acl", "public-read"),
+        ("PUT /b/k", "x-amz-grant-read", "id=a"),
+        ("PUT /b/k", "x-amz-storage-class", "GLACIER"),
+        ("PUT /b/k", "x-amz-object-lock-mode", "COMPLIANCE"),
+        ("PUT /b/k", "x-amz-write-offset-bytes", "5"),
+        ("PUT /b/k", "content-range", "bytes 0-1/5"),
+        ("PUT /b/k", "if-unmodified-since", "x"),
+        ("PUT /b", "x-amz-bucket-object-lock-enabled", "true"),
+        ("DELETE /b/k", "if-none-match", "*"),
+        ("DELETE /b/k", "x-amz-if-match-size", "1"),
+        ("POST /b/k?uploads", "if-none-match", "*"),
+        ("GET /b/k", "x-amz-expected-bucket-owner", "1"),
+    ] {
+        let error = route(line, &[(name, value)]).unwrap_err();
+        assert!(
+            error.code == Code::NotImplemented && error.message.contains(name),
+            "{name}: {error:?}"
+        );
+    }
+}

@@ -1,0 +1,109 @@
+//! Takes a request from its head to its response.
+
+use crate::authentication::authenticate;
+use crate::body::RequestBody;
+use crate::error::Result;
+use crate::head::Head;
+use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
+use crate::operations::{self, Call};
+use crate::payload::Payload;
+use crate::reply::Reply;
+use crate::response::Response;
+use crate::route::{Operation, check_support};
+use http::header::{self, CONNECTION, ORIGIN};
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, Request};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use synod_files::Files;
+use synod_port::http::Services;
+use synod_port::{Frontend, ProtocolCounters};
+use tonic::body::Body;
+
+/// The name in metrics of requests that select no supported operation.
+const UNSUPPORTED: &str = "Unsupported";
+
+/// What the requests of all ports share.
+pub(crate) struct Service {
+    frontend: Frontend,
+    files: Files,
+    counters: Arc<ProtocolCounters>,
+    /// Begins at a random number, so that the ids of different nodes and runs differ.
+    next_request_id: AtomicU64,
+}
+
+impl Service {
+    pub(crate) fn boxed(
+        frontend: Frontend,
+        files: Files,
+        counters: Arc<ProtocolCounters>,
+    ) -> Services {
+        let next_request_id = RandomState::new().hash_one(()).into();
+        let service = Arc::new(Self { frontend, files, counters, next_request_id });
+        Services::new(tower::service_fn(move |request| {
+            let service = Arc::clone(&service);
+            async move { Ok(service.serve(request).await) }
+        }))
+    }
+
+    async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
+        let (parts, body) = request.into_parts();
+        let mut body = RequestBody::new(body, &parts.headers);
+        let routed = Head::parse(&parts).and_then(|head| Ok((Operation::of(&head)?, head)));
+        let reply = self
+            .reply(&parts, routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()));
+        let mut cors = HeaderMap::new();
+        let result = match routed {
+            Ok((Operation::Preflight, head)) => preflight(&self.files, &head).await,
+            Ok((operation, head)) => self.run(operation, &parts, head, &mut body, &mut cors).await,
+            Err(error) => Err(error),
+        };
+        let mut response = reply.send(result);
+        response.headers_mut().extend(cors);
+        response.headers_mut().insert(header::VARY, VARY);
+        if !body.keeps_connection() {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+
+    fn reply(&self, parts: &Parts, operation: &'static str) -> Reply {
+        Reply {
+            request_id: format!("{:016X}", self.next_request_id.fetch_add(1, Ordering::Relaxed)),
+            path: parts.uri.path().into(),
+            running: self.counters.begin(operation),
+        }
+    }
+
+    /// Sets `cors` first, so that a web page can read errors too.
+    async fn run(
+        &self,
+        operation: Operation,
+        parts: &Parts,
+        head: Head,
+        body: &mut RequestBody,
+        cors: &mut HeaderMap,
+    ) -> Result<Response> {
+        *cors = cors_headers(&self.files, &head).await?;
+        check_support(operation, &head)?;
+        let sender = authenticate(&self.frontend, parts, &head, operation).await?;
+        // While authentication is disabled, any page could otherwise write to a node that its user can reach. Browsers skip
+        // the preflight request for some posts, and after DNS rebinding.
+        let is_foreign_page = head.headers.contains_key(ORIGIN) && cors.is_empty();
+        if is_foreign_page
+            && !head.method.is_safe()
+            && (sender.access.user().is_none() || !sender.has_signed)
+        {
+            return Err(forbidden());
+        }
+        let payload = Payload::new(&head, body, sender.chain)?;
+        let call = Call {
+            files: self.files.clone(),
+            access: sender.access,
+            has_signed: sender.has_signed,
+            head,
+        };
+        operations::run(operation, &call, payload).await
+    }
+}

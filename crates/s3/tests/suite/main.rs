@@ -1,0 +1,14 @@
+//! Raw HTTP over real sockets, against the S3 port of a real node.
+
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
+
+mod bodies;
+mod buckets;
+mod client;
+mod connections;
+mod copies;
+mod cors;
+mod objects;
+mod server;
+mod signatures;
+mod uploads;
