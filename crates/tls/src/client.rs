@@ -99,6 +99,7 @@ impl ConfigFiles for ClientSide {
 #[derive(Clone)]
 pub struct ClientTls {
     watched: Arc<WatchedConfig<ClientSide>>,
+    lacks_http2: bool,
 }
 
 impl ClientTls {
@@ -112,7 +113,13 @@ impl ClientTls {
 
     pub(crate) fn load(files: ClientFiles, port: Port) -> Result<Self, TlsError> {
         let watched = Arc::new(WatchedConfig::load(ClientSide { files, port })?);
-        Ok(Self { watched })
+        Ok(Self { watched, lacks_http2: false })
+    }
+
+    /// The same files for a client that speaks only HTTP/1.1. A port without HTTP/2 refuses one that offers nothing else.
+    #[must_use]
+    pub fn without_http2(self) -> Self {
+        Self { lacks_http2: true, ..self }
     }
 
     /// Reloads the files when they change. Never returns. `port` names the port in log messages.
@@ -140,7 +147,11 @@ impl ClientTls {
         let host = host_of(address);
         let name = ServerName::try_from(host.to_owned())
             .map_err(|_| HandshakeError::Refused(format!("'{host}' is not a valid host name")))?;
-        let connector = TlsConnector::from(self.watched.config().as_ref().clone());
+        let mut config = self.watched.config().as_ref().clone();
+        if self.lacks_http2 {
+            Arc::make_mut(&mut config).alpn_protocols.clear();
+        }
+        let connector = TlsConnector::from(config);
         let stream = connector.connect(name, socket).await.map_err(HandshakeError::of)?;
         Ok(Stream::of_tls(stream.into()))
     }
