@@ -10,6 +10,7 @@ mod bound;
 mod clients;
 mod directory;
 mod duration;
+mod files;
 mod flags;
 mod key_spaces;
 mod listen;

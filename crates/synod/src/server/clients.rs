@@ -1,6 +1,5 @@
 //! Serves the clients of a node that has started, until it stops.
 
-use super::audit;
 use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use super::logins::log_state;
 use super::notify::{notify_ready, print_state};
@@ -10,10 +9,10 @@ use super::root_reset::serve_resets;
 use super::serve::Failed;
 use super::signals::StopRequests;
 use crate::compute::ComputeEngine;
-use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::{AccessControl, Backend, Context};
 use synod_consensus::GroupId;
+use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Opened, Origins};
 use synod_tls::ServerTls;
@@ -44,11 +43,18 @@ pub(super) struct ClientPorts {
     pub(super) peer_urls: Vec<String>,
 }
 
+/// What clients reach through the ports.
+pub(super) struct Services<'a> {
+    pub(super) access_control: AccessControl,
+    pub(super) compute: &'a ComputeEngine,
+    pub(super) files: Files,
+}
+
 /// Serves clients until the node fails or is asked to stop. An error means that it refuses to serve.
 pub(super) async fn serve_clients(
     plan: &Plan,
     node: &NodeHandle,
-    compute: &ComputeEngine,
+    Services { access_control, compute, files }: Services<'_>,
     ports: ClientPorts,
     requests: &mut StopRequests,
 ) -> Result<StopReason, Failed> {
@@ -59,13 +65,13 @@ pub(super) async fn serve_clients(
     if let Some(tls) = ports.tls.clone() {
         tasks.spawn(tls.watch_files("clients"));
     }
-    let audit = audit::open(&plan.data_directory);
+    let audit = access_control.audit().clone();
     let key_spaces = KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors);
     servers.spawn(serve_key_spaces(node.clone(), key_spaces, closing.clone()));
-    tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit.clone()));
-    let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
+    tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit));
     let origins = Origins::of(&plan.cors);
-    let frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
+    let mut frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
+    frontend.extensions.insert(files);
     for port in ports.metrics {
         servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
     }

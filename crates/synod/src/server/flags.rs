@@ -2,6 +2,7 @@
 
 use super::LogLevel;
 use super::duration::parse_duration;
+use super::files::FilesFlags;
 use super::logins::LoginFlags;
 use super::protocols::ProtocolFlags;
 use super::tls::TlsFlags;
@@ -80,6 +81,9 @@ pub(crate) struct StartFlags {
 
     #[command(flatten)]
     pub(crate) protocols: ProtocolFlags,
+
+    #[command(flatten)]
+    pub(crate) files: FilesFlags,
 
     /// Host on which to serve the key spaces of `synod keyspace` [default: that of --listen-client-urls]. For several
     /// nodes on one machine, which cannot share the port of a key space

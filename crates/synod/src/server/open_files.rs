@@ -10,8 +10,8 @@ use synod_storage::OPEN_FILES_DEFAULT;
 const OPEN_FILES_MIN: usize = 256;
 
 /// What the node keeps beside the files of its engine: for its log, merges of the engine, and
-/// connections to other nodes and from monitoring.
-const OTHER_FILES_MAX: usize = 128;
+/// connections to other nodes and from monitoring, and 48 for the store of chunks.
+const OTHER_FILES_MAX: usize = 128 + 48;
 
 /// The number of files that this process may open.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ mod tests {
             (files.of_engine(), files.of_clients())
         };
         assert_eq!(divided(256), (64, DescriptorLimit::before(128)));
-        assert_eq!(divided(1024), (256, DescriptorLimit::before(640)));
+        assert_eq!(divided(1024), (256, DescriptorLimit::before(592)));
         assert_eq!(divided(usize::MAX), (256, DescriptorLimit::NONE));
         assert!(OpenFiles::of_limit(255).unwrap_err().contains("LimitNOFILE"));
     }

@@ -1,5 +1,6 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
+use super::files::FilesFlags;
 use super::flags::{ClusterState, StartFlags};
 use super::members::{contradictions, unadvertised};
 use super::protocols::{NodeSettings, Offer};
@@ -30,6 +31,7 @@ pub(crate) struct Plan {
     pub(crate) listen_metrics: Vec<HostPort>,
     /// The protocols that are served on ports of their own.
     pub(super) protocols: Vec<Offer<HostPort>>,
+    pub(super) files: FilesFlags,
     /// Where to serve the key spaces of teams; the ports do not count.
     pub(crate) listen_key_spaces: Vec<HostPort>,
     /// The host of these, if it is another one than that of the other client ports.
@@ -160,6 +162,7 @@ impl Plan {
             listen_peer,
             listen_metrics,
             protocols,
+            files: flags.files.clone(),
             listen_key_spaces,
             key_space_host: flags.keyspace_host.clone(),
             place: PlaceSettings { zone: flags.zone.clone(), capacity: flags.capacity },

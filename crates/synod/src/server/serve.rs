@@ -1,7 +1,9 @@
 //! Starts a node and its client listeners, and stops them.
 
+use super::audit;
 use super::bound::Bound;
-use super::clients::{ClientPorts, serve_clients};
+use super::clients::{ClientPorts, Services, serve_clients};
+use super::files::stop_on_failure;
 use super::node_config::node_config;
 use super::notify::print_state;
 use super::open_files::OpenFiles;
@@ -12,8 +14,10 @@ use super::signals::StopRequests;
 use crate::compute::ComputeEngine;
 use crate::exit::Exit;
 use std::net::TcpListener;
+use std::sync::Arc;
+use synod_backend::AccessControl;
 use synod_node::identity::IDENTITY_FILE;
-use synod_node::{Node, NodeConfig, StopReason};
+use synod_node::{Node, NodeConfig, NodeHandle, StopReason};
 use tracing::info;
 
 /// The error that ended a node, with its exit code.
@@ -56,7 +60,7 @@ pub(super) async fn serve_until(
     let handle = node.handle();
     let compute =
         ComputeEngine::start(&plan.data_directory, &handle).map_err(Failed::cannot_start)?;
-    let ended = serve_clients(&plan, &handle, &compute, ports, &mut requests).await;
+    let ended = serve_with_files(&plan, &handle, &compute, ports, &mut requests).await;
     drop(handle);
     compute.stop().await;
     node.stop().await;
@@ -67,6 +71,26 @@ pub(super) async fn serve_until(
         }
         reason => Err(Failed { exit: Exit::of_stop(&reason), text: reason.to_string() }),
     }
+}
+
+/// Runs the store of chunks for as long as clients are served.
+async fn serve_with_files(
+    plan: &Plan,
+    node: &NodeHandle,
+    compute: &ComputeEngine,
+    ports: ClientPorts,
+    requests: &mut StopRequests,
+) -> Result<StopReason, Failed> {
+    let audit = audit::open(&plan.data_directory);
+    let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
+    let service = plan.files.start(&plan.data_directory, node, access_control.clone()).await?;
+    let services = Services { access_control, compute, files: service.files() };
+    let ended = tokio::select! {
+        ended = serve_clients(plan, node, services, ports, requests) => ended,
+        never = stop_on_failure(&service, node) => match never {},
+    };
+    service.stop().await;
+    ended
 }
 
 /// Binds all ports. Returns the configuration of the node, its listeners for other nodes, and its ports for clients.
