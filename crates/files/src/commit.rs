@@ -112,7 +112,7 @@ impl<'a> Request<'a> {
                 Ok(applied) => break applied,
                 Err(failure) => failure,
             };
-            may_have_been_applied |= matches!(failure, Failure::Unknown(_));
+            may_have_been_applied |= matches!(failure, Failure::Unknown(_) | Failure::Fatal(_));
             if !is_transient(&failure) || Instant::now() > deadline {
                 return Err(if may_have_been_applied { Error::Unknown } else { failure.into() });
             }
@@ -124,8 +124,8 @@ impl<'a> Request<'a> {
         }
         let state = self.cluster.state().map_err(|_| Error::Unknown)?;
         let outcome = |(entry, is_done): (&Entry, bool)| {
-            if is_done { Ok(Some(true)) } else { entry.took_effect(&state) }
+            if is_done { Some(true) } else { entry.took_effect(&state).ok().flatten() }
         };
-        Ok(entries.iter().zip(effects).map(outcome).collect::<Result<_, _>>()?)
+        Ok(entries.iter().zip(effects).map(outcome).collect())
     }
 }

@@ -5,7 +5,7 @@ use synod_auth::Denied;
 use synod_backend::{Failure, Refused};
 use synod_objects::Refusal;
 
-/// Why a request failed. Only after [`Error::Unknown`] and [`Error::Internal`] may a write have taken effect.
+/// Why a request failed. Only after [`Error::Unknown`] may a write have taken effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Error {
     /// The request is wrong, or the state refuses it.

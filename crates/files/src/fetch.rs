@@ -53,6 +53,9 @@ pub(crate) async fn read_blocks(
             }
         }
     }
+    // The row may have moved once more.
+    all_responded &=
+        shared.cluster.placement()?.row_version(chunk.slot) == placement.row_version(chunk.slot);
     Err(if all_responded {
         Error::Lost
     } else {

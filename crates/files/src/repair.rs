@@ -108,11 +108,16 @@ impl Repair {
 /// Examines the pieces whose time has come. Returns whether there were any.
 async fn examine_due(shared: &Arc<Shared>) -> Result<bool, Error> {
     let due = shared.backlog.due(Instant::now());
+    if due.is_empty() {
+        return Ok(false);
+    }
+    // A slow disk may not have written the chunks yet for which these pieces are here.
+    shared.store.settle().await?;
     let (mut spans, mut found): (Vec<_>, _) =
         (due.iter().map(|(id, _)| Span::of(*id)).collect(), BTreeMap::new());
     while !spans.is_empty() {
         spans = examine(shared, spans, false, &mut found).await?;
     }
     shared.backlog.settle(&due, &found);
-    Ok(!due.is_empty())
+    Ok(true)
 }

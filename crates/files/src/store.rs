@@ -87,7 +87,7 @@ impl Store {
         self.common.reader.get().is_some()
     }
 
-    /// Takes effect for every chunk that is not written yet. After the next [`Store::run`], the others are in the index.
+    /// Takes effect for every chunk that is not written yet. [`Store::settle`] waits for the others.
     pub(crate) fn set_admission(&self, admission: Admission) {
         self.common.admission.send_replace(admission);
     }
@@ -105,8 +105,8 @@ impl Store {
         self.common.reader.get().map(ChunkReader::usage).unwrap_or_default()
     }
 
-    /// Stores a verified chunk durably. With `replaces`, a copy that is there is freed first.
-    pub(crate) async fn put(&self, chunk: Chunk, replaces: bool) -> Result<(), Condition> {
+    /// Waits until the note is written, which the first chunk of a store needs.
+    pub(crate) async fn admitted(&self) {
         let mut admission = self.common.admission.subscribe();
         if *admission.borrow() == Admission::Unnoted {
             self.needs_note.notify_one();
@@ -117,6 +117,11 @@ impl Store {
             )
             .await;
         }
+    }
+
+    /// Stores a verified chunk durably, once the store was [admitted](Self::admitted). With `replaces`, a copy that is there is
+    /// freed first.
+    pub(crate) async fn put(&self, chunk: Chunk, replaces: bool) -> Result<(), Condition> {
         let (stored, result) = oneshot::channel();
         self.jobs.send(Job::Put { chunk, replaces, stored }).map_err(|_| Condition::Unreachable)?;
         result.await.unwrap_or(Err(Condition::Unreachable))
@@ -134,6 +139,11 @@ impl Store {
         };
         self.jobs.send(Job::Run(Box::new(job))).map_err(|_| STOPPING)?;
         result.await.map_err(|_| Error::Unavailable("the store of chunks cannot write"))
+    }
+
+    /// Waits until the index has every chunk that was put before, unless it was refused.
+    pub(crate) async fn settle(&self) -> Result<(), Error> {
+        self.run(|_| Ok(())).await.map(drop)
     }
 
     /// Reads blocks without verifying them.

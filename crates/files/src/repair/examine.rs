@@ -119,6 +119,7 @@ async fn fetch(
         }
         Err(_) => return Some((chunk, problems)),
     };
+    shared.store.admitted().await;
     if shared.store.put(fetched, is_damaged).await.is_err() {
         return Some((chunk, problems));
     }

@@ -49,8 +49,7 @@ pub(super) async fn hand_over(
 
 /// Counts the chunks that would not be safe without this member. The store must accept none any more.
 pub(super) async fn count_unconfirmed(shared: &Arc<Shared>) -> Result<HandOver, Error> {
-    // Afterwards the index has every chunk that was accepted.
-    shared.store.run(|_| Ok(())).await?;
+    shared.store.settle().await?;
     let placement = shared.cluster.confirmed_placement().await?;
     let (mut spans, mut unconfirmed) = (vec![Span::ALL], 0);
     while !spans.is_empty() {

@@ -86,7 +86,8 @@ impl Keeper {
         if !propose(shared, &wanted.write(own, seen)).await? {
             return confirm(&cluster.meta).await;
         }
-        if asked.is_none() {
+        // A removal may have come just before the note.
+        if asked.is_none() && cluster.placement()?.members().contains(&own) {
             self.is_open = true;
             shared.store.set_admission(Admission::Open);
         }

@@ -20,6 +20,7 @@ pub(super) async fn answer(shared: &Arc<Shared>, request: Request) -> Response {
 async fn try_answer(shared: &Arc<Shared>, request: Request) -> Result<Response, Error> {
     Ok(match request {
         Request::Put(chunk) => {
+            shared.store.admitted().await;
             // If no piece ever names it, only this makes the store look at it before its next walk.
             shared.backlog.hint(ChunkId::from(chunk.name).piece);
             shared.store.put(chunk, false).await.map_or_else(Response::Refused, |()| Response::Done)

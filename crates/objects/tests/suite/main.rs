@@ -1,0 +1,10 @@
+//! Applies the decisions of this crate to a real key space.
+
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
+
+mod common;
+mod compare;
+mod format;
+mod list;
+mod multipart;
+mod outcomes;
