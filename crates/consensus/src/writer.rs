@@ -14,6 +14,10 @@ use std::collections::VecDeque;
 /// Maximum number of buffers kept for reuse: usually no more writes are in flight at once.
 const SPARE_MAX: usize = 8;
 
+/// The size of the runs of entries that join a pending write, in bytes. A follower that catches up gets many appends at
+/// once, and a log takes a write as one batch of limited size.
+const JOINED_BYTES_MAX: usize = 4 << 20;
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Writer {
     next_id: WriteId,
@@ -23,6 +27,8 @@ pub(crate) struct Writer {
     open: bool,
     /// Further entries of the pending write, in the runs in which they arrived.
     more_runs: Vec<Entries>,
+    /// Their size in bytes.
+    more_bytes: usize,
     /// The pending write changes positions from here on.
     pending_from: Option<LogIndex>,
     in_flight: VecDeque<InFlight>,
@@ -49,6 +55,7 @@ impl Writer {
             writes: Vec::new(),
             open: false,
             more_runs: Vec::new(),
+            more_bytes: 0,
             pending_from: None,
             in_flight: VecDeque::new(),
             spare: Vec::new(),
@@ -89,8 +96,11 @@ impl Writer {
     #[inline]
     pub(crate) fn entries(&mut self, now: Instant, entries: Entries) {
         let Some(first) = entries.first_index() else { return };
-        if self.open && self.pending_last().is_some_and(|last| last.next() != first) {
-            self.seal(now, None);
+        if let Some(last) = self.pending_last() {
+            self.more_bytes += entries.iter().map(|entry| entry.weight_bytes()).sum::<usize>();
+            if last.next() != first || self.more_bytes > JOINED_BYTES_MAX {
+                self.seal(now, None);
+            }
         }
         self.touch(first);
         let pending = self.pending();
@@ -165,6 +175,7 @@ impl Writer {
         if !self.more_runs.is_empty() {
             write.entries = Self::joined(&write.entries, &mut self.more_runs);
         }
+        self.more_bytes = 0;
         let last = write.entries.last_index();
         if write.hard_state.is_none() && last.is_some() {
             write.hard_state = hard_state.copied();
@@ -270,5 +281,28 @@ impl Writer {
     /// Since when the oldest write has been in flight.
     pub(crate) fn oldest_since(&self) -> Option<Instant> {
         self.in_flight.front().map(|write| write.since)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Entry, EntryKind, Origin};
+
+    #[test]
+    fn many_appends_at_once_become_writes_of_bounded_size() {
+        let (mut writer, now) = (Writer::new(Ballot::ZERO), Instant::default());
+        let payload = bytes::Bytes::from(vec![0; 1 << 20]);
+        for index in (1..=40).map(LogIndex) {
+            let (kind, origin, payload) = (EntryKind::Command, Origin::default(), payload.clone());
+            writer
+                .entries(now, Entry { index, ballot: Ballot::ZERO, origin, kind, payload }.into());
+        }
+        writer.seal(now, None);
+        let mut writes = Vec::new();
+        writer.take_sealed(&mut writes);
+        let indexes = writes.iter().flat_map(|write| write.entries.iter().map(|it| it.index.0));
+        assert!(indexes.eq(1..=40));
+        assert!(writes.iter().all(|write| write.entries.len() == 4), "{} writes", writes.len());
     }
 }
