@@ -174,7 +174,9 @@ fn signature(text: &str) -> Result<[u8; 32]> {
 
 fn trailer_value<'a>(line: Option<&'a str>, name: &str) -> Result<&'a str> {
     match line.and_then(|line| line.split_once(':')) {
-        Some((found, value)) if found.eq_ignore_ascii_case(name) => Ok(value.trim()),
+        Some((found, value)) if found.eq_ignore_ascii_case(name) => {
+            Ok(value.trim_matches([' ', '\t']))
+        }
         _ => Err(Code::MalformedTrailerError
             .because(format!("The trailer {name} is missing after the last chunk."))),
     }

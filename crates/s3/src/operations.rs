@@ -48,18 +48,7 @@ pub(crate) async fn run(
     call: &Call,
     mut payload: Payload<'_>,
 ) -> Result<Response> {
-    let has_body = matches!(
-        operation,
-        PutObject
-            | UploadPart
-            | CompleteMultipartUpload
-            | DeleteObjects
-            | CreateBucket
-            | PutBucketCors
-    );
-    if !has_body && payload.next().await?.is_some() {
-        return Err(Code::InvalidRequest.because(format!("{} takes no body.", operation.name())));
-    }
+    prepare_body(operation, call, &mut payload).await?;
     match operation {
         ListBuckets => buckets::list(call).await,
         CreateBucket => buckets::create(call, payload).await,
@@ -98,6 +87,23 @@ pub(crate) async fn run(
         CompleteMultipartUpload => complete::upload(call, payload).await,
         AbortMultipartUpload => uploads::abort(call).await,
         ListParts => uploads::list_parts(call).await,
+    }
+}
+
+/// Refuses a body that the operation would ignore, or would parse for a caller who is not known.
+async fn prepare_body(operation: Operation, call: &Call, payload: &mut Payload<'_>) -> Result<()> {
+    match operation {
+        // These check the caller's rights before they read.
+        PutObject | UploadPart | DeleteObjects => Ok(()),
+        CompleteMultipartUpload | CreateBucket | PutBucketCors => {
+            Ok(call.access.require_login().await?)
+        }
+        _ => match payload.next().await? {
+            Some(_) => {
+                Err(Code::InvalidRequest.because(format!("{} takes no body.", operation.name())))
+            }
+            None => Ok(()),
+        },
     }
 }
 

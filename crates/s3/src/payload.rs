@@ -15,10 +15,17 @@ use crate::signature::{CONTENT_SHA256, SignatureChain, UNSIGNED_PAYLOAD};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
+use std::sync::LazyLock;
+use std::thread::available_parallelism;
 use synod_files::{Algorithm, Checksum, Digests, Hasher};
+use tokio::sync::Semaphore;
 
 const DECODED_LENGTH: &str = "x-amz-decoded-content-length";
 const TRAILER: &str = "x-amz-trailer";
+
+/// One permit for each core. More threads would finish no sooner, and each may hold the tree of a large XML document.
+static WORKERS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
 
 /// Reads and verifies the data of one request.
 pub(crate) struct Payload<'a> {
@@ -191,6 +198,11 @@ async fn compute<T: Send + 'static>(
     if bytes <= INLINE_WORK_BYTES_MAX {
         return Ok(work());
     }
+    let turn = WORKERS.acquire().await.expect("it is never closed");
+    let work = move || {
+        let _turn = turn;
+        work()
+    };
     tokio::task::spawn_blocking(work)
         .await
         .map_err(|error| Code::InternalError.because(format!("Cannot process the body: {error}.")))

@@ -88,6 +88,11 @@ impl Server {
         Connection::open(self.addresses.metrics).send(&request("GET /metrics")).text().into()
     }
 
+    pub(crate) fn change_accounts(&self, change: Change) {
+        let node = self.running.as_ref().unwrap().0.handle();
+        self.runtime.block_on(async { node.change_accounts(change, Caller::Node).await }).unwrap();
+    }
+
     /// Enables authentication, and returns the key of a user who may read and write `bucket/ann/`.
     pub(crate) fn enable_authentication(&self) -> Key {
         let (node, id) = (self.running.as_ref().unwrap().0.handle(), AccessKey::new_id([1; 18]));
@@ -105,9 +110,7 @@ impl Server {
             Change::AddKey { user: "ann".into(), id: id.clone(), created_at: 0 },
             Change::Enable,
         ] {
-            self.runtime
-                .block_on(async { node.change_accounts(change, Caller::Node).await })
-                .unwrap();
+            self.change_accounts(change);
         }
         let secret = node.accounts().read().secret_of(&id).unwrap().reveal().into();
         Key { id, secret }

@@ -4,6 +4,7 @@ use crate::client::{Request, hex, pattern, request, sha256};
 use crate::server::{Key, Server};
 use jiff::{SignedDuration, Timestamp};
 use ring::hmac;
+use synod_auth::Change;
 
 /// Signs requests whose path and query are in canonical form already.
 struct Signer {
@@ -168,4 +169,37 @@ fn a_changed_chunk_creates_nothing() {
     assert_eq!(server.outcome(get.clone()), "404 NoSuchKey");
     server.ok(ann.put_in_chunks(&data));
     assert!(server.ok(get).body == data);
+}
+
+#[test]
+fn a_caller_without_a_key_is_refused_before_the_body() {
+    let server = Server::start();
+    server.enable_authentication();
+    for line in [
+        "PUT /other",
+        "PUT /bucket?cors",
+        "POST /bucket?delete",
+        "POST /bucket/key?uploadId=1",
+        "PUT /bucket/key",
+    ] {
+        let waiting = request(line).header("content-length", 100).header("expect", "100-continue");
+        assert_eq!(server.outcome(waiting), "403 AccessDenied", "{line}");
+    }
+}
+
+#[test]
+fn a_right_that_is_withdrawn_during_an_upload_stops_it() {
+    let server = Server::start();
+    let ann = Signer::new(&server.enable_authentication(), 0);
+    let put = ann
+        .sign(request("PUT /bucket/ann/key").body(pattern(100_000)))
+        .header("expect", "100-continue");
+    let mut connection = server.connect();
+    connection.write(put.head());
+    assert_eq!(connection.response().status, 100);
+    server.change_accounts(Change::RevokeRole { user: "ann".into(), role: "files".into() });
+    connection.write(&put.body);
+    assert_eq!(connection.response().outcome(), "403 AccessDenied");
+    server.change_accounts(Change::GrantRole { user: "ann".into(), role: "files".into() });
+    assert_eq!(server.outcome(ann.sign(request("GET /bucket/ann/key"))), "404 NoSuchKey");
 }
