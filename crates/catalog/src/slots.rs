@@ -13,6 +13,7 @@ use crate::record::{read_stores, write_stores};
 use crate::records::{PutIfUnchanged, damaged};
 use crate::{GroupRecords, REPLICAS};
 use bytes::Bytes;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::StoreId;
@@ -75,7 +76,7 @@ impl SlotTable {
         Ok(Some(Self { rows, written: found.iter().map(|found| found.mod_revision).collect() }))
     }
 
-    /// The command that creates a table of so many slots, unless there is one; `None` if too few members can have them.
+    /// The command that creates a table of so many slots, unless there is one; `None` without members.
     ///
     /// # Panics
     /// If they do not fill pages of 64.
@@ -127,18 +128,21 @@ impl SlotTable {
     }
 
     /// The command that moves the next slots to where they should be; `None` if nothing is left to do, or too few members
-    /// can have them. The members should [have fetched](crate::have_fetched) the last ones first.
+    /// are open. The members should [have fetched](crate::have_fetched) the last ones first.
     #[must_use]
     pub fn next_moves(
         &self,
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
+        if open_members(records, members).len() < REPLICAS.min(members.len()) {
+            return None;
+        }
         self.change(self.misplaced(records, members)?.take(SLOTS_MOVING_MAX).collect())
     }
 
     /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few; `None` if
-    /// there is no such slot, or too few members can have them.
+    /// there is no such slot, or no better place for it.
     #[must_use]
     pub fn next_repairs(
         &self,
@@ -156,7 +160,7 @@ impl SlotTable {
         self.change(misplaced.filter(|(slot, _)| lacks(&self.rows[*slot])).collect())
     }
 
-    /// The slots that should be on other members, with their new rows; `None` if too few members can have them.
+    /// The slots that should be on other members, with their new rows; `None` without members.
     fn misplaced(
         &self,
         records: &GroupRecords,
@@ -180,17 +184,18 @@ impl SlotTable {
         (!pages.is_empty()).then(|| change.command())
     }
 
-    /// The members that should have each slot; `None` if too few can.
+    /// The members that should have each slot; `None` if there are none.
     fn planned(
         &self,
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> Option<Vec<BTreeSet<StoreId>>> {
-        let open: Vec<StoreId> =
-            members.iter().copied().filter(|store| records.places().is_open(*store)).collect();
-        let needed = REPLICAS.min(members.len());
-        if open.len() < needed || open.is_empty() {
+        if members.is_empty() {
             return None;
+        }
+        let (open, needed) = (open_members(records, members), REPLICAS.min(members.len()));
+        if open.len() < needed {
+            return Some(vec![self.best_available(records, members); self.rows.len()]);
         }
         let row = |row: &Slot| row.holders.iter().map(|store| NodeId(store.0)).collect();
         let rows: Vec<Vec<NodeId>> = self.rows.iter().map(row).collect();
@@ -199,6 +204,26 @@ impl SlotTable {
         let members = |slot| new.nodes_of(slot).map(|node| StoreId(node.0)).collect();
         Some((0..self.rows.len()).map(members).collect())
     }
+
+    /// The holders of every row while too few members are open. Writers and leaving members need full rows, so the others fill
+    /// them up: those that are away last, and first those that have most already.
+    fn best_available(
+        &self,
+        records: &GroupRecords,
+        members: &BTreeSet<StoreId>,
+    ) -> BTreeSet<StoreId> {
+        let places = records.places();
+        let held = |store| self.rows.iter().filter(|row| row.holders.contains(&store)).count();
+        let mut ranked = Vec::from_iter(members.iter().copied());
+        ranked.sort_by_cached_key(|it| {
+            (!places.is_open(*it), places.is_away(*it), Reverse(held(*it)))
+        });
+        ranked.into_iter().take(REPLICAS).collect()
+    }
+}
+
+fn open_members(records: &GroupRecords, members: &BTreeSet<StoreId>) -> Vec<StoreId> {
+    members.iter().copied().filter(|store| records.places().is_open(*store)).collect()
 }
 
 fn key(page: usize) -> Bytes {
@@ -318,6 +343,22 @@ mod tests {
             repair(&mut meta, &holders);
             assert!(table(&meta).rows.iter().all(|row| row.holders == holders), "{stores:?}");
         }
+    }
+
+    #[test]
+    fn members_that_drain_fill_the_rows_if_too_few_others_are_open() {
+        let mut meta = created(5);
+        for store in [3, 4] {
+            assert!(meta.apply(&set_draining(StoreId(store), true)));
+        }
+        assert!(meta.apply(&set_away(StoreId(3), true)));
+        repair(&mut meta, &members(4));
+        assert_eq!([1, 2, 3, 4, 5].map(|store| held(&meta, store)), [FEW, FEW, 0, FEW, 0]);
+
+        let mut new = Meta::new();
+        assert!(new.apply(&set_draining(StoreId(3), true)));
+        assert!(new.apply(&SlotTable::create(&records(&new), &members(3), FEW).unwrap()));
+        assert_eq!(held(&new, 3), FEW);
     }
 
     /// The bytes of the format's description.
