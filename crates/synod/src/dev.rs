@@ -7,6 +7,7 @@
 mod cluster;
 mod directory;
 pub(crate) mod nodes;
+mod s3;
 mod settings;
 mod text;
 mod tls;
@@ -21,8 +22,9 @@ use synod_consensus::Protocol;
 
 pub(crate) const HELP: &str = "\
 Node 1 uses port 2379 for clients and 2380 for other nodes, node 2 uses 2381 and 2382, and so on;
---base-port changes the first of them. Ctrl-C stops all nodes. The data stays in the data directory:
-the same command continues the cluster, and --fresh starts a new one.
+--base-port changes the first of them. The ports for S3 are 9000, 9002 and so on, and move with it;
+a free port replaces one that is taken. Ctrl-C stops all nodes. The data stays in the data directory:
+the same command continues the cluster, and raises its version. --fresh starts a new one.
 
 --nodes with a larger number than before adds nodes to the cluster, which keeps its data. While the
 cluster runs, `synod member remove n3` removes a node.";
@@ -41,7 +43,7 @@ pub(crate) struct DevFlags {
     #[arg(long, default_value = "./synod-data", value_name = "DIRECTORY")]
     data_dir: PathBuf,
 
-    /// Delete the data of an earlier `synod dev` and start a new cluster
+    /// Delete the keys and files of an earlier `synod dev` and start a new cluster
     #[arg(long)]
     fresh: bool,
 
@@ -53,7 +55,7 @@ pub(crate) struct DevFlags {
     #[arg(long, default_value_t = DEFAULT_PORT, value_name = "PORT")]
     base_port: u16,
 
-    /// Encrypt both ports of every node with a self-signed certificate
+    /// Encrypt all ports of every node with a self-signed certificate
     #[arg(long)]
     auto_tls: bool,
 

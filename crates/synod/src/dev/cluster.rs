@@ -2,10 +2,10 @@
 
 use super::directory::Directory;
 use super::nodes::{
-    Event, NodePlan, RunningNode, check_ports, join_arguments, plan, skip_taken_ports,
+    Event, NodePlan, RunningNode, avoid_taken_ports, check_ports, join_arguments, plan,
     start_arguments, stop_all,
 };
-use super::{DevFlags, Failed, text, tls};
+use super::{DevFlags, Failed, s3, text, tls};
 use crate::client::Global;
 use crate::client::credentials::UserFlags;
 use crate::client::member::managed;
@@ -21,6 +21,10 @@ use tokio::time::timeout;
 
 /// Time limit for the start of all nodes, and for the addition of each new one.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Time limit for files to become available once all nodes serve: several attempts to raise the cluster's version, which
+/// fail as long as a member is missing.
+const FILES_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Time limit for a request to the cluster.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,8 +61,7 @@ pub(super) async fn run(flags: DevFlags, user: UserFlags) -> Result<(), Failed> 
     let mut plans = plan(&directory.root, directory.settings.nodes(), flags.base_port)?;
     let mut new = plan(&directory.root, directory.new_nodes(), flags.base_port)?;
     check_ports(plans.iter().chain(&new))?;
-    skip_taken_ports(&mut plans);
-    skip_taken_ports(&mut new);
+    avoid_taken_ports(plans.iter_mut().chain(&mut new));
     let identity = flags.auto_tls.then(|| tls::ensure_certificate(&directory.root)).transpose()?;
     let mut cluster = Cluster::start(directory, plans, identity, flags.log_level, user)?;
     let up = tokio::select! {
@@ -160,6 +163,20 @@ impl Cluster {
             timeout(READY_TIMEOUT, self.add(plan)).await.map_err(late)??;
             print_line(format_args!("node {name} has joined the cluster"));
         }
+        self.wait_for_files().await
+    }
+
+    /// Waits until every node that runs can store files. If they cannot, the cluster still serves keys.
+    async fn wait_for_files(&mut self) -> Result<(), Failed> {
+        let ports: Vec<u16> = self.running_plans().iter().filter_map(|it| it.s3_port).collect();
+        let identity = self.identity.clone();
+        let available = timeout(FILES_TIMEOUT, s3::wait_until_available(&ports, identity.as_ref()));
+        tokio::select! {
+            failed = self.watch() => return Err(failed),
+            waited = available => if waited.is_err() {
+                print_line(format_args!("files cannot be stored yet; `aws s3 ls` says why"));
+            },
+        }
         Ok(())
     }
 
@@ -232,9 +249,13 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.is_running()).count()
     }
 
-    fn welcome(&self, took: Duration) -> String {
+    fn running_plans(&self) -> Vec<&NodePlan> {
         let running = self.plans.iter().zip(&self.nodes).filter(|(_, node)| node.is_running());
-        let plans: Vec<&NodePlan> = running.map(|(plan, _)| plan).collect();
+        running.map(|(plan, _)| plan).collect()
+    }
+
+    fn welcome(&self, took: Duration) -> String {
+        let plans = self.running_plans();
         text::welcome(&self.directory, &plans, self.identity.as_ref(), took, &program())
     }
 

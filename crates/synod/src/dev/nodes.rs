@@ -28,11 +28,19 @@ pub(crate) struct NodePlan {
     pub(crate) peer_port: u16,
     /// `None` if it is taken.
     pub(crate) zookeeper_port: Option<u16>,
+    /// `None` if the node has no port for S3.
+    pub(crate) s3_port: Option<u16>,
     pub(crate) data: PathBuf,
 }
 
 /// The distance from a client port to the port for clients of ZooKeeper: from 2379 to 2181, which both expect.
 const ZOOKEEPER_PORT_BEFORE: u16 = 198;
+
+/// The distance from a client port to the port for S3: from 2379 to 9000, which other local S3 servers use, too.
+const S3_PORT_AFTER: u16 = 6621;
+
+/// The disk space that chunks of files leave free: less than a node's default, so that small disks can store files.
+const FILES_RESERVE_BYTES: u64 = 512 << 20;
 
 impl NodePlan {
     pub(crate) fn client_url(&self) -> String {
@@ -57,7 +65,8 @@ pub(crate) fn plan(
         let data = root.join(&name);
         let zookeeper_port =
             client_port.checked_sub(ZOOKEEPER_PORT_BEFORE).filter(|port| *port > 0);
-        Some(NodePlan { number, name, client_port, peer_port, zookeeper_port, data })
+        let s3_port = client_port.checked_add(S3_PORT_AFTER);
+        Some(NodePlan { number, name, client_port, peer_port, zookeeper_port, s3_port, data })
     };
     let plans: Option<Vec<NodePlan>> = numbers.into_iter().map(node).collect();
     plans.filter(|_| base_port > 0).ok_or_else(|| {
@@ -80,11 +89,16 @@ pub(crate) fn check_ports<'a>(plans: impl IntoIterator<Item = &'a NodePlan>) -> 
     Ok(())
 }
 
-/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper.
-pub(crate) fn skip_taken_ports(plans: &mut [NodePlan]) {
+/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper, and replaces those for S3 by free ones.
+pub(crate) fn avoid_taken_ports<'a>(plans: impl IntoIterator<Item = &'a mut NodePlan>) {
+    let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
+    // They stay open until the end, so that no port is chosen twice.
+    let mut listeners = Vec::new();
     for plan in plans {
-        plan.zookeeper_port =
-            plan.zookeeper_port.filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+        plan.zookeeper_port = plan.zookeeper_port.filter(|port| bind(*port).is_some());
+        let listener = plan.s3_port.and_then(bind).or_else(|| bind(0));
+        plan.s3_port = listener.as_ref().and_then(|it| Some(it.local_addr().ok()?.port()));
+        listeners.push(listener);
     }
 }
 
@@ -118,7 +132,11 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         format!("--listen-peer-urls={}", plan.peer_url()),
         cluster,
         format!("--consensus={consensus}"),
+        // Files need the newest version, which a directory of an older release does not have.
+        "--auto-upgrade".to_owned(),
+        format!("--files-reserve-bytes={FILES_RESERVE_BYTES}"),
     ];
+    arguments.extend(plan.s3_port.map(|it| format!("--listen-s3-urls=http://127.0.0.1:{it}")));
     arguments.extend(zookeeper.map(|it| format!("--listen-zookeeper-urls=http://127.0.0.1:{it}")));
     // Each node needs the same ports for key spaces. Not every system has these addresses.
     let host = Ipv4Addr::from(u32::from(Ipv4Addr::LOCALHOST) + u32::from(plan.number) - 1);
@@ -262,6 +280,18 @@ mod tests {
             [(2379, 2380, Some(2181)), (2381, 2382, Some(2183)), (2383, 2384, Some(2185))];
         assert_eq!(ports.collect::<Vec<_>>(), expected);
         assert_eq!(plans[2].data, Path::new("d/n3"));
+        assert_eq!([plans[0].s3_port, plans[2].s3_port], [Some(9000), Some(9004)]);
+    }
+
+    #[test]
+    fn a_port_for_s3_that_is_taken_or_beyond_the_last_is_replaced() {
+        let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = Some(taken.local_addr().unwrap().port());
+        let mut plans = plan(Path::new("d"), 1..=2, 65_000).unwrap();
+        plans[0].s3_port = port;
+        avoid_taken_ports(&mut plans);
+        let [one, other] = [plans[0].s3_port, plans[1].s3_port];
+        assert!(one.is_some() && other.is_some() && one != port && one != other, "{plans:?}");
     }
 
     #[test]
@@ -281,6 +311,7 @@ mod tests {
             client_port: port,
             peer_port: port,
             zookeeper_port: None,
+            s3_port: None,
             data: PathBuf::new(),
         };
         let text = check_ports([&plan]).unwrap_err().text;

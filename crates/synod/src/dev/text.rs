@@ -3,8 +3,10 @@
 use super::directory::Directory;
 use super::nodes::NodePlan;
 use std::fmt::Write;
+use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
+use synod_s3::REGION;
 use synod_tls::Identity;
 
 /// Returns the message about a running cluster: its nodes, and commands to try.
@@ -36,6 +38,7 @@ pub(super) fn welcome(
         line(&mut out, &plan.name, &client, &peer, &data);
     }
     out.push_str(&zookeeper(plans));
+    out.push_str(&s3(plans, identity, program));
     out.push_str(&commands(plans, identity, program));
     out
 }
@@ -48,6 +51,34 @@ fn zookeeper(plans: &[&NodePlan]) -> String {
         0 => "\nThe ports for ZooKeeper's clients are taken.\n".to_owned(),
         _ => format!("\nZooKeeper's clients connect to {}\n", ports.join(",")),
     }
+}
+
+/// Where clients of S3 connect, and the variables that configure them.
+fn s3(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String {
+    let scheme = if identity.is_some() { "https" } else { "http" };
+    let url = |plan: &&NodePlan| Some(format!("{scheme}://127.0.0.1:{}", plan.s3_port?));
+    let urls: Vec<String> = plans.iter().filter_map(url).collect();
+    let Some(first) = urls.first() else { return String::new() };
+    let authority = identity.map_or(String::new(), |identity| {
+        format!("  export AWS_CA_BUNDLE={}\n", shell_word(&identity.certificate))
+    });
+    format!(
+        "\nS3 clients connect to {}\n\
+         \x20 export AWS_ENDPOINT_URL={first}\n\
+         \x20 export AWS_ACCESS_KEY_ID=synod\n\
+         \x20 export AWS_SECRET_ACCESS_KEY=synod-dev\n\
+         \x20 export AWS_DEFAULT_REGION={REGION}\n\
+         {authority}\
+         Any key works until you enable authentication; then use `{program} user key create`.\n",
+        urls.join(",")
+    )
+}
+
+/// A path as a shell reads it, in any working directory.
+fn shell_word(path: &Path) -> String {
+    let text = std::path::absolute(path).as_deref().unwrap_or(path).display().to_string();
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
+    if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 fn commands(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String {
@@ -96,4 +127,15 @@ pub(super) fn node_ended(
 pub(super) fn node_removed(plan: &NodePlan) -> String {
     let (name, data) = (&plan.name, plan.data.display());
     format!("node {name} was removed from the cluster; its data in {data} can be deleted\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_quoted_if_a_shell_would_change_it() {
+        assert_eq!(shell_word(Path::new("/data/tls/cert.pem")), "/data/tls/cert.pem");
+        assert_eq!(shell_word(Path::new("/Ann's $data")), r"'/Ann'\''s $data'");
+    }
 }

@@ -409,7 +409,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_port_is_not_served_in_the_clear_by_mistake() {
-        for flag in ["listen-metrics-urls", "listen-zookeeper-urls"] {
+        for flag in ["listen-metrics-urls", "listen-zookeeper-urls", "listen-s3-urls"] {
             let refused = plan(&[&format!("--{flag}=https://127.0.0.1:1")]).unwrap_err();
             assert!(refused.contains(flag) && refused.contains("--cert-file"), "{refused}");
         }

@@ -20,6 +20,10 @@ pub(crate) struct ProtocolFlags {
 
     #[command(flatten)]
     zookeeper: ZookeeperFlags,
+
+    /// URLs to serve files on, with S3's API
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_s3_urls: Vec<String>,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -52,6 +56,9 @@ impl ProtocolFlags {
     /// Returns a message that names the invalid flag.
     pub(super) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
         let zookeeper = self.zookeeper.protocol(node)?;
-        Ok(vec![Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper)])
+        Ok(vec![
+            Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),
+            Offer::new("listen-s3-urls", &self.listen_s3_urls, synod_s3::S3),
+        ])
     }
 }

@@ -103,6 +103,7 @@ fn a_development_cluster_grows_and_shrinks_without_losing_data() {
     let (root, port) = (temporary.path().join("data"), free_ports());
     let mut three = Dev::start(&root, port, &[]);
     three.wait_for("Synod runs: 3 nodes");
+    three.wait_for("export AWS_ENDPOINT_URL=http://127.0.0.1:");
     assert!(ask(port, &["put", "key", "value"]).status.success());
     assert!(three.stop().success());
 
