@@ -1,12 +1,12 @@
 //! The bytes of a request's body as HTTP delivers them.
 
 use crate::error::{Code, Result};
-use crate::limits::BODY_IDLE_TIMEOUT;
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::EXPECT;
 use http_body::Body as _;
 use http_body_util::BodyExt;
+use std::time::Duration;
 use tokio::time::timeout;
 use tonic::body::Body;
 
@@ -14,6 +14,7 @@ use tonic::body::Body;
 #[derive(Debug)]
 pub(crate) struct RequestBody {
     body: Body,
+    idle_timeout: Duration,
     /// Whether the client waits for a `100 Continue` that it will not get: `hyper` sends none for an empty body. boto3 1.26
     /// would then misread the next response on the connection.
     misses_continue: bool,
@@ -21,15 +22,20 @@ pub(crate) struct RequestBody {
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: Body, headers: &HeaderMap) -> Self {
+    pub(crate) fn new(body: Body, headers: &HeaderMap, idle_timeout: Duration) -> Self {
         let has_ended = body.is_end_stream();
-        Self { body, misses_continue: has_ended && headers.contains_key(EXPECT), has_ended }
+        Self {
+            body,
+            idle_timeout,
+            misses_continue: has_ended && headers.contains_key(EXPECT),
+            has_ended,
+        }
     }
 
     /// The next bytes. The first call sends `100 Continue` to a client that waits for it.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>> {
-        let frame = timeout(BODY_IDLE_TIMEOUT, self.body.frame()).await.map_err(|_| {
-            let seconds = BODY_IDLE_TIMEOUT.as_secs();
+        let frame = timeout(self.idle_timeout, self.body.frame()).await.map_err(|_| {
+            let seconds = self.idle_timeout.as_secs();
             Code::RequestTimeout.because(format!(
                 "No byte of the body arrived for {seconds} s. Send the request again."
             ))
@@ -60,11 +66,12 @@ mod tests {
     use http_body_util::StreamBody;
     use std::convert::Infallible;
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_silent_body_is_ended() {
         let silent =
             StreamBody::new(futures::stream::pending::<Result<Frame<Bytes>, Infallible>>());
-        let mut body = RequestBody::new(Body::new(silent), &HeaderMap::new());
+        let mut body =
+            RequestBody::new(Body::new(silent), &HeaderMap::new(), Duration::from_millis(1));
         assert_eq!(body.next().await.unwrap_err().code, Code::RequestTimeout);
         assert!(!body.keeps_connection());
     }

@@ -1,7 +1,6 @@
 //! Turns the result of an operation into HTTP, and counts the request once its response is complete.
 
 use crate::error::{Code, Error, Result};
-use crate::limits::COPY_KEEPALIVE_INTERVAL;
 use crate::response::{Content, Response};
 use crate::xml::{DECLARATION, Document};
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use http::header::CONTENT_TYPE;
 use http_body::Frame;
 use http_body_util::StreamBody;
 use std::io;
+use std::time::Duration;
 use synod_port::{Outcome, RunningRequest};
 use tokio::time::timeout;
 use tonic::body::Body;
@@ -37,7 +37,7 @@ impl Reply {
         });
         let Response { status, mut headers, content } =
             response.with_header("x-amz-request-id", &self.request_id);
-        if matches!(content, Content::Xml(_) | Content::Later(_)) {
+        if matches!(content, Content::Xml(_) | Content::Later(..)) {
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/xml"));
         }
         let body = match content {
@@ -50,7 +50,7 @@ impl Reply {
                 Body::new(document.with_declaration())
             }
             Content::Data(length, data) => streamed(self.download(length, data)),
-            Content::Later(work) => streamed(self.keep_waiting(work)),
+            Content::Later(interval, work) => streamed(self.keep_waiting(interval, work)),
         };
         let mut response = http::Response::new(body);
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
@@ -76,11 +76,12 @@ impl Reply {
     /// Spaces come after the declaration, because XML allows nothing before it.
     fn keep_waiting(
         self,
+        interval: Duration,
         work: BoxFuture<'static, Result<Document>>,
     ) -> impl Stream<Item = io::Result<Bytes>> {
-        let rest = stream::unfold(Some((self, work)), async |state| {
+        let rest = stream::unfold(Some((self, work)), move |state| async move {
             let (reply, mut work) = state?;
-            let Ok(result) = timeout(COPY_KEEPALIVE_INTERVAL, &mut work).await else {
+            let Ok(result) = timeout(interval, &mut work).await else {
                 return Some((Bytes::from_static(b" "), Some((reply, work))));
             };
             let error = result.as_ref().err().cloned();
@@ -115,26 +116,28 @@ mod tests {
     use http_body_util::BodyExt;
     use synod_port::Metrics;
 
-    async fn body(content: Content) -> Option<String> {
+    fn body(content: Content) -> Body {
         let running = Metrics::default().add_protocol("s3").begin("Test");
         let reply = Reply { request_id: "1".into(), path: "/b/k".into(), running };
-        let body = reply.send(Ok(Response::ok().with_content(content))).into_body();
-        Some(String::from_utf8(body.collect().await.ok()?.to_bytes().into()).unwrap())
+        reply.send(Ok(Response::ok().with_content(content))).into_body()
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_slow_copy_sends_spaces_between_declaration_and_result() {
-        let work = async {
-            tokio::time::sleep(COPY_KEEPALIVE_INTERVAL * 5 / 2).await;
-            Err(Code::SlowDown.because("Later."))
-        };
-        let text = body(Content::Later(Box::pin(work))).await.unwrap();
-        assert!(text.starts_with(&format!("{DECLARATION}  <Error><Code>SlowDown")), "{text}");
+        let (finish, finished) = tokio::sync::oneshot::channel();
+        let work = Box::pin(async { finished.await.unwrap() });
+        let mut frames = body(Content::Later(Duration::from_millis(1), work)).into_data_stream();
+        for expected in [DECLARATION, " ", " "] {
+            assert_eq!(frames.next().await.unwrap().unwrap(), expected);
+        }
+        finish.send(Err(Code::SlowDown.because("Later."))).unwrap();
+        assert!(frames.next().await.unwrap().unwrap().starts_with(b"<Error><Code>SlowDown"));
+        assert!(frames.next().await.is_none());
     }
 
     #[tokio::test]
     async fn an_error_within_a_download_breaks_its_body() {
         let blocks = [Ok(Bytes::from("a")), Err(Code::InternalError.because("Lost."))];
-        assert_eq!(body(Content::Data(2, stream::iter(blocks).boxed())).await, None);
+        assert!(body(Content::Data(2, stream::iter(blocks).boxed())).collect().await.is_err());
     }
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use std::time::Duration;
 use synod_files::{Etag, Object};
 
 /// A response to a request that has not failed.
@@ -21,8 +22,8 @@ pub(crate) enum Content {
     Xml(Document),
     /// Exactly this many bytes of an object, at least one. An error breaks the connection.
     Data(u64, BoxStream<'static, Result<Bytes>>),
-    /// The result of work that takes long. Spaces keep the client waiting, and an error follows the status 200.
-    Later(BoxFuture<'static, Result<Document>>),
+    /// The result of work that takes long. Spaces at this interval keep the client waiting, and an error follows the status 200.
+    Later(Duration, BoxFuture<'static, Result<Document>>),
 }
 
 impl Response {

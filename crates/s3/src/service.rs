@@ -4,6 +4,7 @@ use crate::authentication::authenticate;
 use crate::body::RequestBody;
 use crate::error::Result;
 use crate::head::Head;
+use crate::limits::BODY_IDLE_TIMEOUT;
 use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
 use crate::operations::{self, Call};
 use crate::payload::Payload;
@@ -49,7 +50,7 @@ impl Service {
 
     async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
-        let mut body = RequestBody::new(body, &parts.headers);
+        let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
         let routed = Head::parse(&parts).and_then(|head| Ok((Operation::of(&head)?, head)));
         let reply = self
             .reply(&parts, routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()));

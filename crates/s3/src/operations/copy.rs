@@ -113,7 +113,7 @@ async fn respond(
     let mut work = Box::pin(work);
     match timeout(COPY_KEEPALIVE_INTERVAL, &mut work).await {
         Ok(result) => result.map(Response::from),
-        Err(_) => Ok(Response::ok().with_content(Content::Later(work))),
+        Err(_) => Ok(Response::ok().with_content(Content::Later(COPY_KEEPALIVE_INTERVAL, work))),
     }
 }
 
