@@ -20,6 +20,7 @@ mod input;
 mod loopback;
 mod peer;
 mod replication;
+mod s3;
 mod tokens;
 mod typed_files;
 mod zookeeper;
@@ -51,6 +52,9 @@ pub const TARGETS: &[Target] = &[
     backup::ACCOUNTS,
     etcd_api::GATEWAY,
     etcd_api::GRPC,
+    s3::HEAD,
+    s3::CHUNKS,
+    s3::XML,
     gossip::GOSSIP,
     gossip::BROADCAST,
     tokens::TOKENS,
