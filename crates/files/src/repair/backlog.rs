@@ -203,9 +203,7 @@ impl Inner {
         if hints == 0 && problems == Problems::default() {
             let span = Span::of(id);
             // The store does not have these, or has freed them.
-            let gone: Vec<ChunkName> =
-                self.suspects.range(span.first..=span.last).copied().collect();
-            gone.iter().for_each(|name| drop(self.suspects.remove(name)));
+            self.suspects.extract_if(span.first..=span.last, |_| true).for_each(drop);
             return;
         }
         let delay = old
