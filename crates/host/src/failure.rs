@@ -88,7 +88,7 @@ impl fmt::Display for StopReason {
                 f,
                 "stopped, because the member has been permanently removed from the cluster. To let \
                  this machine take part again, add a new member (`synod member add`), and start it \
-                 with an empty --data-dir"
+                 with an empty --data-dir, but keep chunks/ unless it has handed its files over"
             ),
             Self::Outdated(version) => write!(
                 f,

@@ -353,7 +353,7 @@ impl Refusal {
         let text = format!(
             "cluster {theirs} was given up, and continues as cluster {ours} without node {name}: to \
              let its machine take part again, add a new member (`synod member add`), and start it \
-             with an empty data directory"
+             with an empty data directory, but keep chunks/: files may need what it has"
         );
         Self::new(RefusalCode::Removed, text)
     }

@@ -95,8 +95,8 @@ fn announce(name: &str, added: &MemberAddResponse) -> Report {
     initial_cluster.extend(place(name, member).into_iter().take(1));
     let initial_cluster = initial_cluster.join(",");
     eprintln!(
-        "start the node with an empty data directory, its own --listen-client-urls and \
-         --listen-peer-urls, and:\n  --name {name} --initial-advertise-peer-urls {} \
+        "start the node with an empty data directory (keep chunks/ of a former member), its own \
+         --listen-client-urls and --listen-peer-urls, and:\n  --name {name} --initial-advertise-peer-urls {} \
          --initial-cluster-state existing --initial-cluster {initial_cluster}",
         member.peer_ur_ls.join(","),
     );
