@@ -12,6 +12,8 @@ pub struct PlacementPlan {
     pub members: Vec<MemberShare>,
     /// Whether it is being carried out.
     pub has_begun: bool,
+    /// How many slots for the chunks of files have to move; 0 while no member has chunks.
+    pub slots_to_move: usize,
 }
 
 /// A key space that should be on other members, or led by another one.

@@ -135,10 +135,17 @@ impl SlotTable {
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
-        if open_members(records, members).len() < REPLICAS.min(members.len()) {
-            return None;
-        }
-        self.change(self.misplaced(records, members)?.take(SLOTS_MOVING_MAX).collect())
+        self.change(self.moves(records, members).take(SLOTS_MOVING_MAX).collect())
+    }
+
+    /// The slots that a plan has yet to move, with their new rows; none while too few members are open.
+    pub fn moves(
+        &self,
+        records: &GroupRecords,
+        members: &BTreeSet<StoreId>,
+    ) -> impl Iterator<Item = (usize, Slot)> {
+        let has_room = open_members(records, members).len() >= REPLICAS.min(members.len());
+        has_room.then(|| self.misplaced(records, members)).flatten().into_iter().flatten()
     }
 
     /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few; `None` if

@@ -139,6 +139,7 @@ fn response(call: &Call, plan: PlacementPlan) -> Response<pb::PlanResponse> {
         moves: plan.moves.into_iter().map(moved).collect(),
         members: plan.members.into_iter().map(share).collect(),
         has_begun: plan.has_begun,
+        slots_to_move: u32::try_from(plan.slots_to_move).unwrap_or(u32::MAX),
     })
 }
 

@@ -58,6 +58,9 @@ pub struct PlanResponse {
     /// Whether the plan is being carried out.
     #[prost(bool, tag = "4")]
     pub has_begun: bool,
+    /// How many of the 4,096 slots for the chunks of files have to move; 0 while no member has chunks.
+    #[prost(uint32, tag = "5")]
+    pub slots_to_move: u32,
 }
 /// A key space that should be on other members, or led by another one.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

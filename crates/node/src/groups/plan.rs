@@ -9,9 +9,10 @@ use synod_backend::{
 };
 use synod_catalog::{
     GroupRecords, GroupState, KeySpaces, Placement, Plan, Replicas, SLOTS, SlotTable, group_sizes,
-    have_fetched, set_draining,
+    has_store_notes, have_fetched, set_draining,
 };
 use synod_consensus::{GroupId, StoreId};
+use synod_mvcc::{ReadError, Reader};
 
 const META: Context = Context::new(GroupId::META);
 
@@ -112,6 +113,7 @@ impl NodeHandle {
         let spaces = KeySpaces::read(&meta).map_err(unreadable)?;
         let names: BTreeMap<GroupId, &str> =
             spaces.iter().map(|(name, record, _)| (record.group, name)).collect();
+        let slots_to_move = slots_to_move(&meta, records, members).map_err(unreadable)?;
         let sizes = group_sizes(&meta).map_err(unreadable)?;
         let roster = self.roster().map_err(unreadable)?;
         let name_of = |store: &StoreId| {
@@ -155,6 +157,18 @@ impl NodeHandle {
         let mut members: Vec<MemberShare> = shares.collect();
         members.sort_by(|one, other| one.name.cmp(&other.name));
         let moves = plan.0.iter().filter_map(describe).collect();
-        Ok(PlacementPlan { moves, members, has_begun })
+        Ok(PlacementPlan { moves, members, has_begun, slots_to_move })
     }
+}
+
+/// Without chunks slots move, too, but at no cost.
+fn slots_to_move(
+    meta: &Reader,
+    records: &GroupRecords,
+    members: &BTreeSet<StoreId>,
+) -> Result<usize, ReadError> {
+    if !has_store_notes(meta)? {
+        return Ok(0);
+    }
+    Ok(SlotTable::read(meta)?.map_or(0, |table| table.moves(records, members).count()))
 }

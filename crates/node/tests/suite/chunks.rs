@@ -149,7 +149,8 @@ async fn the_next_rows_move_once_the_last_ones_are_fetched() {
             until_done(|| a.propose(&META, &put_command("other", "value"))).await;
         }
         assert_eq!(held(&a, d), expected);
-        assert!(until_done(|| a.plan_placement(false)).await.has_begun);
+        let plan = until_done(|| a.plan_placement(false)).await;
+        assert_eq!((plan.has_begun, plan.slots_to_move), (true, expected));
         note(&a, a.store(), None).await;
     }
     stop_all(nodes).await;

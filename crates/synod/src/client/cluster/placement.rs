@@ -39,21 +39,27 @@ fn summary(plan: &PlanResponse, applied: bool) -> String {
     let away: Vec<&str> =
         plan.members.iter().filter(|it| it.is_away).map(|it| it.name.as_str()).collect();
     let away = if away.is_empty() { String::new() } else { format!(" Away: {}.", away.join(", ")) };
-    if plan.moves.is_empty() && plan.has_begun && !applied {
-        return format!("the key spaces have arrived; chunks of files may still be moving.{away}");
-    }
-    if plan.moves.is_empty() {
-        return format!("nothing has to move: every member has its share.{away}");
-    }
-    let bytes = copied(&plan.moves);
-    let (size, time) = (mebibytes(bytes), duration(bytes / COPIED_PER_SECOND));
-    let what = format!("{} key spaces change: about {size} to copy, {time}.", plan.moves.len());
+    let what = match changes(plan) {
+        changes if !changes.is_empty() => changes.join(" "),
+        _ if plan.has_begun && !applied => "the last slots of files are moving.".to_owned(),
+        _ => return format!("nothing has to move: every member has its share.{away}"),
+    };
     let next = match (applied, plan.has_begun) {
         (true, _) => "`synod cluster plan` shows what is left.",
         (false, true) => "This is what is left of the plan that is being carried out.",
         (false, false) => "`synod cluster apply` begins.",
     };
     format!("{what} {next}{away}")
+}
+
+/// A sentence each on the key spaces and the files that have to move.
+fn changes(plan: &PlanResponse) -> Vec<String> {
+    let (key_spaces, slots, bytes) = (plan.moves.len(), plan.slots_to_move, copied(&plan.moves));
+    let (size, time) = (mebibytes(bytes), duration(bytes / COPIED_PER_SECOND));
+    let key_spaces = (key_spaces > 0)
+        .then(|| format!("{key_spaces} key spaces change: about {size} to copy, {time}."));
+    let files = (slots > 0).then(|| format!("{slots} slots with chunks of files move."));
+    key_spaces.into_iter().chain(files).collect()
 }
 
 fn mebibytes(bytes: u64) -> String {
@@ -76,6 +82,7 @@ fn report(plan: &PlanResponse) -> Report {
         json: json!({
             "has_begun": plan.has_begun,
             "bytes_to_copy": copied(&plan.moves),
+            "slots_to_move": plan.slots_to_move,
             "moves": plan.moves.iter().map(moved).collect::<Vec<Value>>(),
             "members": plan.members.iter().map(member).collect::<Vec<Value>>(),
         }),
@@ -127,6 +134,8 @@ mod tests {
     fn a_summary_says_what_comes_next() {
         let nothing = PlanResponse::default();
         assert!(summary(&nothing, false).starts_with("nothing has to move"));
+        let files = PlanResponse { slots_to_move: 64, ..PlanResponse::default() };
+        assert!(summary(&files, false).ends_with("files move. `synod cluster apply` begins."));
         let orders = KeySpaceMove {
             name: "orders".into(),
             bytes: 5 << 30,
