@@ -1,22 +1,9 @@
 //! Percent-encoding, hexadecimal and decimal numbers as S3 uses them.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use std::fmt::Write;
+pub(crate) use synod_sigv4::{encode_component, encode_path, hex};
+
+use percent_encoding::percent_decode_str;
 use std::str::FromStr;
-
-/// All but the unreserved characters of RFC 3986.
-const COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-const PATH: &AsciiSet = &COMPONENT.remove(b'/');
-
-/// Encodes a name or value of a query.
-pub(crate) fn encode_component(text: &str) -> String {
-    utf8_percent_encode(text, COMPONENT).to_string()
-}
-
-/// Encodes a path or a key: slashes stay.
-pub(crate) fn encode_path(text: &str) -> String {
-    utf8_percent_encode(text, PATH).to_string()
-}
 
 /// Decodes a path, in which `+` is not a space. `None` if the result is not UTF-8.
 pub(crate) fn decode_path(text: &str) -> Option<String> {
@@ -26,14 +13,6 @@ pub(crate) fn decode_path(text: &str) -> Option<String> {
 /// Decodes a name or value of a query, in which `+` is a space.
 pub(crate) fn decode_component(text: &str) -> Option<String> {
     decode_path(&text.replace('+', " "))
-}
-
-/// Lower-case hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string accepts every write");
-        text
-    })
 }
 
 /// Exactly `N` bytes from hexadecimal digits of either case.

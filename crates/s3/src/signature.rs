@@ -12,24 +12,16 @@ mod claim;
 pub(crate) mod tests;
 
 pub(crate) use chain::SignatureChain;
+pub(crate) use synod_sigv4::{CONTENT_SHA256, UNSIGNED_PAYLOAD};
 
-use crate::encoding::hex;
 use crate::error::{Code, Result};
 use crate::head::Head;
 use crate::limits::CLOCK_SKEW_SECONDS_MAX;
 use claim::Claim;
 use http::request::Parts;
 use jiff::Timestamp;
-use ring::digest::{SHA256, digest};
 use ring::hmac;
-
-const ALGORITHM: &str = "AWS4-HMAC-SHA256";
-
-/// The header that says how a body is signed and framed.
-pub(crate) const CONTENT_SHA256: &str = "x-amz-content-sha256";
-
-/// Its value for a body that the signature does not cover.
-pub(crate) const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
+use synod_sigv4::{ALGORITHM, signing_key, string_to_sign};
 
 /// The signature of a request. It is well-formed and current, but not yet verified.
 #[derive(Debug)]
@@ -44,15 +36,8 @@ impl Signature {
     pub(crate) fn of(parts: &Parts, head: &Head, now: Timestamp) -> Result<Option<Self>> {
         let Some(claim) = Claim::of(head)? else { return Ok(None) };
         check_time(&claim, now)?;
-        let string_to_sign = |request: &Vec<u8>| {
-            format!(
-                "{ALGORITHM}\n{}\n{}",
-                claim.time_and_scope(),
-                hex(digest(&SHA256, request).as_ref())
-            )
-        };
-        let strings_to_sign =
-            canonical::requests(parts, head, &claim)?.iter().map(string_to_sign).collect();
+        let text = |request: &Vec<u8>| string_to_sign(&claim.time_and_scope(), request);
+        let strings_to_sign = canonical::requests(parts, head, &claim)?.iter().map(text).collect();
         Ok(Some(Self { claim, strings_to_sign }))
     }
 
@@ -74,13 +59,6 @@ impl Signature {
         let is_valid = self.strings_to_sign.iter().any(matches);
         is_valid.then(|| SignatureChain::new(key, self.claim.time_and_scope(), signature))
     }
-}
-
-/// Derives the key from the parts of the scope: date, region, service and a fixed end.
-fn signing_key(secret: &str, scope: &str) -> hmac::Key {
-    let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
-    let first = key(format!("AWS4{secret}").as_bytes());
-    scope.split('/').fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()))
 }
 
 fn check_time(claim: &Claim, now: Timestamp) -> Result<()> {
