@@ -3,7 +3,7 @@
 use crate::host::Processes;
 use crate::load::{self, Progress, RunError, Settings};
 use crate::record::Measurement;
-use crate::wire::{Channel, Connection, Endpoint, Failure, ResponseStream};
+use crate::wire::{Channel, Connection, Endpoint, Failure, Protocol, ResponseStream};
 use std::fmt;
 use std::pin::Pin;
 use synod_api::etcdserverpb as pb;
@@ -60,13 +60,17 @@ impl Bench {
     /// detected.
     ///
     /// # Errors
-    /// An endpoint cannot be reached, or does not behave like etcd.
+    /// An endpoint cannot be reached, or does not speak its protocol.
     pub fn connect<'a>(
         endpoints: &'a [Endpoint],
         connections: usize,
         pids: &'a [u32],
     ) -> Work<'a, Self> {
         Box::pin(async move {
+            let is_s3 = endpoints.iter().any(|it| matches!(it.protocol, Protocol::S3(_)));
+            let unreachable = |text| unreachable(text, is_s3);
+            // An endpoint of S3 opens more as they are needed.
+            let connections = if is_s3 { 1 } else { connections };
             let mut pool = Vec::new();
             for endpoint in std::iter::repeat_n(endpoints, connections).flatten() {
                 pool.push(Connection::open(endpoint.clone()).await.map_err(unreachable)?);
@@ -100,6 +104,12 @@ impl Bench {
     ) -> Work<'a, ()> {
         Box::pin(async move {
             load::fill(&self.pool, workload, on_progress).await.map_err(|failure| {
+                if self.pool[0].is_s3() {
+                    return BenchError(format!(
+                        "cannot write the workload's objects: {failure}. Check the access key, \
+                         --region and --bucket"
+                    ));
+                }
                 BenchError(format!(
                     "cannot write the workload's keys: {failure}. Does the cluster have a leader? Check \
                      with `synod status` or `etcdctl endpoint status`"
@@ -137,6 +147,12 @@ impl Bench {
     pub fn clean<'a>(&'a self, workload: &'a Workload) -> Work<'a, ()> {
         Box::pin(async move {
             load::clean(&self.pool[0], workload).await.map_err(|failure| {
+                if self.pool[0].is_s3() {
+                    return BenchError(format!(
+                        "cannot delete the benchmark's objects: {failure}. Use \
+                         `aws s3 rm --recursive s3://BUCKET/{KEY_PREFIX}`"
+                    ));
+                }
                 BenchError(format!(
                     "cannot delete the benchmark's keys: {failure}. Use `synod del --prefix {KEY_PREFIX}`"
                 ))
@@ -145,7 +161,13 @@ impl Bench {
     }
 }
 
-fn unreachable(text: String) -> BenchError {
+fn unreachable(text: String, is_s3: bool) -> BenchError {
+    if is_s3 {
+        return BenchError(format!(
+            "{text}. Name the ports for S3 with --endpoints HOST:PORT,...; the first one of \
+             `synod dev` is 127.0.0.1:9000"
+        ));
+    }
     BenchError(format!(
         "{text}. Name the members with --endpoints HOST:PORT,..., or start a test cluster with \
          `synod dev`"
@@ -156,6 +178,11 @@ async fn ask(connection: &Connection, endpoints: Vec<String>) -> Result<Target, 
     let channel = connection.channel().await;
     if let Channel::Zookeeper(_) = channel {
         return Ok(Target { endpoints, version: "ZooKeeper".to_owned(), ..Target::default() });
+    }
+    if let Channel::S3(channel) = &channel {
+        let refused = |failure| Failure::Refused(format!("cannot create the bucket: {failure}"));
+        load::create_bucket(channel).await.map_err(refused)?;
+        return Ok(Target { endpoints, version: "S3".to_owned(), ..Target::default() });
     }
     let mut answers: ResponseStream<pb::StatusResponse> =
         channel.ask(&pb::StatusRequest {}).await?;

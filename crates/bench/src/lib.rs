@@ -1,4 +1,4 @@
-//! A benchmark of Synod and any etcd v3 server that detects invalid measurements.
+//! A benchmark of Synod and any etcd v3, ZooKeeper or S3 server that detects invalid measurements.
 //!
 //! [`Bench`] connects to a cluster and runs loads on it. An open loop ([`Pace::Open`]) sends
 //! operations at intended times, regardless of the server's speed; in a closed loop
@@ -11,6 +11,7 @@
 //!   failures never improve a figure.
 //! - Latency is measured both from the intended time and from sending.
 //! - A run in which the generator was too slow is [invalid](InvalidReason), and every report says so.
+//! - Every byte of an object that is read is verified.
 //! - Only keys below [`synod_workload::KEY_PREFIX`] are written; they are deleted at the end.
 //!
 //! # Tests
@@ -30,4 +31,4 @@ pub use bench::{Bench, BenchError, Member, Target, Work};
 pub use host::{Machine, Processes, Usage};
 pub use load::{Pace, Progress, Settings};
 pub use record::{Delivery, InvalidReason, Measurement, Record, Timeline, Times, Window};
-pub use wire::{Endpoint, Login, Protocol};
+pub use wire::{Endpoint, Login, Protocol, S3Bucket};

@@ -3,6 +3,7 @@
 mod closed;
 mod executor;
 mod keys;
+mod objects;
 mod open;
 mod precise_timer;
 mod run;
@@ -10,6 +11,7 @@ mod watchers;
 mod znodes;
 
 pub(crate) use keys::{clean, fill};
+pub(crate) use objects::create_bucket;
 pub(crate) use run::{RunError, run};
 
 use std::time::Duration;

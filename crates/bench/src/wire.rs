@@ -7,6 +7,7 @@ mod connection;
 mod failure;
 mod grpc;
 mod response_stream;
+mod s3;
 mod socket;
 mod zookeeper;
 
@@ -15,4 +16,6 @@ pub(crate) use connection::Connection;
 pub use connection::{Endpoint, Login, Protocol};
 pub(crate) use failure::Failure;
 pub(crate) use response_stream::ResponseStream;
+pub use s3::S3Bucket;
+pub(crate) use s3::{Payload, S3Channel, S3Request, texts};
 pub(crate) use zookeeper::ZookeeperChannel;

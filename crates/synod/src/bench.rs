@@ -6,6 +6,7 @@ mod flags;
 mod null;
 mod progress;
 mod runner;
+mod s3;
 
 pub(crate) use flags::BenchFlags;
 
@@ -22,6 +23,8 @@ Examples:
   synod bench --workload ycsb-b         the operations of YCSB's workload B
   synod bench --html page.html          also plot latency by percentile and over time
   synod bench -o json >> results.jsonl  one line per run, with all settings
+  synod bench --protocol s3 --endpoints 127.0.0.1:9000 --object-size 1MiB --clients 32
+                                        puts and gets of objects, with the access key in AWS_...
 
 With --rate, each operation has an intended time, and its latency counts from then: a stall of the
 server delays every operation that was due meanwhile. With --clients, a client sends nothing while

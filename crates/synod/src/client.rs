@@ -17,7 +17,7 @@ mod elect;
 mod etcd_data;
 mod get;
 mod import;
-mod keyspace;
+pub(crate) mod keyspace;
 mod lease;
 mod lock;
 mod lock_session;

@@ -19,7 +19,7 @@ const SCATTER_PRIME: u64 = 2_147_483_647;
 
 /// Maximum number of keys that a workload may load. [`SCATTER_PRIME`] times it must fit into
 /// 64 bits.
-pub(crate) const KEYS_MAX: u64 = 1_000_000_000;
+pub const KEYS_MAX: u64 = 1_000_000_000;
 
 /// Returns the name of a key, `key_bytes` long. Names sort like their numbers.
 #[must_use]

@@ -22,7 +22,7 @@ mod workload;
 mod zipf;
 
 pub use arrivals::{Arrivals, Spacing};
-pub use keys::{Distribution, KEY_PREFIX, key_name};
+pub use keys::{Distribution, KEY_PREFIX, KEYS_MAX, key_name};
 pub use operation::{Kind, Operation, Operations};
 pub use random::Random;
 pub use sizes::{SizeRange, Sizes};

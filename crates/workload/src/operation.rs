@@ -29,11 +29,13 @@ pub enum Kind {
     Lease,
     /// Acquires a lock with a new lease, and releases it.
     Lock,
+    /// Writes a key that does not exist, and deletes it.
+    InsertDelete,
 }
 
 impl Kind {
     /// All kinds, in the order of their discriminants.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Read,
         Self::StaleRead,
         Self::Update,
@@ -44,6 +46,7 @@ impl Kind {
         Self::Watch,
         Self::Lease,
         Self::Lock,
+        Self::InsertDelete,
     ];
 
     /// Returns its name in workload files.
@@ -60,6 +63,7 @@ impl Kind {
             Self::Watch => "watch",
             Self::Lease => "lease",
             Self::Lock => "lock",
+            Self::InsertDelete => "insert_delete",
         }
     }
 }
@@ -107,7 +111,7 @@ impl Operations {
             _ => 1,
         };
         let key = match kind {
-            Kind::Insert => self.keys.insert(),
+            Kind::Insert | Kind::InsertDelete => self.keys.insert(),
             // All keys of a transaction exist.
             Kind::Transaction => self.keys.draw(&mut self.random).min(self.workload.keys - keys),
             _ => self.keys.draw(&mut self.random),

@@ -21,10 +21,13 @@ macro_rules! presets {
 }
 
 /// All presets.
-pub const ALL: [Preset; 13] = presets![
+pub const ALL: [Preset; 16] = presets![
     "mixed",
     "puts",
     "reads",
+    "inserts",
+    "deletes",
+    "lists",
     "transactions",
     "watched",
     "locks",

@@ -33,6 +33,15 @@ impl Sizes {
         }
     }
 
+    /// Returns whether a size can be drawn.
+    #[must_use]
+    pub fn contains(self, bytes: usize) -> bool {
+        match self {
+            Self::Fixed(fixed) => bytes == fixed,
+            Self::Range(SizeRange { min, max }) => (min..=max).contains(&bytes),
+        }
+    }
+
     pub(crate) fn is_empty(self) -> bool {
         matches!(self, Self::Range(SizeRange { min, max }) if min > max)
     }

@@ -1,7 +1,8 @@
 //! Executes the operations of a workload.
 
+use super::objects::Objects;
 use super::znodes;
-use crate::wire::{Channel, Failure};
+use crate::wire::{Channel, Connection, Failure};
 use bytes::Bytes;
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
@@ -18,13 +19,17 @@ pub(super) struct Executor {
     key_bytes: usize,
     /// The longest value. All values are prefixes of it. It is random and so not compressible.
     value: Bytes,
+    /// With S3, this creates the requests instead.
+    objects: Option<Objects>,
 }
 
 impl Executor {
-    pub(super) fn new(workload: &Workload) -> Self {
+    pub(super) fn new(workload: &Workload, pool: &[Connection]) -> Self {
+        let objects = pool.iter().any(Connection::is_s3).then(|| Objects::new(workload));
+        let longest = if objects.is_some() { 0 } else { workload.value_bytes.longest() };
         let mut random = Random::new(0);
-        let value = (0..workload.value_bytes.longest()).map(|_| random.draw().to_le_bytes()[0]);
-        Self { key_bytes: workload.key_bytes, value: value.collect() }
+        let value = (0..longest).map(|_| random.draw().to_le_bytes()[0]);
+        Self { key_bytes: workload.key_bytes, value: value.collect(), objects }
     }
 
     /// Executes an operation, and returns after its last answer.
@@ -32,6 +37,10 @@ impl Executor {
         if let Channel::Zookeeper(channel) = channel {
             let value = self.value.slice(..asked.value_bytes);
             return znodes::execute(channel, asked, self.key_bytes, value).await;
+        }
+        if let (Channel::S3(channel), Some(objects)) = (channel, &self.objects) {
+            // Boxed, so that the futures of other protocols stay small.
+            return Box::pin(objects.execute(channel, asked)).await;
         }
         match asked.kind {
             Kind::Read => drop(channel.call(&self.range(asked.key)).await?),
@@ -42,6 +51,7 @@ impl Executor {
             Kind::Update | Kind::Insert => {
                 drop(channel.call(&self.put(asked.key, asked.value_bytes)).await?);
             }
+            Kind::InsertDelete => self.insert_delete(channel, asked).await?,
             Kind::Scan => drop(channel.call(&self.scan(asked)).await?),
             Kind::ReadModifyWrite => self.read_modify_write(channel, asked).await?,
             Kind::Transaction => drop(channel.call(&self.transaction(asked)).await?),
@@ -72,6 +82,12 @@ impl Executor {
     fn scan(&self, asked: Operation) -> pb::RangeRequest {
         let limit = i64::try_from(asked.keys).expect("keys are bounded");
         pb::RangeRequest { range_end: keys_end(), limit, ..self.range(asked.key) }
+    }
+
+    async fn insert_delete(&self, channel: &Channel, asked: Operation) -> Result<(), Failure> {
+        channel.call(&self.put(asked.key, asked.value_bytes)).await?;
+        let delete = pb::DeleteRangeRequest { key: self.key(asked.key), ..Default::default() };
+        channel.call(&delete).await.map(drop)
     }
 
     /// Succeeds even if the condition failed because another client wrote the key first.

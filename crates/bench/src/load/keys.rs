@@ -1,14 +1,14 @@
 //! Writes a workload's keys before the runs, and deletes them after the last one.
 
 use super::executor::{Executor, keys_end, operation};
-use super::{PROGRESS_INTERVAL, znodes};
+use super::{PROGRESS_INTERVAL, objects, znodes};
 use crate::wire::{Channel, Connection, Failure};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::request_op::Request;
-use synod_workload::{KEY_PREFIX, Workload, key_name};
+use synod_workload::{KEY_PREFIX, Kind, Operation, Workload, key_name};
 use tokio::task::JoinSet;
 use tokio::time::interval;
 
@@ -19,6 +19,9 @@ const BATCH_BYTES: u64 = 512 << 10;
 
 /// The number of concurrent transactions: enough for the cluster to sync several at once.
 const WRITERS: usize = 8;
+
+/// The number of concurrent puts of objects, which have no transactions.
+const OBJECT_WRITERS: usize = 64;
 
 /// The number of keys deleted by one request: few enough not to delay other requests for long.
 const DELETE_KEYS: usize = 1_000;
@@ -34,11 +37,11 @@ struct Batches {
 }
 
 impl Batches {
-    fn new(workload: &Workload) -> Self {
+    fn new(workload: &Workload, pool: &[Connection]) -> Self {
         let value_bytes = workload.value_bytes.longest();
         let pair_bytes = (workload.key_bytes + value_bytes) as u64;
         let batch = (BATCH_BYTES / pair_bytes).clamp(1, BATCH_KEYS);
-        let (executor, next) = (Executor::new(workload), AtomicU64::new(0));
+        let (executor, next) = (Executor::new(workload, pool), AtomicU64::new(0));
         let (keys, key_bytes) = (workload.keys, workload.key_bytes);
         Self { executor, next, keys, batch, value_bytes, key_bytes }
     }
@@ -61,6 +64,13 @@ impl Batches {
                     let value = self.executor.value().slice(..self.value_bytes);
                     znodes::fill(&channel, keys, self.key_bytes, &value).await?;
                 }
+                channel @ Channel::S3(_) => {
+                    for key in keys {
+                        let (kind, value_bytes) = (Kind::Update, self.value_bytes);
+                        let put = Operation { kind, key, keys: 1, value_bytes };
+                        self.executor.execute(&channel, put).await?;
+                    }
+                }
                 channel => drop(channel.call(&self.txn(keys)).await?),
             }
         }
@@ -81,8 +91,9 @@ pub(crate) async fn fill(
     if let Some(Channel::Zookeeper(channel)) = first_channel(pool).await {
         znodes::prepare(&channel).await?;
     }
-    let batches = Arc::new(Batches::new(workload));
-    let pool = pool.iter().cycle().take(WRITERS);
+    let batches = Arc::new(Batches::new(workload, pool));
+    let writers = if pool.iter().any(Connection::is_s3) { OBJECT_WRITERS } else { WRITERS };
+    let pool = pool.iter().cycle().take(writers);
     let mut writers: JoinSet<_> =
         pool.map(|connection| batches.clone().write(connection.clone())).collect();
     let mut ticks = interval(PROGRESS_INTERVAL);
@@ -102,6 +113,9 @@ pub(crate) async fn clean(connection: &Connection, workload: &Workload) -> Resul
     let channel = connection.channel().await;
     if let Channel::Zookeeper(channel) = &channel {
         return znodes::clean(channel).await;
+    }
+    if let Channel::S3(channel) = &channel {
+        return objects::clean(channel).await;
     }
     let bounds = (0..workload.keys).step_by(DELETE_KEYS).skip(1);
     let bounds = bounds.map(|number| key_name(number, workload.key_bytes).into());

@@ -30,11 +30,14 @@ pub(super) struct Run {
 
 impl Run {
     fn new(pool: Vec<Connection>, settings: Settings) -> Self {
-        let begins = Instant::now() + WARM_UP;
+        let executor = Executor::new(&settings.workload, &pool);
+        // Large objects take longer than a warm-up: their cost would count, and they would not.
+        let warm_up = if pool.iter().any(Connection::is_s3) { Duration::ZERO } else { WARM_UP };
+        let begins = Instant::now() + warm_up;
         Self {
             begins,
             ends: begins + settings.lasts,
-            executor: Executor::new(&settings.workload),
+            executor,
             pool,
             operations: Mutex::new(Operations::new(&settings.workload, settings.seed)),
             record: Mutex::new(Record::new(settings.lasts, settings.time_limit)),

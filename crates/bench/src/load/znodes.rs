@@ -62,6 +62,11 @@ pub(super) async fn execute(
             let parts = (asked.key..asked.key + asked.keys).map(|key| write(path(key), ANY));
             multi(channel, parts.collect()).await
         }
+        Kind::InsertDelete => {
+            channel.call(&create(path(asked.key), value.clone())).await?;
+            let delete = PathVersion { path: path(asked.key), version: ANY };
+            channel.call(&Request::Delete(delete)).await.map(drop)
+        }
         Kind::Scan | Kind::Watch | Kind::Lease | Kind::Lock => Err(Failure::Refused(format!(
             "ZooKeeper has no operation `{:?}`: choose another workload",
             asked.kind

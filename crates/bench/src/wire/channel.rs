@@ -1,9 +1,10 @@
-//! A connection in either protocol.
+//! A connection in any protocol.
 
 use super::calls::Call;
 use super::failure::Failure;
 use super::grpc::GrpcChannel;
 use super::response_stream::ResponseStream;
+use super::s3::S3Channel;
 use super::zookeeper::ZookeeperChannel;
 
 /// A connection. Clones share it.
@@ -13,6 +14,8 @@ pub(crate) enum Channel {
     Grpc(GrpcChannel),
     /// For ZooKeeper's protocol.
     Zookeeper(ZookeeperChannel),
+    /// For S3.
+    S3(S3Channel),
 }
 
 impl Channel {
@@ -22,6 +25,9 @@ impl Channel {
             Self::Zookeeper(_) => Err(Failure::Refused(
                 "ZooKeeper has no such operation: choose another workload".into(),
             )),
+            Self::S3(_) => {
+                Err(Failure::Refused("S3 has no such operation: choose another workload".into()))
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::channel::Channel;
 use super::grpc::GrpcChannel;
+use super::s3::{S3Bucket, S3Channel};
 use super::zookeeper::ZookeeperChannel;
 use http::uri::Authority;
 use std::fmt;
@@ -14,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 /// The timeout for establishing a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The pause between two attempts to reconnect. It is short, because restarted members should be
 /// used again soon.
@@ -34,13 +35,15 @@ pub struct Endpoint {
 }
 
 /// What clients and members speak.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Protocol {
     /// etcd's API.
     #[default]
     Etcd,
     /// ZooKeeper's protocol.
     Zookeeper,
+    /// S3, with the bucket of all objects.
+    S3(S3Bucket),
 }
 
 /// A user.
@@ -67,10 +70,22 @@ pub(crate) struct Connection {
 impl Connection {
     /// Connects, and reconnects in the background from then on.
     pub(crate) async fn open(endpoint: Endpoint) -> Result<Self, String> {
+        if let Protocol::S3(bucket) = &endpoint.protocol {
+            let channel = S3Channel::open(&endpoint, bucket).await;
+            let channel = channel
+                .map_err(|failure| format!("{} cannot be reached: {failure}", endpoint.address))?;
+            // It replaces its broken connections itself.
+            return Ok(Self { channel: watch::channel(Some(Channel::S3(channel))).1 });
+        }
         let (channel, connection) = connect(&endpoint).await?;
         let (sender, receiver) = watch::channel(Some(channel));
         tokio::spawn(reconnect_forever(endpoint, connection, sender));
         Ok(Self { channel: receiver })
+    }
+
+    /// Returns whether the member speaks S3.
+    pub(crate) fn is_s3(&self) -> bool {
+        matches!(*self.channel.borrow(), Some(Channel::S3(_)))
     }
 
     /// Returns the current connection; waits while there is none.

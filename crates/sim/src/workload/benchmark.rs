@@ -8,8 +8,8 @@ use crate::history::ClientRequest;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use synod_mvcc::{
-    Command, Compare, CompareOperator, CompareTarget, KeyRange, LeaseId, Put, Range, RangeEnd,
-    Revision, Txn, TxnOperation,
+    Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Put, Range,
+    RangeEnd, Revision, Txn, TxnOperation,
 };
 use synod_workload::{Kind, Operation, Operations, Workload, key_name};
 
@@ -58,6 +58,12 @@ impl BenchmarkWorkload {
             // Every run has watchers, and checks them separately.
             Kind::Update | Kind::Insert | Kind::Watch => {
                 vec![command(Command::Put(self.put(operation, operation.key)))]
+            }
+            Kind::InsertDelete => {
+                let put = self.put(operation, operation.key);
+                let delete =
+                    Delete { range: KeyRange::single(put.key.clone()), want_previous: false };
+                vec![command(Command::Put(put)), command(Command::Delete(delete))]
             }
             Kind::Scan => vec![ClientRequest::Read(self.scan(operation))],
             Kind::ReadModifyWrite => {

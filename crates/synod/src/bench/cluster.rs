@@ -23,7 +23,7 @@ pub(super) async fn run(flags: ClusterFlags, global: &Global) -> Result<bool, Fa
         let text = workload::text(&flags.load.workload).map_err(Failed::usage)?;
         return Ok(write(text.as_bytes()).is_ok());
     }
-    let mut runner = Runner::new(flags.load.clone(), global)?;
+    let mut runner = Runner::new(flags.load.clone(), &flags.s3, global)?;
     let bench = runner.connect(&global.endpoints, &flags.pids).await?;
     if global.output != Format::Json {
         let workload = describe_workload(&runner.workload);

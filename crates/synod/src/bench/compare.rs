@@ -16,7 +16,7 @@ const RUN_DURATION: Duration = Duration::from_secs(2);
 
 /// Compares the clusters. Returns whether every run was valid.
 pub(super) async fn run(flags: CompareFlags, global: &Global) -> Result<bool, Failed> {
-    let mut runner = Runner::new(flags.load.clone(), global)?;
+    let mut runner = Runner::new(flags.load.clone(), &flags.s3, global)?;
     let a = runner.connect(&flags.a, &[]).await?;
     let b = runner.connect(&flags.b, &[]).await?;
     if global.output != Format::Json {

@@ -1,5 +1,6 @@
 //! The flags of `synod bench`.
 
+use super::s3::S3Flags;
 use crate::client::seconds;
 use clap::{Args, Subcommand, ValueEnum};
 use std::net::SocketAddr;
@@ -57,6 +58,8 @@ pub(super) struct ClusterFlags {
     /// Process ids of the members, to measure CPU time and memory [default: found by port]
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]
     pub(super) pids: Vec<u32>,
+    #[command(flatten)]
+    pub(super) s3: S3Flags,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -72,6 +75,8 @@ pub(super) struct CompareFlags {
     pub(super) blocks: u32,
     #[command(flatten)]
     pub(super) load: LoadFlags,
+    #[command(flatten)]
+    pub(super) s3: S3Flags,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -84,8 +89,8 @@ pub(super) struct NullFlags {
 /// The load on a cluster.
 #[derive(Args, Clone, Debug)]
 pub(super) struct LoadFlags {
-    /// Operations to send: a preset (mixed, puts, reads, transactions, watched, locks, everything,
-    /// ycsb-a to ycsb-f) or a TOML file
+    /// Operations to send: a preset (mixed, puts, reads, inserts, deletes, lists, transactions,
+    /// watched, locks, everything, ycsb-a to ycsb-f) or a TOML file
     #[arg(long, default_value = "mixed", value_name = "NAME|FILE")]
     pub(super) workload: String,
     /// Open loop: operations per second; each is sent at its intended time, however slow the
@@ -109,9 +114,12 @@ pub(super) struct LoadFlags {
     #[arg(long, default_value_t = 2, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) connections: u16,
     /// Client protocol. With `zookeeper`, endpoints are the addresses for ZooKeeper's clients, and
-    /// a key is a znode
+    /// a key is a znode. With `s3`, they are those for S3, and a key is an object
     #[arg(long, default_value = "etcd", value_name = "PROTOCOL")]
     pub(super) protocol: ProtocolFlag,
+    /// Do not write the workload's keys first: a run with --keep-keys has left them
+    #[arg(long)]
+    pub(super) reuse_keys: bool,
 }
 
 /// What clients of a benchmark speak.
@@ -121,6 +129,8 @@ pub(super) enum ProtocolFlag {
     Etcd,
     /// ZooKeeper's protocol.
     Zookeeper,
+    /// S3.
+    S3,
 }
 
 impl LoadFlags {

@@ -3,6 +3,7 @@
 use super::Failed;
 use super::flags::{LoadFlags, ProtocolFlag};
 use super::progress::ProgressLine;
+use super::s3::S3Flags;
 use crate::client::{Global, login, members};
 use crate::workload;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,13 +20,26 @@ pub(super) struct Runner<'a> {
     pub(super) workload: Workload,
     pub(super) progress_line: ProgressLine,
     flags: LoadFlags,
+    protocol: Protocol,
     global: &'a Global,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(flags: LoadFlags, global: &'a Global) -> Result<Self, Failed> {
+    pub(super) fn new(flags: LoadFlags, s3: &S3Flags, global: &'a Global) -> Result<Self, Failed> {
         let workload = workload::find(&flags.workload).map_err(Failed::usage)?;
-        Ok(Self { workload, progress_line: ProgressLine::new(), flags, global })
+        let (protocol, workload) = match flags.protocol {
+            ProtocolFlag::S3 => {
+                (Protocol::S3(s3.bucket().map_err(Failed::usage)?), s3.applied_to(workload))
+            }
+            _ if *s3 != S3Flags::default() => {
+                return Err(Failed::usage(
+                    "--bucket, --region, --object-size, --objects and --sign-payload need --protocol s3",
+                ));
+            }
+            ProtocolFlag::Etcd => (Protocol::Etcd, workload),
+            ProtocolFlag::Zookeeper => (Protocol::Zookeeper, workload),
+        };
+        Ok(Self { workload, progress_line: ProgressLine::new(), flags, protocol, global })
     }
 
     /// Connects to a cluster and writes the workload's keys.
@@ -37,14 +51,18 @@ impl<'a> Runner<'a> {
         let members = members(addresses, self.global).map_err(Failed::usage)?;
         let user = login(self.global).map_err(Failed::usage)?;
         let login = user.map(|(user, password)| Login { user, password });
-        let protocol = match self.flags.protocol {
-            ProtocolFlag::Etcd => Protocol::Etcd,
-            ProtocolFlag::Zookeeper => Protocol::Zookeeper,
+        let endpoint = |(address, tls)| Endpoint {
+            address,
+            tls,
+            login: login.clone(),
+            protocol: self.protocol.clone(),
         };
-        let endpoint = |(address, tls)| Endpoint { address, tls, login: login.clone(), protocol };
         let endpoints: Vec<Endpoint> = members.into_iter().map(endpoint).collect();
         let bench = Bench::connect(&endpoints, self.flags.connections.into(), pids).await;
         let bench = bench.map_err(Failed::cluster)?;
+        if self.flags.reuse_keys {
+            return Ok(bench);
+        }
         let (progress_line, keys) = (&mut self.progress_line, self.workload.keys);
         let mut on_progress =
             |written: u64| progress_line.print(&format!("writing keys: {written} of {keys}"));
@@ -96,6 +114,7 @@ pub(super) fn describe(target: &Target) -> String {
     let system = match (consensus, version.as_str()) {
         (Some(consensus), _) => format!("Synod ({consensus})"),
         (None, "ZooKeeper") => "ZooKeeper's protocol".into(),
+        (None, "S3") => "S3".into(),
         (None, "") => "Server of unknown version".into(),
         (None, version) => format!("etcd {version}"),
     };

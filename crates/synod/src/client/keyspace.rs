@@ -65,7 +65,7 @@ pub(crate) enum Keyspace {
 }
 
 /// Parses a size such as `1048576`, `512MiB` or `2GiB`.
-fn bytes(text: &str) -> Result<u64, String> {
+pub(crate) fn bytes(text: &str) -> Result<u64, String> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let shift = match unit.trim() {

@@ -1,0 +1,62 @@
+//! Signs requests with AWS Signature Version 4.
+
+use super::S3Bucket;
+use http::Method;
+use jiff::Timestamp;
+use ring::hmac;
+use std::sync::{Mutex, PoisonError};
+use synod_sigv4::{ALGORITHM, CONTENT_SHA256, hex, signing_key, string_to_sign};
+
+const SIGNED_HEADERS: &str = "host;x-amz-content-sha256;x-amz-date";
+
+/// The length of the date at the beginning of a time.
+const DATE_BYTES: usize = "YYYYMMDD".len();
+
+/// Signs with one access key.
+pub(super) struct Signer {
+    bucket: S3Bucket,
+    /// The last scope with its key, which costs more than a signature and changes once a day.
+    derived: Mutex<(String, hmac::Key)>,
+}
+
+impl Signer {
+    pub(super) fn new(bucket: &S3Bucket) -> Self {
+        let derived = Mutex::new((String::new(), signing_key(&bucket.secret, "")));
+        Self { bucket: bucket.clone(), derived }
+    }
+
+    /// Returns the signed headers and `Authorization`. Path and query are encoded, and the query is sorted.
+    pub(super) fn headers(
+        &self,
+        method: &Method,
+        (host, path, query): (&str, &str, &str),
+        payload_hash: &str,
+    ) -> [(&'static str, String); 4] {
+        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+        let scope = format!("{}/{}/s3/aws4_request", &time[..DATE_BYTES], self.bucket.region);
+        let request = format!(
+            "{method}\n{path}\n{query}\nhost:{host}\n{CONTENT_SHA256}:{payload_hash}\n\
+             x-amz-date:{time}\n\n{SIGNED_HEADERS}\n{payload_hash}"
+        );
+        let text = string_to_sign(&format!("{time}\n{scope}"), request.as_bytes());
+        let authorization = format!(
+            "{ALGORITHM} Credential={}/{scope}, SignedHeaders={SIGNED_HEADERS}, Signature={}",
+            self.bucket.key_id,
+            self.sign(&scope, &text)
+        );
+        [
+            ("host", host.to_owned()),
+            (CONTENT_SHA256, payload_hash.to_owned()),
+            ("x-amz-date", time),
+            ("authorization", authorization),
+        ]
+    }
+
+    fn sign(&self, scope: &str, text: &str) -> String {
+        let mut derived = self.derived.lock().unwrap_or_else(PoisonError::into_inner);
+        if derived.0 != scope {
+            *derived = (scope.to_owned(), signing_key(&self.bucket.secret, scope));
+        }
+        hex(hmac::sign(&derived.1, text.as_bytes()).as_ref())
+    }
+}
