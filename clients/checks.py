@@ -156,6 +156,10 @@ CHECKS = (
         ("bench/compare-handovers.sh", "1", "1", BENCH_DIRECTORY),
         ("bench/compare-logins.sh", "1", "100", BENCH_DIRECTORY),
         ("bench/compare-authentication.sh", "2", BENCH_DIRECTORY),
+        ("bench/s3/compare.py", "--rounds=1", "--seconds=1", "--clients=4", "--sizes=4KiB,8MiB", "--names=2000",
+         "--parts=100", "--stream-size=1MiB", f"--directory={BENCH_DIRECTORY}"),
+        ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
+         "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),
         ("peers/run", "time", "1"),
     ), sources=(*EVERYTHING_IN_RUST, "bench", "peers")),
 )
