@@ -93,6 +93,10 @@ CHECKS = (
         cargo_test("--release", "--package", "synod", "--test", "suite", "--", "zookeeper::"),
     ), (("SYNOD_ZNODES", "10000"), ("SYNOD_MOVES", "1000"), ("SYNOD_EPHEMERALS", "50000"),
         ("SYNOD_QUEUE", "1000000")), (*EVERYTHING_IN_RUST, "clients")),
+    Check("files", "S3's clients, and files through kills, full disks, bit rot, changes of members and restores", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/files.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("kills", "200 nodes killed under load, on each protocol", (
         suites("kill::"),
     ), (("SYNOD_KILLS", "200"),)),

@@ -1,7 +1,8 @@
-"""Installs what the checks run against Synod: Python packages, programs in Go, and earlier releases."""
+"""Installs what the checks run: packages of Python, npm and conda-forge, programs in Go, and earlier releases."""
 
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 from typing import Any
@@ -21,6 +22,29 @@ def python_packages(environment: pathlib.Path, requirements: pathlib.Path) -> pa
     run([programs / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
          "--requirement", requirements])
     return programs
+
+
+def npm_program(place: pathlib.Path, program: pathlib.Path) -> Command:
+    """Installs a program in JavaScript with the packages that the files beside it name. Returns its command."""
+    place.mkdir(parents=True, exist_ok=True)
+    for name in ("package.json", "package-lock.json", program.name):
+        shutil.copy(program.parent / name, place)
+    run(["npm", "ci", "--silent", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=place)
+    return ["node", place / program.name]
+
+
+def conda_program(place: pathlib.Path, name: str, version: str) -> pathlib.Path:
+    """Installs a program from conda-forge. Without micromamba, takes the one on the path, whatever its version."""
+    environment = place / f"{name}-{version}"
+    if not (environment / "bin" / name).exists():
+        if not shutil.which("micromamba"):
+            found = shutil.which(name)
+            if found is None:
+                raise SystemExit(f"{name} is missing: install it, or micromamba")
+            return pathlib.Path(found)
+        run(["micromamba", "create", "--quiet", "--yes", "--prefix", environment, "--channel", "conda-forge",
+             f"{name}={version}"])
+    return environment / "bin" / name
 
 
 def go_program(

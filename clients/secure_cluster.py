@@ -6,14 +6,14 @@ import pathlib
 import shutil
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
 from cluster import LOG_LINES, TIMEOUT_SECONDS
 
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 # Each node has a loopback address of its own, so all use the same ports. Outgoing connections take higher ones.
-CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT = 22379, 22380, 22181
+CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, S3_PORT = 22379, 22380, 22181, 29000
 ROOT_USER = ("root", "password of the cluster's root")
 # The exit code of a refused client command.
 REFUSED = 5
@@ -31,9 +31,9 @@ def expect(condition: bool, what: str) -> None:
         raise Failed(what)
 
 
-def eventually(attempt: Callable[[], T]) -> T:
+def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -> T:
     """Repeats an attempt until it no longer fails."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS / 3
+    deadline = time.monotonic() + seconds
     while True:
         try:
             return attempt()
@@ -79,22 +79,30 @@ class SecureCluster:
                       f"subjectAltName=IP:{self.host(name)}\nextendedKeyUsage=serverAuth,clientAuth\n")
         issue("me", "me", "ca", "extendedKeyUsage=clientAuth\n")
 
-    def launch(self, name: str, binary: str, *more: str) -> None:
-        """Starts a node. Later flags replace earlier ones of the same name."""
+    def node_flags(self, name: str, binary: str) -> list[str]:
         host = self.host(name)
-        flags = [
-            f"--name={name}", f"--data-dir={name}", f"--consensus={self.consensus}",
-            f"--listen-client-urls=https://{host}:{CLIENT_PORT}", f"--listen-peer-urls={self.peer_url(name)}",
-            f"--listen-zookeeper-urls=https://{host}:{ZOOKEEPER_PORT}",
+        # Released binaries have no port for S3.
+        s3 = [f"--listen-s3-urls=https://{host}:{S3_PORT}"] if binary == self.synod else []
+        return [
+            f"--listen-client-urls=https://{host}:{CLIENT_PORT}",
+            f"--listen-zookeeper-urls=https://{host}:{ZOOKEEPER_PORT}", *s3,
             "--initial-cluster=" + ",".join(f"{it}={self.peer_url(it)}" for it in NAMES),
             f"--cert-file={name}.pem", f"--key-file={name}.key", "--trusted-ca-file=ca.pem",
             f"--peer-cert-file=peer-{name}.pem", f"--peer-key-file=peer-{name}.key",
-            "--peer-trusted-ca-file=peer-ca.pem", "--root-password-file=root-password", "--bcrypt-cost=4", *more,
+            "--peer-trusted-ca-file=peer-ca.pem", "--root-password-file=root-password", "--bcrypt-cost=4",
         ]
+
+    def client_flags(self) -> list[str]:
+        return ["--cacert=ca.pem", "--cert=me.pem", "--key=me.key"]
+
+    def launch(self, name: str, binary: str, *more: str, wrapper: Sequence[str] = ()) -> None:
+        """Starts a node, through `wrapper` if there is one. Later flags replace earlier ones of the same name."""
+        flags = [f"--name={name}", f"--data-dir={name}", f"--consensus={self.consensus}",
+                 f"--listen-peer-urls={self.peer_url(name)}", *self.node_flags(name, binary), *more]
         flags = list({flag.split("=")[0]: flag for flag in flags}.values())
         with open(self.directory / f"{name}.out", "wb") as out, open(self.directory / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen([binary, "start", *flags], cwd=self.directory, stdout=out,
-                                                    stderr=log)
+            self.processes[name] = subprocess.Popen([*wrapper, binary, "start", *flags], cwd=self.directory,
+                                                    stdout=out, stderr=log)
 
     def await_ready(self, *names: str) -> None:
         def is_ready(name: str) -> None:
@@ -120,17 +128,25 @@ class SecureCluster:
         for name in names:
             shutil.rmtree(self.directory / name)
 
+    def wipe_all_but_chunks(self, name: str) -> None:
+        """As docs/guides/recovery.md says for a survivor that joins again."""
+        subprocess.run(["find", name, *"-mindepth 1 -maxdepth 1 ! -name chunks -exec rm -r {} +".split()],
+                       cwd=self.directory, check=True)
+
     def running(self) -> list[str]:
         return sorted(self.processes)
 
-    def attempt(self, *words: str, at: str | None = None, port: int = CLIENT_PORT, user: User = ROOT_USER,
-                binary: str | None = None) -> subprocess.CompletedProcess[str]:
-        """Runs a client command at one node, or at all that run."""
+    def command(self, *words: str, at: str | None = None, port: int = CLIENT_PORT, user: User = ROOT_USER,
+                binary: str | None = None) -> list[str]:
+        """A client command for one node, or for all that run."""
         endpoints = ",".join(f"{self.host(name)}:{port}" for name in ([at] if at else self.running() or NAMES))
         login = ["--user", ":".join(user)] if user else []
-        command = [binary or self.synod, "--endpoints", endpoints, "--cacert=ca.pem", "--cert=me.pem", "--key=me.key",
-                   "--timeout=30", *login, *words]
-        return subprocess.run(command, cwd=self.directory, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
+        return [binary or self.synod, "--endpoints", endpoints, *self.client_flags(), "--timeout=30", *login, *words]
+
+    def attempt(self, *words: str, **options: Any) -> subprocess.CompletedProcess[str]:
+        """Runs a client command."""
+        return subprocess.run(self.command(*words, **options), cwd=self.directory, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
 
     def run(self, *words: str, **options: Any) -> str:
         """The same for a command that must succeed. Returns what it prints."""

@@ -1,0 +1,239 @@
+"""Backups of files: made while clients write, restored after all disks are lost, damaged, and short of space."""
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import math
+import pathlib
+import random
+import re
+import shlex
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+
+from cluster import TIMEOUT_SECONDS
+from files_cluster import BUCKET, DISK_BYTES, FREE_SOON, OWN_MOUNTS, FilesCluster, Run
+from files_http import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome
+from files_load import State, read_all
+from secure_cluster import REFUSED, eventually, expect
+
+KEYS_PER_WRITER = 30
+SIZES = (0, 100, 4 * KIB, 5 * KIB, 300 * KIB, MIB)
+# Long enough for the stores to free what was deleted meanwhile, if nothing held it.
+PAUSE_SECONDS = 10
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    key: str
+    hash: str | None
+    began: float
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Backup:
+    name: str
+    began: float
+    ended: float
+
+
+def keep_changing(gateway: Gateway, writer: int, stopping: threading.Event) -> list[Change]:
+    chance = random.Random(writer)
+    changes: list[Change] = []
+    while not stopping.is_set():
+        key, began = f"{writer}/{chance.randrange(KEYS_PER_WRITER)}", time.monotonic()
+        content = Content(f"{writer} {len(changes)}", chance.choice(SIZES))
+        deletes = chance.random() < 0.2
+        if deletes:
+            gateway.delete(f"{BUCKET}/{key}")
+        else:
+            gateway.store(f"{BUCKET}/{key}", content)
+        changes.append(Change(key, None if deletes else content.hash(), began, time.monotonic()))
+    return changes
+
+
+def times_of(found: State, changes: list[Change]) -> list[tuple[float, float]]:
+    """The periods in which the keys of one writer may have been as they are found."""
+    own = {key: found.get(key) for key in {it.key for it in changes}}
+    state: State = dict.fromkeys(own)
+    periods, since = [], -math.inf
+    for change in changes:
+        if state == own:
+            periods.append((since, change.ended))
+        state[change.key], since = change.hash, change.began
+    return periods + [(since, math.inf)] * (state == own)
+
+
+def check_moment(found: State, backup: Backup, histories: list[list[Change]], constant: State) -> None:
+    """All files must be those of one moment while the backup ran."""
+    changing = {it.key for changes in histories for it in changes}
+    others = {key: hashed for key, hashed in found.items() if key not in changing}
+    expect(others == constant, f"{backup.name} differs in unchanged files: {others.items() ^ constant.items()}")
+    moments = [(backup.began, backup.ended)]
+    for periods in (times_of(found, changes) for changes in histories):
+        overlaps = ((max(one[0], other[0]), min(one[1], other[1])) for one in moments for other in periods)
+        moments = [(first, last) for first, last in overlaps if first <= last]
+    expect(bool(moments), f"the files of {backup.name} were never all like this while it ran: {found}")
+
+
+def saved_files(cluster: FilesCluster) -> set[pathlib.Path]:
+    return set(cluster.directory.glob("backups/file-*/*"))
+
+
+@contextlib.contextmanager
+def paused_backup(cluster: FilesCluster) -> Iterator[subprocess.Popen[str]]:
+    """A backup that pauses once it has begun to save files. Afterwards it runs to its end."""
+    before, command = saved_files(cluster), cluster.command("--output=json", "backup", "create", "backups")
+    process = subprocess.Popen(command, cwd=cluster.directory, stdout=subprocess.PIPE, text=True)
+    try:
+        while process.poll() is None and saved_files(cluster) <= before:
+            time.sleep(0.001)
+        process.send_signal(signal.SIGSTOP)
+        yield process
+        process.send_signal(signal.SIGCONT)
+        process.wait(TIMEOUT_SECONDS)
+    finally:
+        process.kill()
+
+
+def back_up(cluster: FilesCluster, pause_seconds: int) -> Backup:
+    began = time.monotonic()
+    with paused_backup(cluster) as process:
+        time.sleep(pause_seconds)
+    expect(process.returncode == 0, f"a backup ends with {process.returncode}")
+    return Backup(json.loads(process.communicate()[0])["backup"], began, time.monotonic())
+
+
+def restore_words(cluster: FilesCluster, name: str) -> list[str]:
+    return ["backup", "restore", "backups", f"--backup={name}", "--name=n1", "--data-dir=n1",
+            f"--initial-advertise-peer-urls={cluster.peer_url('n1')}"]
+
+
+def lose_all_disks(cluster: FilesCluster) -> None:
+    cluster.kill(*cluster.members)
+    cluster.wipe(*cluster.members)
+    cluster.members = ["n1"]
+
+
+def bytes_read(cluster: FilesCluster) -> int:
+    """What the nodes have read from files, by the kernel's count."""
+    counts = (pathlib.Path(f"/proc/{it.pid}/io").read_text() for it in cluster.processes.values())
+    return sum(int(re.findall(r"rchar: (\d+)", it)[0]) for it in counts)
+
+
+def check_incremental(cluster: FilesCluster) -> None:
+    first = cluster.read("backup", "create", "backups")["files"]
+    files, read = saved_files(cluster), bytes_read(cluster)
+    second = cluster.read("backup", "create", "backups")["files"]
+    read = bytes_read(cluster) - read
+    expect(first["read_bytes"] == first["bytes"] == second["bytes"] > 0, f"the backups report {first} and {second}")
+    expect(second["read_objects"] == 0 and read < first["bytes"] / 4, f"a second backup reads {read} bytes: {second}")
+    added = [path for path in saved_files(cluster) - files if path.parent.name == "file-data"]
+    expect(not added, f"a second backup stores unchanged files again, in {added}")
+
+
+def backups(run: Run) -> None:
+    """10 backups while clients overwrite and delete. All disks are lost, and each backup restores one moment."""
+    constant = {f"constant/{size}": Content(f"constant {size}", size) for size in (*SIZES, 3 * PART_BYTES_MIN + 1)}
+    hashes: State = {key: content.hash() for key, content in constant.items()}
+    with run.cluster(FREE_SOON) as cluster:
+        for key, content in constant.items():
+            put = Gateway.put_in_parts if content.size >= MIB else Gateway.put
+            put(cluster.gateway("n1"), f"{BUCKET}/{key}", content).expect(200, "an upload")
+        check_incremental(cluster)
+        stopping = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(len(cluster.members)) as pool:
+            writers = [pool.submit(keep_changing, it, number, stopping) for number, it in enumerate(cluster.gateways())]
+            try:
+                made = [back_up(cluster, number % 2 * PAUSE_SECONDS) for number in range(run.scaled(10, least=3))]
+            finally:
+                stopping.set()
+        histories = [it.result() for it in writers]
+        cluster.run("backup", "verify", "backups")
+        for backup in made:
+            lose_all_disks(cluster)
+            cluster.run(*restore_words(cluster, backup.name))
+            cluster.start("n1")
+            found = read_all(cluster.gateway("n1"), BUCKET)
+            check_moment(found, backup, histories, hashes)
+        cluster.add("n2")
+        cluster.add("n3")
+        cluster.expect_clean()
+        cluster.kill("n1")
+        eventually(lambda: cluster.gateway("n2").names(BUCKET))
+        expect(read_all(cluster.gateway("n2"), BUCKET) == found, "the new members lack restored files")
+        run.say(f"{len(made)} backups during {sum(map(len, histories))} changes")
+
+
+def check_small_target(cluster: FilesCluster) -> None:
+    """The backup's own disk has room for the earlier backup, but not for the files that were stored since."""
+    create, verify = (shlex.join(cluster.command("backup", verb, "small")) for verb in ("create", "verify"))
+    script = (f"mkdir small && mount -t tmpfs -o size=16m,mode=700 tmpfs small && cp -a backups/. small && "
+              f"{{ {create}; echo created $?; {verify} && ls small/*.backup | wc -l; }}")
+    ended = subprocess.run([*OWN_MOUNTS, "sh", "-c", script], cwd=cluster.directory, capture_output=True, text=True,
+                           timeout=TIMEOUT_SECONDS)
+    expect(f"created {REFUSED}\n" in ended.stdout and ended.stdout.endswith("\n1\n"),
+           f"a backup to a full disk: {ended.stdout}{ended.stderr}")
+
+
+def check_full_cluster(cluster: FilesCluster, names: list[str]) -> None:
+    """A backup holds deleted files, until the cluster needs their space."""
+    gateway, filler = cluster.gateway("n1"), Content("filler", 8 * MIB)
+    with paused_backup(cluster) as process:
+        expect(process.poll() is None, "the backup has ended before it could be paused")
+        for name in names:
+            gateway.delete(name)
+        # The replaced files are held, too.
+        responses = (gateway.put(f"{BUCKET}/filler", filler) for _ in range(DISK_BYTES // filler.size))
+        refusal = next((it for it in responses if it.outcome != Outcome.DONE), None)
+        expect(refusal is not None and refusal.status == 507, f"puts that must fill the disks get {refusal}")
+        gateway.delete(f"{BUCKET}/filler")
+        eventually(lambda: expect(all(it["bytes"] < filler.size for it in cluster.stores().values()),
+                                  "a backup keeps full disks from being freed"))
+    expect(process.returncode != 0, "a backup succeeds, though its files were freed")
+
+
+def check_flipped_bytes(run: Run, cluster: FilesCluster, backup: str) -> None:
+    for path in sorted(saved_files(cluster)):
+        intact = path.read_bytes()
+        damaged = bytearray(intact)
+        damaged[run.chance.randrange(len(damaged))] ^= 1
+        path.write_bytes(damaged)
+        for words, code in ((["backup", "verify", "backups"], 1), (restore_words(cluster, backup), REFUSED)):
+            ended = cluster.attempt(*words)
+            expect(ended.returncode == code and path.name in ended.stdout + ended.stderr,
+                   f"`backup {words[1]}` with damage in {path}: {ended.returncode}, {ended.stdout}{ended.stderr}")
+        expect(not any((cluster.directory / "n1").glob("*")), "a refused restore leaves files behind")
+        path.write_bytes(intact)
+
+
+def backups_fail(run: Run) -> None:
+    """A disk that fills up fails the backup and costs no data. A flipped byte is refused before any restore."""
+    kept = {f"kept/{size}": Content(f"kept {size}", size) for size in SIZES}
+    hashes: State = {key: content.hash() for key, content in kept.items()}
+    with run.nodes(FREE_SOON) as cluster:
+        cluster.start_on_small_disks()
+        gateway = cluster.gateway("n1")
+        for key, content in kept.items():
+            gateway.store(f"{BUCKET}/{key}", content)
+        backup, files = cluster.read("backup", "create", "backups")["backup"], saved_files(cluster)
+        names = [f"{BUCKET}/later/{number}" for number in range(12)]
+        for name in names:
+            gateway.store(name, Content(name, 8 * MIB))
+        check_small_target(cluster)
+        check_full_cluster(cluster, names)
+        expect(len(cluster.read("backup", "list", "backups")) == 1, "a failed backup is listed")
+        expect(read_all(gateway, BUCKET) == hashes, "a failed backup has cost files")
+        cluster.expect_clean()
+        lose_all_disks(cluster)
+        cluster.run("backup", "remove", "backups", "--keep=1")
+        expect(bool(files) and saved_files(cluster) == files, "a failed backup leaves files for good")
+        check_flipped_bytes(run, cluster, backup)
+        cluster.run(*restore_words(cluster, backup))
+        cluster.start("n1")
+        expect(read_all(gateway, BUCKET) == hashes, "the earlier backup restores other files")
