@@ -16,7 +16,7 @@ import tempfile
 import time
 
 from installs import python_packages, release
-from lifecycle_data import KINDS
+from lifecycle_data import KEY_SECRET_FILE, KINDS, Files
 from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -34,6 +34,7 @@ class Lifecycle:
     def __init__(self, cluster: SecureCluster, released: str) -> None:
         self.cluster, self.old, self.new = cluster, released, cluster.synod
         self.kinds = [kind(cluster) for kind in KINDS]
+        self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
         self.writes = 0
         self.began = time.monotonic()
 
@@ -141,12 +142,13 @@ class Lifecycle:
         self.cluster.kill(*NAMES)
         self.cluster.wipe(*NAMES)
         self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
+                         f"--key-secret-file={KEY_SECRET_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
         self.start(self.new, "n1")
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*NAMES[1:])
         self.cluster.run("cluster", "apply")
-        eventually(lambda: expect(not self.cluster.read("cluster", "plan")["moves"], "key spaces still move"))
+        eventually(lambda: expect(not self.cluster.read("cluster", "plan")["has_begun"], "the plan is not done"))
         self.check("the restored cluster has five members")
 
     def recover(self) -> None:
@@ -159,6 +161,7 @@ class Lifecycle:
         self.check("nothing is in flight", writes=False)
         self.cluster.kill(*NAMES)
         self.cluster.wipe(*(set(NAMES) - {survivor, helper}))
+        self.files.lost, lost_for_good = self.files.lacking_at(survivor), self.files.lacking_at(survivor, helper)
         absent = [name for name, members in hosts.items() if survivor not in members]
         recover = ("recover", f"--data-dir={survivor}")
         expect("key space orders is stored on" in self.cluster.run(*recover), "the survey does not name the key space")
@@ -170,8 +173,9 @@ class Lifecycle:
         for name in absent:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
         self.check(f"the majority is lost, and {survivor} continues with key spaces from {helper}")
-        self.cluster.wipe(helper)
+        self.cluster.wipe_all_but_chunks(helper)
         self.add_members(*(name for name in NAMES if name != survivor))
+        self.files.lost = lost_for_good
         self.check("the recovered cluster has five members")
         self.check("it has what was written last", writes=False)
 

@@ -9,10 +9,14 @@ import ssl
 from collections.abc import Iterator
 from typing import Any
 
+from files_cluster import create_key
+from files_disk import INLINE_BYTES_MAX, copies, marks_of_parts
+from files_http import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
 from secure_cluster import (
     CLIENT_PORT,
     PEER_PORT,
     ROOT_USER,
+    S3_PORT,
     ZOOKEEPER_PORT,
     Failed,
     SecureCluster,
@@ -28,6 +32,8 @@ GUEST = ("guest", "password of guest")
 TEAM_ROOT = ("root", "password of the team's root")
 # Longer than the check, in seconds.
 LEASE_TTL = "36000"
+# Lets a restore keep the access keys.
+KEY_SECRET_FILE = "key-secret"
 
 
 class Kind(abc.ABC):
@@ -224,4 +230,75 @@ class Members(Kind):
         raise Failed(f"the peer port of {node} takes a client's certificate")
 
 
-KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members)
+class Files(Kind):
+    """Objects with their headers, and the access keys and rights of users, from cluster version 3 on."""
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        self.contents: dict[str, Content] = {}
+        self.headers: dict[str, list[str | None]] = {}
+        # Those of which no member has a copy.
+        self.lost: set[Content] = set()
+        self.tls = ssl.create_default_context(cafile=cluster.directory / "ca.pem")
+        self.tls.load_cert_chain(cluster.directory / "me.pem", cluster.directory / "me.key")
+        self.key = self.guest_key = ANY_KEY
+
+    def gateway(self, node: str, key: AccessKey | None = None) -> Gateway:
+        return Gateway(self.cluster.host(node), S3_PORT, key or self.key, self.tls)
+
+    def headers_of(self, gateway: Gateway, name: str) -> list[str | None]:
+        headers = gateway.request("HEAD", name).expect(200, f"the head of {name}").headers
+        return [headers.get(it) for it in ("etag", "last-modified", "content-type", "x-amz-meta-step")]
+
+    def begin(self, node: str) -> None:
+        self.cluster.run("role", "grant-permission", "app", "readwrite", "--files=app")
+        self.key, self.guest_key = create_key(self.cluster, APP[0]), create_key(self.cluster, GUEST[0])
+        self.cluster.run("user", "key", "export-secret", KEY_SECRET_FILE)
+        gateway = self.gateway(node)
+        eventually(lambda: gateway.request("PUT", "app").expect(200, "creating a bucket"))
+        self.contents["app/in parts"] = content = Content("in parts", PART_BYTES_MIN + MIB)
+        eventually(lambda: gateway.put_in_parts("app/in parts", content).expect(200, "an upload in parts"))
+        self.headers["app/in parts"] = self.headers_of(gateway, "app/in parts")
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.contents:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            self.begin(node)
+        gateway = self.gateway(node)
+        sizes = {"step": 100 * KIB, f"{step}/zürich <&> 値": 100, f"{step}/gone": 5 * KIB,
+                 **{f"{step}/{number}": 5 * KIB for number in range(10)}}
+        for key, size in sizes.items():
+            name, headers = f"app/{key}", {"content-type": "text/plain", "x-amz-meta-step": str(step)}
+            self.contents[name] = content = Content(f"{step} {key}", size)
+            gateway.request("PUT", name, content.whole(), headers=headers).expect(200, f"a put of {name}")
+            self.headers[name] = self.headers_of(gateway, name)
+        gateway.delete(f"app/{step}/gone")
+        del self.contents[f"app/{step}/gone"]
+
+    def compare(self, node: str) -> None:
+        if not self.contents:
+            return
+        gateway = self.gateway(node)
+        names = {f"app/{key}" for key in gateway.names("app")}
+        expect(names == self.contents.keys(), f"{node} differs in the files {names ^ self.contents.keys()}")
+        for name, content in self.contents.items():
+            expect(self.headers_of(gateway, name) == self.headers[name], f"{node} has other headers for {name}")
+            if content in self.lost:
+                expect(gateway.request("GET", name).status in (0, 500), f"{node} does not report {name} as lost")
+            else:
+                gateway.expect_content(name, content)
+
+    def check_refusals(self, node: str) -> None:
+        for key in (self.guest_key, ANY_KEY, AccessKey(self.key.id, "guessed")) if self.contents else ():
+            for method in ("GET", "PUT", "DELETE"):
+                self.gateway(node, key).request(method, "app/step").expect(403, f"{method} with {key} at {node}")
+
+    def lacking_at(self, *nodes: str) -> set[Content]:
+        """The contents with a part that is on none of these nodes' disks."""
+        held = {mark for node in nodes for mark in copies(self.cluster.directory / node)}
+        return {it for it in self.contents.values() if it.size > INLINE_BYTES_MAX and not marks_of_parts(it) <= held}
+
+
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files)
