@@ -14,6 +14,7 @@ import sys
 import tempfile
 
 from cluster import TIMEOUT_SECONDS
+from files_tools import python_programs
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
@@ -23,6 +24,8 @@ MARK = "end of command: "
 BEFORE = """
 shopt -s expand_aliases
 ip link set lo up
+unset "${!AWS_@}"
+export AWS_CONFIG_FILE=/dev/null AWS_EC2_METADATA_DISABLED=true
 await() { until grep -q "$1" dev.log; do kill -0 $dev || exit 1; sleep 0.1; done; }
 target/release/synod dev >dev.log 2>&1 & dev=$!
 await 'Synod runs: 3 nodes'
@@ -49,7 +52,7 @@ def commands() -> list[tuple[str, list[str]]]:
 
 
 def script(tour: list[tuple[str, list[str]]]) -> str:
-    lines = [BEFORE]
+    lines = [BEFORE, f"aws() {{ {shlex.quote(str(python_programs('awscli') / 'aws'))} \"$@\"; }}"]
     for command, _ in tour:
         if command.startswith("cargo run --release -- dev"):
             command = RESTART.format(command=shlex.join(["target/release/synod", *shlex.split(command, True)[4:]]))
