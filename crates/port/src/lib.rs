@@ -49,6 +49,7 @@ pub use dialect::Dialect;
 pub use frontend::Frontend;
 pub use metrics::Metrics;
 pub use metrics::protocols::{Outcome, ProtocolCounters, RunningRequest};
+pub use metrics::text::Text as MetricsText;
 pub use origins::Origins;
 pub use pages::{PAGES, Pages};
 pub use peer::Peer;

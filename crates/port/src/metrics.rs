@@ -15,12 +15,14 @@ mod durations;
 pub(crate) mod page;
 mod process;
 pub(crate) mod protocols;
-mod text;
+mod services;
+pub(crate) mod text;
 
 use calls::Calls;
 use checks::Checks;
 use count::RunningCall;
 use protocols::{ProtocolCounters, Protocols};
+use services::Services;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -39,6 +41,7 @@ struct Counters {
     unhealthy: AtomicU64,
     checks: Checks,
     protocols: Protocols,
+    services: Services,
 }
 
 impl Metrics {
@@ -46,6 +49,11 @@ impl Metrics {
     #[must_use]
     pub fn add_protocol(&self, name: &'static str) -> Arc<ProtocolCounters> {
         self.shared.protocols.add(name)
+    }
+
+    /// Adds the metrics of a service to the page. `write` runs for each request of it, and must not wait for other nodes.
+    pub fn add_families(&self, write: impl Fn(&mut text::Text) + Send + Sync + 'static) {
+        self.shared.services.add(Box::new(write));
     }
 
     /// Counts a request for `/health`.

@@ -26,6 +26,7 @@ pub(crate) fn write(metrics: &Metrics, member: Member<'_>, key_spaces: &[KeySpac
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
     metrics.shared.protocols.write(&mut text);
+    metrics.shared.services.write(&mut text);
     process::write(&mut text);
     text.finish()
 }

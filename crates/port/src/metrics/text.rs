@@ -3,9 +3,9 @@
 use std::fmt::{Display, Write};
 use synod_backend::Histogram;
 
-/// A page that is being written.
-#[derive(Default)]
-pub(super) struct Text(String);
+/// A page of metrics that is being written.
+#[derive(Debug, Default)]
+pub struct Text(String);
 
 /// A value's labels, in order.
 pub(super) type Labels<'a> = &'a [(&'a str, &'a str)];
@@ -30,8 +30,8 @@ impl Text {
         self.line(format_args!(" {value}\n"));
     }
 
-    /// Writes a metric with one value and no labels.
-    pub(super) fn single(&mut self, name: &str, kind: &str, help: &str, value: impl Display) {
+    /// Writes a metric with one value and no labels. `kind` is `counter` or `gauge`.
+    pub fn single(&mut self, name: &str, kind: &str, help: &str, value: impl Display) {
         self.family(name, kind, help);
         self.sample(name, &[], value);
     }

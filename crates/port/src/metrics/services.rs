@@ -1,0 +1,26 @@
+//! The metrics that services write themselves.
+
+use super::text::Text;
+use std::fmt;
+use std::sync::{PoisonError, RwLock};
+
+type Writer = Box<dyn Fn(&mut Text) + Send + Sync>;
+
+#[derive(Default)]
+pub(super) struct Services(RwLock<Vec<Writer>>);
+
+impl Services {
+    pub(super) fn add(&self, writer: Writer) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).push(writer);
+    }
+
+    pub(super) fn write(&self, text: &mut Text) {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).iter().for_each(|write| write(text));
+    }
+}
+
+impl fmt::Debug for Services {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Services").finish_non_exhaustive()
+    }
+}
