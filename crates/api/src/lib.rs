@@ -86,6 +86,15 @@ pub mod synod {
         }
     }
 
+    /// Files through the client port.
+    pub mod files {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.files.v1.rs");
+        }
+    }
+
     /// Key spaces that teams have for themselves.
     pub mod keyspace {
         /// Version 1.

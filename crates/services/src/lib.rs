@@ -1,5 +1,5 @@
 //! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's version and placement,
-//! key spaces, locks, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! files, key spaces, locks, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
@@ -16,10 +16,12 @@ mod backup;
 mod broadcasts;
 mod cluster;
 mod errors;
+mod files;
 mod key_spaces;
 mod limits;
 mod locks;
 mod server;
 mod tree;
 
+pub use files::add_file_metrics;
 pub use server::{serve, serve_with};

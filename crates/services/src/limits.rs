@@ -14,3 +14,6 @@ pub(crate) const RESTORED_RECORD_BYTES_MAX: usize = 8 << 20;
 
 /// The length of all users and roles of a restored key space, in bytes: hundreds of thousands of them.
 pub(crate) const RESTORED_ACCOUNTS_BYTES_MAX: usize = 64 << 20;
+
+/// How long a client may send or take no message of a file. Its transfer holds memory that others may wait for.
+pub(crate) const TRANSFER_STALL_TIMEOUT: Duration = Duration::from_secs(60);

@@ -4,6 +4,7 @@ use crate::access::Access;
 use crate::backup::Backup;
 use crate::broadcasts::Broadcasts;
 use crate::cluster::Cluster;
+use crate::files::Files;
 use crate::key_spaces::KeySpaces;
 use crate::locks::Locks;
 use crate::tree::Tree;
@@ -12,6 +13,7 @@ use synod_api::synod::access::v1::access_server::AccessServer;
 use synod_api::synod::backup::v1::backup_server::BackupServer;
 use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
+use synod_api::synod::files::v1::files_server::FilesServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
@@ -21,7 +23,12 @@ use synod_etcd::extension::{LockPort, ServiceBase};
 use synod_port::{ClientPort, Frontend, ShutdownSignal};
 use tonic::service::Routes;
 
-fn add_services(routes: Routes, base: &ServiceBase, locks: &LockPort) -> Routes {
+fn add_services(
+    routes: Routes,
+    base: &ServiceBase,
+    locks: &LockPort,
+    files: Option<synod_files::Files>,
+) -> Routes {
     // Responses are not limited: a list may be larger than any request.
     macro_rules! service {
         ($server:ident, $service:expr) => {
@@ -35,6 +42,7 @@ fn add_services(routes: Routes, base: &ServiceBase, locks: &LockPort) -> Routes 
         .add_service(service!(BackupServer, Backup(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone())))
+        .add_service(service!(FilesServer, Files { base: base.clone(), files }))
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
         .add_service(service!(LocksServer, Locks(locks.clone())))
         .add_service(service!(TreeServer, Tree(base.clone())))
@@ -63,6 +71,8 @@ pub fn serve_with(
     limits: Limits,
     extend: impl FnOnce(Routes) -> Routes,
 ) -> BoxFuture<'static, ()> {
-    let extend = Box::new(|routes, base: &_, locks: &_| extend(add_services(routes, base, locks)));
+    let files = frontend.extensions.get().cloned();
+    let extend =
+        Box::new(|routes, base: &_, locks: &_| extend(add_services(routes, base, locks, files)));
     synod_etcd::serve_with(port, frontend, limits, extend)
 }

@@ -1,5 +1,5 @@
 //! The client commands: `synod put`, `get`, `del`, `txn`, `watch`, `lease`, `lock`, `elect`,
-//! `status`, `member`, `cluster`, `keyspace`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`
+//! `status`, `member`, `cluster`, `keyspace`, `files`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`
 //! and `mapreduce`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; `sql` and `mapreduce` use
@@ -15,6 +15,7 @@ pub(crate) mod credentials;
 mod del;
 mod elect;
 mod etcd_data;
+mod files;
 mod get;
 mod import;
 pub(crate) mod keyspace;
@@ -125,6 +126,9 @@ pub(crate) enum Command {
     /// Give teams key spaces of their own, each on its port
     #[command(subcommand)]
     Keyspace(keyspace::Keyspace),
+    /// Store and read files, and check that they have all their copies
+    #[command(subcommand)]
+    Files(files::Files),
     /// Send small messages to listeners on all members
     #[command(subcommand)]
     Broadcast(broadcast::Broadcast),
@@ -172,7 +176,12 @@ Exit codes of the client commands:
 pub(crate) fn run(command: Command, global: Global) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(dispatch(command, &global)),
+        Ok(runtime) => {
+            let outcome = runtime.block_on(dispatch(command, &global));
+            // After a signal, a thread may still wait for a pipe.
+            runtime.shutdown_background();
+            outcome
+        }
         Err(error) => {
             Err(Problem::Usage(format!("cannot start: {error}; is this process limited?")))
         }
@@ -212,6 +221,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Member(command) => command.run(&cluster, global).await,
         Command::Cluster(command) => command.run(&cluster).await,
         Command::Keyspace(command) => command.run(&cluster).await,
+        Command::Files(command) => command.run(&cluster, global.output).await,
         Command::User(command) => command.run(&cluster).await,
         Command::Role(command) => command.run(&cluster, global).await,
         Command::Auth(command) => command.run(&cluster).await,

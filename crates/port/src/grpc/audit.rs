@@ -12,7 +12,7 @@ use synod_backend::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 8] = [
+pub(super) const ONLY_SHOWING: [&str; 10] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
@@ -21,6 +21,8 @@ pub(super) const ONLY_SHOWING: [&str; 8] = [
     "/etcdserverpb.Maintenance/HashKV",
     "/synod.access.v1.Access/ListKeys",
     "/synod.access.v1.Access/ListRights",
+    "/synod.files.v1.Files/Lost",
+    "/synod.files.v1.Files/Status",
 ];
 
 /// The message of a call, as far as it has arrived.

@@ -70,7 +70,8 @@ pub(crate) fn print_best_effort(text: &str) {
     let _ = write(text.as_bytes());
 }
 
-fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
+/// Aligns rows below their headings.
+pub(super) fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     if columns.is_empty() {
         return String::new();
     }

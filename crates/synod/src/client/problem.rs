@@ -46,13 +46,15 @@ fn explain(message: &str) -> String {
 /// Why a command failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Problem {
+    /// What the command names does not exist.
+    Absent(String),
     /// The command line is wrong.
     Usage(String),
     /// No member could answer; nothing was written.
     Unavailable(String),
     /// A write may or may not have been done.
     Unknown(String),
-    /// A copy ended early. What it has written stays.
+    /// A command with many writes ended early. What it has written stays.
     Incomplete(String),
     /// A member refused; nothing was written.
     Refused(String),
@@ -93,9 +95,33 @@ impl Problem {
         Self::Refused(explain(message))
     }
 
+    /// What went wrong, without what that means for the command.
+    pub(super) fn reason(&self) -> &str {
+        let (Self::Absent(text)
+        | Self::Usage(text)
+        | Self::Unavailable(text)
+        | Self::Unknown(text)
+        | Self::Incomplete(text)
+        | Self::Refused(text)) = self;
+        text
+    }
+
+    /// Names what the problem concerns.
+    pub(super) fn about(mut self, subject: impl fmt::Display) -> Self {
+        let (Self::Absent(text)
+        | Self::Usage(text)
+        | Self::Unavailable(text)
+        | Self::Unknown(text)
+        | Self::Incomplete(text)
+        | Self::Refused(text)) = &mut self;
+        *text = format!("{subject}: {text}");
+        self
+    }
+
     /// Returns the exit code; see [`super::EXIT_CODES`].
     pub(super) fn exit_code(&self) -> u8 {
         match self {
+            Self::Absent(_) => 1,
             Self::Usage(_) => 2,
             Self::Unavailable(_) => 3,
             Self::Unknown(_) | Self::Incomplete(_) => 4,
@@ -105,6 +131,7 @@ impl Problem {
 
     fn name(&self) -> &'static str {
         match self {
+            Self::Absent(_) => "absent",
             Self::Usage(_) => "usage",
             Self::Unavailable(_) => "unavailable",
             Self::Unknown(_) => "unknown",
@@ -141,7 +168,7 @@ impl From<synod_client::Error> for Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Usage(text) => write!(f, "{text}"),
+            Self::Absent(text) | Self::Usage(text) => write!(f, "{text}"),
             Self::Unavailable(text) => {
                 write!(f, "no member could answer, and nothing was written: {text}")
             }
@@ -149,7 +176,7 @@ impl fmt::Display for Problem {
                 f,
                 "it is not known whether the write was done: {text}. Read before trying again"
             ),
-            Self::Incomplete(text) => write!(f, "{text}. What was copied stays"),
+            Self::Incomplete(text) => write!(f, "{text}. What was done stays"),
             Self::Refused(text) => write!(f, "refused, and nothing was written: {text}"),
         }
     }

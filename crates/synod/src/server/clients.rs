@@ -71,6 +71,7 @@ pub(super) async fn serve_clients(
     tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit));
     let origins = Origins::of(&plan.cors);
     let mut frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
+    synod_services::add_file_metrics(&frontend.metrics, files.clone());
     frontend.extensions.insert(files);
     for port in ports.metrics {
         servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));

@@ -8,6 +8,7 @@ mod demo;
 mod dev;
 mod etcdctl_cluster;
 mod events;
+mod files_commands;
 mod from_etcd;
 mod guards;
 mod hostile;

@@ -27,7 +27,11 @@ const WAITS: [Route; 3] = [
 ];
 
 /// Streams that the server of these tests does not have.
-const ABSENT: [&str; 2] = ["synod.compute.v1.Wake/Wait", "synod.backup.v1.Backup/ExportKeySpace"];
+const ABSENT: [&str; 3] = [
+    "synod.files.v1.Files/Get",
+    "synod.compute.v1.Wake/Wait",
+    "synod.backup.v1.Backup/ExportKeySpace",
+];
 
 /// HTTP/2's default. A client that does not read holds up the server after so many bytes.
 const WINDOW_BYTES: u32 = 65_535;

@@ -1,0 +1,96 @@
+//! `synod files ls`. It prints each page as it arrives.
+
+use super::super::output::{self, Format, Report};
+use super::super::problem::Problem;
+use super::location::Location;
+use super::remote::Remote;
+use clap::Args;
+use futures::TryStreamExt;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use std::pin::pin;
+use synod_api::synod::files::v1 as pb;
+
+/// Notes for the help.
+pub(super) const HELP: &str = "\
+Prints the time, the size in bytes and the name of each object. Keys with a further slash appear as
+one directory, unless --recursive is given. Times are UTC.
+
+Examples:
+  synod files ls
+  synod files ls photos/2026/";
+
+/// `synod files ls`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Ls {
+    /// What the names begin with [default: list the buckets]
+    #[arg(value_name = "BUCKET[/PREFIX]", value_parser = Location::parse)]
+    prefix: Option<Location>,
+    /// List the objects in directories, too
+    #[arg(short, long, requires = "prefix")]
+    recursive: bool,
+}
+
+/// One line of a listing, as cells and as JSON.
+pub(super) type Line = (Vec<String>, Value);
+
+impl Ls {
+    pub(super) async fn run(self, remote: Remote<'_>, format: Format) -> Result<Report, Problem> {
+        let Some(prefix) = self.prefix else {
+            let lines = remote.buckets().await?.into_iter().map(|it| bucket(it, format));
+            print(&["created", "bucket"], lines.collect(), format);
+            return Ok(Report::default());
+        };
+        let mut pages = pin!(remote.pages(&prefix, if self.recursive { "" } else { "/" }));
+        let mut is_empty = true;
+        while let Some(page) = pages.try_next().await? {
+            let lines = lines(&prefix, &page);
+            is_empty &= lines.is_empty();
+            if !print(&["modified", "bytes", "name"], lines, format) {
+                break;
+            }
+        }
+        Ok(Report { negative: is_empty && !prefix.key.is_empty(), ..Report::default() })
+    }
+}
+
+fn bucket(pb::Bucket { name, created_ms }: pb::Bucket, format: Format) -> Line {
+    let created = (format == Format::Table).then(|| time(created_ms));
+    let cells = created.into_iter().chain([format!("{name}/")]).collect();
+    (cells, json!({ "bucket": name, "created": time(created_ms) }))
+}
+
+/// The directories and objects of a page, by name.
+fn lines(prefix: &Location, page: &pb::ListResponse) -> Vec<Line> {
+    let bucket = &prefix.bucket;
+    let directories = page.prefixes.iter().map(|key| {
+        let cells = vec![String::new(), String::new(), prefix.with_key(key).to_string()];
+        (key, (cells, json!({ "bucket": bucket, "prefix": key })))
+    });
+    let objects = page.objects.iter().map(|pb::Object { key, size, modified_ms, etag, .. }| {
+        let modified = time(*modified_ms);
+        let json =
+            json!({ "bucket": bucket, "key": key, "bytes": size, "modified": modified, "etag": etag });
+        (key, (vec![modified, size.to_string(), prefix.with_key(key).to_string()], json))
+    });
+    let mut lines: Vec<_> = directories.chain(objects).collect();
+    lines.sort_by_key(|(key, _)| *key);
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+/// Prints a page. Returns false once the reader has closed the pipe.
+pub(super) fn print(columns: &[&'static str], lines: Vec<Line>, format: Format) -> bool {
+    let (rows, documents): (Vec<_>, Vec<_>) = lines.into_iter().unzip();
+    let text: String = match format {
+        Format::Json => documents.iter().map(|document| format!("{document}\n")).collect(),
+        Format::Table if !rows.is_empty() => output::table(columns, &rows),
+        _ => rows.iter().map(|cells| cells.join("\t") + "\n").collect(),
+    };
+    output::write(text.as_bytes()).is_ok()
+}
+
+/// A time in whole seconds.
+pub(super) fn time(milliseconds: u64) -> String {
+    let time = Timestamp::from_second((milliseconds / 1000).cast_signed());
+    time.unwrap_or(Timestamp::MAX).to_string()
+}
