@@ -189,13 +189,16 @@ def parts_beside_etcd(count: int, turn: Turn) -> None:
             if time.monotonic() > begun + FREE_SECONDS_MAX:
                 raise SystemExit(f"{chunks(cluster)} chunks of an aborted upload were not freed")
             time.sleep(0.5)
-        turn.figures.add(turn.system, name, {"until all chunks are freed, s": time.monotonic() - begun})
+        took = time.monotonic() - begun
+        doubts = ["etcd's puts ended earlier: raise --seconds"] * (took > seconds)
+        turn.figures.add(turn.system, name, {"until all chunks are freed, s": took}, doubts)
 
-    name = f"the deletion of {count:,} parts"
+    # Stores begin to free chunks only after a few seconds.
+    name, seconds = f"the deletion of {count:,} parts", 2 * turn.seconds
     if chunks(cluster) < count:
         raise SystemExit(f"the nodes report {chunks(cluster)} chunks for {count} parts")
     time.sleep(WRITER_SECONDS)
-    turn.slowdown_of_etcd(name, turn.seconds, abort)
+    turn.slowdown_of_etcd(name, seconds, abort)
 
 
 def chunks(cluster: Cluster) -> int:
@@ -212,7 +215,7 @@ def memory(size: Size, turn: Turn) -> None:
     turn.fill(1, size.length, "--keep-keys")
     node = turn.cluster.endpoints[:1]
     arguments = ("--protocol=s3", *turn.flags, f"--object-size={size.length}", f"--clients={size.clients}",
-                 "--objects=1", "--seconds=0.2", "--reuse-keys", "--keep-keys")
+                 "--objects=1", "--seconds=1", "--reuse-keys", "--keep-keys")
     with load.begin(turn.synod, node, "--workload=inserts", *arguments) as uploads:
         results = [load.run(turn.synod, node, "--workload=reads", *arguments), uploads.result()]
     figures = {
@@ -220,4 +223,6 @@ def memory(size: Size, turn: Turn) -> None:
         "peak memory of a process, MiB": turn.cluster.peak_memory_bytes() / 2**20,
     }
     name = f"{size.clients} uploads and {size.clients} downloads of {size.name}"
-    turn.figures.add(turn.system, name, figures, [doubt for it in results for doubt in it.doubts])
+    doubts = [doubt for it in results for doubt in it.doubts]
+    doubts += [f"only {it.answered} transfers succeeded" for it in results if it.answered < size.clients]
+    turn.figures.add(turn.system, name, figures, doubts)
