@@ -88,7 +88,7 @@ impl Progress {
             Err(problem) => fail(problem),
         };
         let items = items.take_while(|_| ready(failure.borrow().is_none()));
-        items.for_each_concurrent(CONCURRENT_OBJECTS_MAX, |item| run(item)).await;
+        items.for_each_concurrent(CONCURRENT_OBJECTS_MAX, run).await;
         failure.take().map_or(Ok(()), Err)
     }
 
