@@ -141,7 +141,7 @@ impl Files {
         Ok(Check { records: records?, stores, lost: self.lost(access).await? })
     }
 
-    /// The first objects with a chunk of which the stores have found no intact copy. For administrators.
+    /// The first objects and open uploads with a chunk of which the stores have found no intact copy. For administrators.
     pub async fn lost(&self, access: &Access) -> Result<Vec<Name>, Error> {
         access.require_root().await?;
         let mut blobs = BTreeSet::new();

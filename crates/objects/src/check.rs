@@ -1,7 +1,7 @@
 //! Checks the records against each other. This reads all of them, in constant memory.
 
 use crate::limits::REPORTED_NAMES_MAX;
-use crate::state::blob_of;
+use crate::state::{blob_of, name_of};
 use crate::{Blob, Error, Name, Object, State, keys, piece_in};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,16 +51,34 @@ impl State {
         Ok(check)
     }
 
-    /// The first objects that have one of these blobs.
+    /// The first objects and open uploads that have one of these blobs.
     ///
     /// # Errors
     /// The state cannot be read.
     pub fn names_of(&self, blobs: &BTreeSet<Blob>) -> Result<Vec<Name>, Error> {
-        let is_wanted = |found: &Result<(Name, Object), Error>| {
-            found.as_ref().map_or(true, |(_, object)| blobs.contains(&object.blob))
+        let objects = self.objects().map(|found| found.map(|(name, object)| (name, object.blob)));
+        let uploads = self.scan(keys::prefixed(keys::UPLOADS)).map(|found| {
+            let found = found?;
+            Ok((name_of(&found)?, blob_of(&found)?))
+        });
+        let is_wanted = |found: &Result<(Name, Blob), Error>| {
+            found.as_ref().map_or(true, |(_, blob)| blobs.contains(blob))
         };
-        let found = self.objects().filter(is_wanted).take(blobs.len().min(REPORTED_NAMES_MAX));
+        let found =
+            objects.chain(uploads).filter(is_wanted).take(blobs.len().min(REPORTED_NAMES_MAX));
         found.map(|found| Ok(found?.0)).collect()
+    }
+
+    /// Those of these blobs that were deleted, and whose pieces only wait for their time.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn deleted_among(&self, blobs: &BTreeSet<Blob>) -> Result<BTreeSet<Blob>, Error> {
+        let deleted = self.scan(keys::prefixed(keys::DELETED)).map(|found| blob_of(&found?));
+        deleted
+            .filter(|blob| blob.as_ref().map_or(true, |it| blobs.contains(it)))
+            .take(blobs.len())
+            .collect()
     }
 
     fn is_whole(&self, object: &Object) -> Result<bool, Error> {

@@ -8,10 +8,10 @@ use crate::memory::Budget;
 use crate::shared::{Shared, blocking};
 use crate::status::{Condition, Problems};
 use futures::stream::{self, StreamExt};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_chunks::{ChunkName, IndexEntry};
-use synod_objects::{ChunkId, Finding, PieceId, Span};
+use synod_objects::{Blob, ChunkId, Finding, PieceId, Span};
 use tracing::{info, warn};
 
 /// Compares the beginning of each span. Returns the findings, and the spans that are left.
@@ -70,7 +70,23 @@ pub(super) async fn examine(
     failures.into_iter().flatten().for_each(|(chunk, problems)| add(chunk, problems));
     let kept = hand_over(shared, all(Finding::Misplaced).collect()).await?;
     kept.into_iter().for_each(|it| add(it, Problems { misplaced: 1, ..Problems::default() }));
+    forget_deleted(shared, found).await?;
     Ok(rests)
+}
+
+/// A lost object is no problem any more once the operator has deleted or replaced it.
+async fn forget_deleted(
+    shared: &Shared,
+    found: &mut BTreeMap<PieceId, Problems>,
+) -> Result<(), Error> {
+    let lost: BTreeSet<Blob> =
+        found.iter().filter(|(_, it)| it.lost > 0).map(|(id, _)| id.blob).collect();
+    if !lost.is_empty() {
+        let state = shared.cluster.state()?;
+        let deleted = blocking(move || state.deleted_among(&lost)).await?;
+        found.retain(|id, _| !deleted.contains(&id.blob));
+    }
+    Ok(())
 }
 
 async fn free(shared: &Shared, names: Vec<ChunkName>) -> Result<(), Error> {

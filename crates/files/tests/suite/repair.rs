@@ -76,7 +76,11 @@ async fn rotten_copies_are_never_returned_and_are_replaced() {
             (1, Problems { damaged: 1, lost: 1, ..Problems::default() })
         );
     }
+    // The hold keeps the pieces of the deleted object, as the time for downloads would.
+    let (hold, _) = files.hold(&access).await.unwrap();
     files.delete(&access, &name("lost"), &Conditions::default()).await.unwrap();
+    cluster.until_stores(all_have(2)).await;
+    drop(hold);
     cluster.until_stores(all_have(1)).await;
     cluster.stop().await;
 }
