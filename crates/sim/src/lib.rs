@@ -6,6 +6,8 @@
 //! code below the threads and sockets. Threads, sockets and the real engine are not simulated;
 //! tests with real processes cover them.
 //!
+//! [`run_files`] does the same for the gateways and stores of files, without consensus.
+//!
 //! [`InjectedFault`] injects a fault into the code under test, to show that the checks detect it.
 //!
 //! # Invariants
@@ -22,6 +24,7 @@ mod core;
 pub mod cost;
 mod disk_faults;
 mod fault;
+mod files;
 mod grants;
 mod graph;
 mod history;
@@ -49,6 +52,7 @@ mod watcher;
 mod workload;
 
 pub use core::{Core, StartCore, synod_core};
+pub use files::{FileCounters, FilesFault, FilesScenario, run_files};
 pub use network::{LinkFaults, StoreIndex};
 pub use run::{Report, run};
 pub use scenario::{FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault};

@@ -87,6 +87,12 @@ pub enum Property {
     /// When all faults have ended, no intent outlives its transaction's lease by more than a few
     /// seconds.
     IntentsEnd,
+    /// Every committed chunk has a quorum's worth of copies, and all its copies when a member has handed it over.
+    ChunkCopies,
+    /// No chunk is freed as garbage that a piece names or may still name.
+    Garbage,
+    /// The objects of a backup's state stay readable while its hold lasts.
+    Hold,
 }
 
 impl fmt::Display for Violation {

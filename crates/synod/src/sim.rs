@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_consensus::Protocol;
-use synod_sim::{Scenario, SetupFault};
+use synod_sim::{FilesScenario, Scenario, SetupFault};
 use synod_workload::{Kind, Workload};
 use total::Total;
 
@@ -27,6 +27,7 @@ Examples:
   synod sim --users --seeds 0..1000              users write while their rights change
   synod sim --zookeeper --seeds 0..1000          clients use ZooKeeper's protocol
   synod sim --groups --seeds 0..1000             groups are created, moved and deleted
+  synod sim --files --seeds 0..1000              clients store files while rows and members change
   synod sim --workload ycsb-a                    clients send a workload of `synod bench`
 
 Exit codes:
@@ -60,6 +61,9 @@ pub(crate) struct SimFlags {
     /// Create, move and delete groups while clients use them
     #[arg(long, conflicts_with_all = ["transactions", "locks", "users", "zookeeper"])]
     groups: bool,
+    /// Store files while rows move and members change; these runs have no consensus protocol
+    #[arg(long, conflicts_with_all = ["transactions", "locks", "users", "zookeeper", "groups", "workload", "consensus", "canary"])]
+    files: bool,
     /// Workload of the clients: a preset of `synod bench`, or a TOML file
     #[arg(long, value_name = "NAME|FILE", value_parser = workload, conflicts_with_all = ["transactions", "locks", "users", "zookeeper", "groups"])]
     workload: Option<NamedWorkload>,
@@ -130,6 +134,7 @@ struct Plan {
     users: bool,
     zookeeper: bool,
     groups: bool,
+    files: bool,
     workload: Option<NamedWorkload>,
     canary: bool,
     seeds: Range<u64>,
@@ -156,6 +161,7 @@ impl Plan {
             users: flags.users,
             zookeeper: flags.zookeeper,
             groups: flags.groups,
+            files: flags.files,
             workload: flags.workload.clone(),
             canary: flags.canary,
             seeds,
@@ -164,8 +170,12 @@ impl Plan {
         }
     }
 
+    fn stores(&self, seed: u64) -> usize {
+        self.stores.unwrap_or_else(|| Scenario::stores_of(seed))
+    }
+
     fn scenario(&self, seed: u64, protocol: Protocol) -> Scenario {
-        let stores = self.stores.unwrap_or_else(|| Scenario::stores_of(seed));
+        let stores = self.stores(seed);
         let scenario = if self.transactions {
             Scenario::transactional(seed, protocol, stores)
         } else if self.locks {
@@ -192,10 +202,11 @@ impl Plan {
         let users = if self.users { " --users" } else { "" };
         let zookeeper = if self.zookeeper { " --zookeeper" } else { "" };
         let groups = if self.groups { " --groups" } else { "" };
+        let files = if self.files { " --files" } else { "" };
         let named = |given: &NamedWorkload| format!(" --workload {}", given.name);
         let workload = self.workload.as_ref().map_or(String::new(), named);
         let canary = if self.canary { " --canary" } else { "" };
-        format!("{transactions}{locks}{users}{zookeeper}{groups}{workload}{canary}{stores}")
+        format!("{transactions}{locks}{users}{zookeeper}{groups}{files}{workload}{canary}{stores}")
     }
 
     fn work(&self, next: &AtomicU64, total: &Mutex<Total>) {
@@ -204,10 +215,17 @@ impl Plan {
             if seed >= self.seeds.end || self.until.is_some_and(|until| Instant::now() >= until) {
                 return;
             }
-            for protocol in &self.protocols {
-                let report = synod_sim::run(self.scenario(seed, *protocol));
+            let add = |report, protocol| {
                 let mut total = total.lock().expect("no worker panics while it counts");
-                total.add(&report, *protocol, &self.flags());
+                total.add(&report, protocol, &self.flags());
+            };
+            if self.files {
+                let scenario = FilesScenario { seed, stores: self.stores(seed), fault: None };
+                add(synod_sim::run_files(scenario), None);
+                continue;
+            }
+            for protocol in &self.protocols {
+                add(synod_sim::run(self.scenario(seed, *protocol)), Some(*protocol));
             }
         }
     }

@@ -1,5 +1,7 @@
 //! Event counters of a run.
 
+use crate::files::FileCounters;
+
 /// Event counters, for reports and to tell that a run did any work.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
@@ -9,6 +11,8 @@ pub struct Counters {
     pub leaders: u64,
     /// Snapshots installed.
     pub snapshots: u64,
+    /// Events of a run with files.
+    pub files: FileCounters,
     /// Messages sent, including lost ones.
     pub sent: u64,
     /// Encoded size of the messages sent, in bytes, without frames.

@@ -10,6 +10,7 @@ mod cost;
 mod crash_everywhere;
 mod determinism;
 mod fencing;
+mod files;
 mod groups;
 mod injected_faults;
 mod injected_lock_faults;

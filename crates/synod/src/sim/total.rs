@@ -30,30 +30,41 @@ pub(super) struct Total {
     lease_reads: u64,
     damaged: u64,
     refused: u64,
+    file_writes: u64,
+    chunks_fetched: u64,
+    chunks_freed: u64,
     /// Number of runs of each protocol that reached each coverage mark.
     reached: BTreeMap<(String, CoverageMark), u64>,
 }
 
 impl Total {
-    /// Counts a run. Prints a violation at once, with the command that repeats the run.
-    pub(super) fn add(&mut self, report: &Report, protocol: Protocol, flags: &str) {
+    /// Counts a run. Prints a violation at once, with the command that repeats the run. Runs with files have no protocol.
+    pub(super) fn add(&mut self, report: &Report, protocol: Option<Protocol>, flags: &str) {
         self.count(report);
-        for mark in CoverageMark::ALL.iter().filter(|it| it.is_of(protocol)) {
-            let runs = self.reached.entry((protocol.to_string(), *mark)).or_default();
-            *runs += u64::from(report.coverage_marks.has(*mark));
+        if let Some(protocol) = protocol {
+            self.count_marks(report, protocol);
         }
         let (seed, stores) = (report.seed, report.stores);
-        let again = format!("synod sim{flags} --consensus {protocol} --seed {seed}");
+        let consensus = protocol.map_or(String::new(), |it| format!(" --consensus {it}"));
+        let again = format!("synod sim{flags}{consensus} --seed {seed}");
+        let kind = protocol.map_or("files".to_owned(), |it| it.to_string());
         if let Some(violation) = &report.violation {
             self.broken += 1;
-            println!("seed {seed} of {protocol} on {stores} stores: {violation}");
+            println!("seed {seed} of {kind} on {stores} stores: {violation}");
             println!("  to repeat: {again}");
         } else if !report.is_valid() {
             self.invalid += 1;
             if self.invalid <= NAMED_INVALID_MAX {
                 let committed = report.committed;
-                println!("seed {seed} of {protocol} committed only {committed} entries: {again}");
+                println!("seed {seed} of {kind} committed only {committed} entries: {again}");
             }
+        }
+    }
+
+    fn count_marks(&mut self, report: &Report, protocol: Protocol) {
+        for mark in CoverageMark::ALL.iter().filter(|it| it.is_of(protocol)) {
+            let runs = self.reached.entry((protocol.to_string(), *mark)).or_default();
+            *runs += u64::from(report.coverage_marks.has(*mark));
         }
     }
 
@@ -72,22 +83,41 @@ impl Total {
         self.lease_reads += counters.lease_reads;
         self.damaged += counters.damaged;
         self.refused += counters.refused;
+        self.file_writes += counters.files.writes;
+        self.chunks_fetched += counters.files.fetched + counters.files.replaced;
+        self.chunks_freed += counters.files.garbage + counters.files.handed_over;
     }
 
     /// Returns the summary.
     pub(super) fn summary(&self, took: Duration) -> String {
         let hours = self.simulated_micros as f64 / SECOND as f64 / 3600.0;
         let store_hours = self.store_micros as f64 / SECOND as f64 / 3600.0;
-        let Self { runs, broken, invalid, committed, crashes, leaders, .. } = self;
-        let Self { snapshots, changes, transfers, lease_reads, damaged, refused, .. } = self;
+        let Self { runs, broken, invalid, committed, crashes, .. } = self;
         format!(
             "{runs} runs in {:.1} s: {broken} violations, {invalid} runs with too few commits to \
              count\n\
              simulated {hours:.2} cluster-hours ({store_hours:.2} store-hours): {committed} entries \
-             committed, {crashes} power losses, {leaders} elections, {snapshots} snapshots installed, \
-             {changes} membership changes, {transfers} leadership transfers, {lease_reads} lease \
-             reads, {damaged} logs damaged, {refused} stores refused to start{}\n{}",
+             committed, {crashes} power losses, {}",
             took.as_secs_f64(),
+            if self.reached.is_empty() { self.files_text() } else { self.consensus_text() },
+        )
+    }
+
+    fn files_text(&self) -> String {
+        let Self { changes, file_writes, chunks_fetched, chunks_freed, .. } = self;
+        format!(
+            "{changes} membership changes, {file_writes} writes, {chunks_fetched} chunks fetched, \
+             {chunks_freed} chunks freed"
+        )
+    }
+
+    fn consensus_text(&self) -> String {
+        let Self { leaders, snapshots, changes, transfers, lease_reads, damaged, refused, .. } =
+            self;
+        format!(
+            "{leaders} elections, {snapshots} snapshots installed, {changes} membership changes, \
+             {transfers} leadership transfers, {lease_reads} lease reads, {damaged} logs damaged, \
+             {refused} stores refused to start{}\n{}",
             self.transactions_text(),
             self.coverage_text(),
         )
