@@ -85,22 +85,22 @@ fn injected_commit_before_a_quorum() {
 
 #[test]
 fn injected_acknowledgement_before_the_sync() {
-    is_caught(FilesFault::AcknowledgeBeforeSync, Property::ChunkCopies, 1);
+    is_caught(FilesFault::AcknowledgeBeforeSync, Property::ChunkCopies, 2);
 }
 
 #[test]
 fn injected_confirmation_of_a_copy_that_is_freed() {
-    is_caught(FilesFault::ConfirmFreedCopy, Property::ChunkCopies, 39);
+    is_caught(FilesFault::ConfirmFreedCopy, Property::ChunkCopies, 45);
 }
 
 #[test]
 fn injected_count_of_a_copy_outside_the_row() {
-    is_caught(FilesFault::CountCopyOutsideRow, Property::ChunkCopies, 7);
+    is_caught(FilesFault::CountCopyOutsideRow, Property::ChunkCopies, 8);
 }
 
 #[test]
 fn injected_leaving_without_confirmations() {
-    is_caught(FilesFault::LeaveUnconfirmed, Property::ChunkCopies, 0);
+    is_caught(FilesFault::LeaveUnconfirmed, Property::ChunkCopies, 3);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn injected_compare_of_the_mod_revision() {
 
 #[test]
 fn injected_collection_despite_a_hold() {
-    is_caught(FilesFault::CollectDespiteHold, Property::Hold, 1);
+    is_caught(FilesFault::CollectDespiteHold, Property::Hold, 5);
 }
 
 #[test]
