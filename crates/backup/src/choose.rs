@@ -27,6 +27,15 @@ impl BackupDirectory {
         self.newest(|manifest| manifest.key_space(key_space))?.ok_or_else(none)
     }
 
+    /// The newest backup that has files.
+    ///
+    /// # Errors
+    /// As [`BackupDirectory::newest_cluster`].
+    pub fn newest_with_files(&self) -> Result<Backup, BackupError> {
+        let newest = self.newest(|it| it.files.is_some().then(|| it.first()))?;
+        newest.ok_or_else(|| BackupError::NoFiles { path: self.path().to_owned() })
+    }
+
     /// The backup with the newest state of a wanted part, if each such part continues the one before it.
     fn newest(
         &self,

@@ -14,7 +14,16 @@ pub(crate) const OTHER_PARTS_DIRECTORY: &str = "part-chunks";
 
 pub(crate) const CHUNK_DIRECTORIES: [&str; 2] = [FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY];
 
-/// The first byte of a chunk.
+/// The directory of the chunks with the records of buckets and objects.
+pub(crate) const FILE_INDEX_DIRECTORY: &str = "file-index";
+
+/// The directory of the chunks with the bytes of objects, which only those records name.
+pub(crate) const FILE_DATA_DIRECTORY: &str = "file-data";
+
+/// They exist once a backup has files.
+pub(crate) const FILE_DIRECTORIES: [&str; 2] = [FILE_INDEX_DIRECTORY, FILE_DATA_DIRECTORY];
+
+/// The first byte of a chunk with records.
 const FORM: u8 = 1;
 
 /// The name of a chunk, which its content determines.
@@ -28,6 +37,14 @@ pub struct ChunkName {
 impl ChunkName {
     pub(crate) fn of(directory: &'static str, content: &[u8]) -> Self {
         Self { directory, sha256: sha256(content), bytes: content.len() as u64 }
+    }
+
+    pub(crate) fn new(directory: &'static str, sha256: [u8; 32], bytes: u64) -> Self {
+        Self { directory, sha256, bytes }
+    }
+
+    pub(crate) fn sha256(&self) -> &[u8; 32] {
+        &self.sha256
     }
 
     pub(crate) fn is_of(&self, content: &[u8]) -> bool {
@@ -54,7 +71,8 @@ impl ChunkName {
     pub(crate) fn of_line(line: &str) -> Option<Self> {
         let (_, bytes) = line.rsplit_once('-')?;
         let (directory, _) = line.get(66..)?.split_once('/')?;
-        let directory = CHUNK_DIRECTORIES.into_iter().find(|known| *known == directory)?;
+        let mut known = CHUNK_DIRECTORIES.into_iter().chain([FILE_INDEX_DIRECTORY]);
+        let directory = known.find(|known| *known == directory)?;
         let name =
             Self { directory, sha256: bytes_of(line.get(..64)?)?, bytes: bytes.parse().ok()? };
         // There is one way to write a name.

@@ -40,6 +40,11 @@ pub enum BackupError {
         /// The name of the key space.
         name: String,
     },
+    /// No backup in this directory has files.
+    NoFiles {
+        /// The directory.
+        path: PathBuf,
+    },
     /// The newest backup cannot be chosen, because there are backups of unrelated origins.
     SeveralOrigins {
         /// The directory.
@@ -81,6 +86,7 @@ impl fmt::Display for BackupError {
                  shows only the number of a group, name it with --backup",
                 path.display()
             ),
+            Self::NoFiles { path } => write!(f, "no backup in {} has files", path.display()),
             Self::SeveralOrigins { path, origins: [one, other] } => write!(
                 f,
                 "{} has backups of different origins, such as {one} and {other}: choose one of `synod \

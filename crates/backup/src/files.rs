@@ -78,10 +78,12 @@ fn drop_cache(file: &File) {
 /// Removes what interrupted backups left over. Failures do no harm.
 pub(crate) fn remove_left_over(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let is_partial = entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX);
+        if !entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX) {
+            continue;
+        }
         let modified = entry.metadata().and_then(|metadata| metadata.modified());
         let age = modified.ok().and_then(|time| time.elapsed().ok());
-        if is_partial && age.is_some_and(|age| age > LEFT_OVER_AFTER) {
+        if age.is_some_and(|age| age > LEFT_OVER_AFTER) {
             let _ = fs::remove_file(entry.path());
         }
     }

@@ -4,17 +4,18 @@
 //! - [`BackupDirectory::begin`] writes a backup, and [`BackupDirectory::list`] finds the existing ones.
 //! - [`BackupDirectory::newest_cluster`] and [`BackupDirectory::newest_with`] choose one to restore.
 //! - [`Backup::records`] reads a part, and a [`Verifier`] checks every byte of a backup.
+//! - [`BackupWriter::files`] adds the buckets and objects of a cluster, and [`Backup::file_records`] reads them.
 //! - [`BackupDirectory::remove_old`] removes backups that are no longer needed.
 //!
 //! The records are cut into chunks where their keys say so. So a change leaves most chunks as they
 //! are, and a chunk that an earlier backup has is not stored again.
 //!
 //! # Invariants
-//! - A manifest is written last, once every chunk was read back. So every listed backup was complete.
+//! - A manifest is written last, once every new chunk was read back. So every listed backup was complete.
 //! - Nothing that another backup needs is changed or removed. A chunk found damaged is replaced by the
 //!   same content.
 //! - The last intact backup of a cluster or key space is never removed, and no origin is taken for another.
-//! - Memory is bounded by the size of a chunk, however large a backup is.
+//! - Memory is bounded by the size of a chunk, however large the parts are. For files it grows with the number of objects.
 //!
 //! # Tests
 //! `tests/` damages, shortens and removes files. A golden sample shows that old backups stay readable.
@@ -25,6 +26,7 @@ mod chunk;
 mod directory;
 mod error;
 mod files;
+mod files_part;
 mod lock;
 mod manifest;
 mod manifest_text;
@@ -36,7 +38,8 @@ mod write;
 pub use chunk::ChunkName;
 pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
-pub use manifest::{Cluster, KeySpace, Manifest, Missing, Origin, Part, Source};
+pub use files_part::{BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter};
+pub use manifest::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source};
 pub use read::{Records, Verifier};
 pub use remove::Removed;
 pub use write::{BackupWriter, Format, PartWriter};

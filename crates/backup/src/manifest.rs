@@ -17,6 +17,33 @@ pub struct Manifest {
     pub parts: Vec<Part>,
     /// The key spaces that could not be saved.
     pub missing: Vec<Missing>,
+    /// The buckets and objects; `None` if there were none, or if they were left out.
+    pub files: Option<FilesPart>,
+    /// Whether the cluster may have had files that were not saved.
+    pub leaves_out_files: bool,
+}
+
+/// The files of a cluster at one moment.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct FilesPart {
+    /// The revision of their state.
+    pub revision: u64,
+    /// The number of buckets.
+    pub buckets: u64,
+    /// The number of objects that were saved.
+    pub objects: u64,
+    /// Their size in bytes.
+    pub bytes: u64,
+    /// The number of objects whose bytes the cluster had lost.
+    pub lost: u64,
+    /// The chunks of the index, in the order of their records.
+    pub chunks: Vec<ChunkName>,
+}
+
+impl FilesPart {
+    pub(crate) fn records(&self) -> u64 {
+        self.buckets.saturating_add(self.objects).saturating_add(self.lost)
+    }
 }
 
 /// The cluster that a backup is from.
@@ -124,14 +151,17 @@ impl Manifest {
         self.parts.iter().find(|part| part.name() == Some(name))
     }
 
-    /// The length of all chunks, in bytes.
+    /// The length of all records and objects, in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.all_chunks().map(ChunkName::length).sum()
+        let objects = self.files.as_ref().map_or(0, |files| files.bytes);
+        self.all_chunks().map(ChunkName::length).fold(objects, u64::saturating_add)
     }
 
+    /// The chunks with records.
     pub(crate) fn all_chunks(&self) -> impl Iterator<Item = &ChunkName> {
-        self.parts.iter().flat_map(|part| part.chunks.iter().chain(&part.accounts))
+        let of_parts = self.parts.iter().flat_map(|part| part.chunks.iter().chain(&part.accounts));
+        of_parts.chain(self.files.iter().flat_map(|files| &files.chunks))
     }
 }
 

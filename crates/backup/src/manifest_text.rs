@@ -1,11 +1,11 @@
 //! The text of a manifest, which people can read and `sha256sum --check` understands.
 //!
-//! Format 3 has every part. Formats 1 and 2 have one: in backups of older releases, and in the extract that is written
+//! Format 3 has every part, and format 4 adds files. Formats 1 and 2 have one: in backups of older releases, and in the extract that is written
 //! for them beside a manifest of format 3.
 
 use crate::chunk::{ChunkName, hexadecimal, sha256};
 use crate::manifest::CLUSTER_GROUP;
-use crate::{Cluster, KeySpace, Manifest, Missing, Origin, Part, Source};
+use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source};
 use std::iter::Peekable;
 use std::str::FromStr;
 
@@ -17,6 +17,12 @@ const HINT: &str = ". To check the chunks by hand, run here: sha256sum --check F
 
 /// The line before the chunk with the users.
 const ACCOUNTS: &str = "# users and roles:";
+
+/// The line before the fields of the files.
+const FILES: &str = "# files: saved";
+
+/// The line instead of them.
+const FILES_LEFT_OUT: &str = "# files: left out";
 
 /// Follows the time in an extract, the one line where older releases accept any text. Without it, a backup that has lost
 /// its whole manifest would pass for a complete one of an older release.
@@ -33,10 +39,11 @@ pub(crate) enum ManifestError {
 }
 
 impl Manifest {
-    /// The text in format 3.
+    /// The text in format 3, or in format 4 if it mentions files.
     pub(crate) fn encode(&self) -> String {
         let Cluster { id, predecessor, consensus } = &self.cluster;
-        let mut text = format!("{TITLE}3{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
+        let format = if self.files.is_some() || self.leaves_out_files { 4 } else { 3 };
+        let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
         for part in &self.parts {
@@ -51,6 +58,8 @@ impl Manifest {
             let (name, reason) = (one_line(key_space), one_line(reason));
             text += &format!("# missing key space: {name}\n# reason: {reason}\n");
         }
+        text.extend(self.files.as_ref().map(FilesPart::encode));
+        text.extend(self.leaves_out_files.then(|| format!("{FILES_LEFT_OUT}\n")));
         with_checksum(text)
     }
 
@@ -74,14 +83,16 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3"].contains(&format.as_str()) && rest[format.len()..].starts_with('.') {
+        if !["1", "2", "3", "4"].contains(&format.as_str()) && rest[format.len()..].starts_with('.')
+        {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let manifest = if format == "3" { lines.whole() } else { lines.one_part() };
+        let is_whole = ["3", "4"].contains(&format.as_str());
+        let manifest = if is_whole { lines.whole() } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
-        let again = if format == "3" { manifest.encode() } else { manifest.encode_first("") };
+        let again = if is_whole { manifest.encode() } else { manifest.encode_first("") };
         (again == text)
             .then_some(manifest)
             .ok_or(ManifestError::Damaged("its checksum does not match"))
@@ -97,6 +108,17 @@ impl Part {
         );
         text.extend(self.chunks.iter().map(ChunkName::line));
         text.extend(self.accounts.map(|chunk| format!("{ACCOUNTS}\n{}", chunk.line())));
+        text
+    }
+}
+
+impl FilesPart {
+    fn encode(&self) -> String {
+        let Self { revision, buckets, objects, bytes, lost, chunks } = self;
+        let mut text = format!(
+            "{FILES}\n# revision: {revision}\n# buckets: {buckets}\n# objects: {objects}\n# bytes: {bytes}\n# lost: {lost}\n"
+        );
+        text.extend(chunks.iter().map(ChunkName::line));
         text
     }
 }
@@ -134,7 +156,8 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         let part = self.part(None)?;
         let id = Origin { cluster: for_clients, group: part.source.group }.id_for_clients();
         let cluster = Cluster { id, ..Cluster::default() };
-        Some(Manifest { time, cluster, parts: vec![part], missing: Vec::new() })
+        let (parts, missing) = (vec![part], Vec::new());
+        Some(Manifest { time, cluster, parts, missing, files: None, leaves_out_files: false })
     }
 
     fn whole(&mut self) -> Option<Manifest> {
@@ -157,19 +180,44 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         while let Some(key_space) = self.field("missing key space").map(str::to_owned) {
             missing.push(Missing { key_space, reason: self.field("reason")?.to_owned() });
         }
+        let files = match self.0.next_if_eq(&FILES) {
+            Some(_) => Some(self.files()?),
+            None => None,
+        };
+        let leaves_out_files = files.is_none() && self.0.next_if_eq(&FILES_LEFT_OUT).is_some();
         let (_, others) = parts.split_first()?;
         let is_key_space =
             |part: &Part| part.key_space.is_some() && part.source.group != CLUSTER_GROUP;
-        others.iter().all(is_key_space).then_some(Manifest { time, cluster, parts, missing })
+        others.iter().all(is_key_space).then_some(Manifest {
+            time,
+            cluster,
+            parts,
+            missing,
+            files,
+            leaves_out_files,
+        })
+    }
+
+    fn files(&mut self) -> Option<FilesPart> {
+        Some(FilesPart {
+            revision: self.number("revision")?,
+            buckets: self.number("buckets")?,
+            objects: self.number("objects")?,
+            bytes: self.number("bytes")?,
+            lost: self.number("lost")?,
+            chunks: self.chunks()?,
+        })
+    }
+
+    fn chunks(&mut self) -> Option<Vec<ChunkName>> {
+        let lines = std::iter::from_fn(|| self.0.next_if(|line| !line.starts_with('#')));
+        lines.map(ChunkName::of_line).collect()
     }
 
     fn part(&mut self, key_space: Option<KeySpace>) -> Option<Part> {
         let (group, applied) = (self.number("group")?, self.number("applied")?);
         let source = Source { group, applied, revision: self.number("revision")? };
-        let (records, mut chunks) = (self.number("records")?, Vec::new());
-        while let Some(line) = self.0.next_if(|line| !line.starts_with('#')) {
-            chunks.push(ChunkName::of_line(line)?);
-        }
+        let (records, chunks) = (self.number("records")?, self.chunks()?);
         let accounts = match self.0.next_if_eq(&ACCOUNTS) {
             Some(_) => Some(ChunkName::of_line(self.0.next()?)?),
             None => None,
@@ -181,7 +229,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunk::{FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY};
+    use crate::chunk::{FILE_INDEX_DIRECTORY, FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY};
     use proptest::prelude::*;
 
     fn part(directory: &'static str, group: u64, key_space: Option<KeySpace>) -> Part {
@@ -208,14 +256,23 @@ mod tests {
                 part(OTHER_PARTS_DIRECTORY, 17, Some(orders)),
             ],
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
+            files: None,
+            leaves_out_files: false,
         }
+    }
+
+    fn with_files() -> Manifest {
+        let chunks = vec![ChunkName::of(FILE_INDEX_DIRECTORY, b"index")];
+        let files = FilesPart { revision: 9, buckets: 1, objects: 2, bytes: 30, lost: 4, chunks };
+        Manifest { files: Some(files), ..manifest() }
     }
 
     #[test]
     fn a_manifest_survives_a_round_trip() {
         let bare = Part { accounts: None, ..part(FIRST_PART_DIRECTORY, 1, None) };
         let bare = Manifest { cluster: Cluster::default(), parts: vec![bare], ..manifest() };
-        for manifest in [manifest(), bare] {
+        let left_out = Manifest { leaves_out_files: true, ..manifest() };
+        for manifest in [manifest(), bare, with_files(), left_out] {
             assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));
         }
     }
@@ -247,7 +304,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_changed_byte_is_noticed(is_whole: bool, at: prop::sample::Index, flip in 1u8..128) {
-            let text = if is_whole { manifest().encode() } else { manifest().encode_extract() };
+            let text = if is_whole { with_files().encode() } else { manifest().encode_extract() };
             let mut text = text.into_bytes();
             let at = at.index(text.len());
             text[at] ^= flip;

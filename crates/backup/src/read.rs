@@ -3,7 +3,7 @@
 use crate::chunk::{ChunkName, decode};
 use crate::files::read;
 use crate::{Backup, BackupError, Part, Record};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::vec;
@@ -13,12 +13,17 @@ use std::vec;
 pub struct Verifier {
     /// The number of records in each chunk that was found intact.
     intact: BTreeMap<ChunkName, u64>,
+    /// The chunks with bytes of objects that were found intact.
+    pub(crate) intact_data: BTreeSet<ChunkName>,
 }
 
 impl Verifier {
     /// Reads every byte of the backup, and returns what is damaged or missing.
     pub fn verify(&mut self, backup: &Backup) -> Vec<BackupError> {
-        backup.manifest.parts.iter().flat_map(|part| self.verify_part(backup, part)).collect()
+        let mut found: Vec<_> =
+            backup.manifest.parts.iter().flat_map(|part| self.verify_part(backup, part)).collect();
+        found.extend(self.verify_files(backup, |_| true).errors);
+        found
     }
 
     pub(crate) fn verify_part(&mut self, backup: &Backup, part: &Part) -> Vec<BackupError> {
@@ -31,11 +36,8 @@ impl Verifier {
             }
         }
         found.extend(backup.accounts(part).err());
-        let expected = part.records;
-        if found.is_empty() && records != expected {
-            let path = backup.directory.join(&backup.name);
-            let how = format!("it names {expected} records, but its chunks have {records}");
-            found.push(BackupError::Damaged { path, how });
+        if found.is_empty() {
+            found.extend(backup.check_count(part.records, records));
         }
         found
     }
@@ -51,6 +53,12 @@ impl Verifier {
 }
 
 impl Backup {
+    pub(crate) fn check_count(&self, expected: u64, records: u64) -> Option<BackupError> {
+        let how = format!("it names {expected} records, but its chunks have {records}");
+        let path = self.directory.join(&self.name);
+        (records != expected).then_some(BackupError::Damaged { path, how })
+    }
+
     /// The records of a part, in order. Each chunk is checked before its records are returned.
     #[must_use]
     pub fn records(&self, part: &Part) -> Records {
@@ -95,7 +103,7 @@ impl Iterator for Records {
     }
 }
 
-fn read_records(directory: &Path, name: &ChunkName) -> Result<Vec<Record>, BackupError> {
+pub(crate) fn read_records(directory: &Path, name: &ChunkName) -> Result<Vec<Record>, BackupError> {
     let content = read_chunk(directory, name)?;
     decode(content.into()).map_err(|error| damaged(directory, name, error.to_string()))
 }
@@ -118,6 +126,6 @@ pub(crate) fn read_chunk(directory: &Path, name: &ChunkName) -> Result<Vec<u8>, 
     Ok(content)
 }
 
-fn damaged(directory: &Path, name: &ChunkName, how: String) -> BackupError {
+pub(crate) fn damaged(directory: &Path, name: &ChunkName, how: String) -> BackupError {
     BackupError::Damaged { path: directory.join(name.path()), how }
 }

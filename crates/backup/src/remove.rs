@@ -1,16 +1,19 @@
 //! Removes old backups, and the chunks that no other backup has.
 
-use crate::chunk::CHUNK_DIRECTORIES;
+use crate::chunk::{CHUNK_DIRECTORIES, FILE_DATA_DIRECTORY, FILE_INDEX_DIRECTORY};
 use crate::directory::WHOLE_MANIFEST_SUFFIX;
 use crate::files::{io_error, read, sync_directory};
 use crate::lock::RemoveLock;
 use crate::manifest_text::TITLE;
-use crate::{Backup, BackupDirectory, BackupError, Origin, Verifier};
+use crate::{Backup, BackupDirectory, BackupError, ChunkName, Origin, Verifier};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
+
+/// Stands for the files among the origins of a cluster. No part is of group 0.
+const FILES_GROUP: u64 = 0;
 
 /// What was removed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -45,15 +48,37 @@ impl Retention {
     fn newly_covers(&mut self, backup: &Backup) -> Vec<String> {
         let mut covers = Vec::new();
         for part in &backup.manifest.parts {
-            let (origin, applied) = (backup.manifest.origin_of(part), part.source.applied);
-            self.newest.entry(origin).or_insert_with(|| (backup.name.clone(), part.to_string()));
-            let is_newer = self.covered.get(&origin).is_none_or(|covered| applied > *covered);
-            if is_newer && self.verifier.verify_part(backup, part).is_empty() {
-                self.covered.insert(origin, applied);
-                covers.push(part.to_string());
-            }
+            let state = (backup.manifest.origin_of(part), part.source.applied);
+            let is_intact = |verifier: &mut Verifier| verifier.verify_part(backup, part).is_empty();
+            covers.extend(self.cover(backup, part.to_string(), state, is_intact));
+        }
+        if let Some(files) = &backup.manifest.files {
+            let origin = Origin { group: FILES_GROUP, ..backup.manifest.origin() };
+            let is_intact = |it: &mut Verifier| it.verify_files(backup, |_| true).errors.is_empty();
+            covers.extend(self.cover(
+                backup,
+                "files".to_owned(),
+                (origin, files.revision),
+                is_intact,
+            ));
         }
         covers
+    }
+
+    /// Returns the description of a state if it is the newest intact one of its origin.
+    fn cover(
+        &mut self,
+        backup: &Backup,
+        description: String,
+        (origin, position): (Origin, u64),
+        is_intact: impl FnOnce(&mut Verifier) -> bool,
+    ) -> Option<String> {
+        self.newest.entry(origin).or_insert_with(|| (backup.name.clone(), description.clone()));
+        let is_newer = self.covered.get(&origin).is_none_or(|covered| position > *covered);
+        (is_newer && is_intact(&mut self.verifier)).then(|| {
+            self.covered.insert(origin, position);
+            description
+        })
     }
 
     /// The newest backups of what has no intact one. Backups share chunks, so one damaged file may affect all, and a copy
@@ -63,6 +88,28 @@ impl Retention {
             self.newest.into_iter().filter(move |(origin, _)| !self.covered.contains_key(origin));
         uncovered
             .map(|(_, (name, part))| (name, format!("{part} (damaged: see `synod backup verify`)")))
+    }
+}
+
+/// The files that the remaining backups need.
+#[derive(Default)]
+struct Needed {
+    paths: BTreeSet<PathBuf>,
+    /// Whether a chunk of an index is damaged. Any chunk with bytes of objects may then be needed once it is repaired.
+    is_data_unknown: bool,
+}
+
+impl Needed {
+    fn add(&mut self, backup: &Backup) {
+        let path = |chunk: &ChunkName| backup.directory.join(chunk.path());
+        for index in backup.manifest.files.iter().flat_map(|files| &files.chunks) {
+            if self.paths.insert(path(index)) {
+                let data = backup.data_chunks(index);
+                self.is_data_unknown |= data.is_err();
+                self.paths.extend(data.iter().flatten().map(path));
+            }
+        }
+        self.paths.extend(backup.manifest.all_chunks().map(path));
     }
 }
 
@@ -84,16 +131,17 @@ impl BackupDirectory {
         sync_directory(self.path())?;
         let is_whole_manifest =
             |path: &Path| path.to_string_lossy().ends_with(WHOLE_MANIFEST_SUFFIX) && is_ours(path);
-        remove_files(self.path(), |path| is_whole_manifest(path) && !needed.contains(path))?;
-        for directory in CHUNK_DIRECTORIES {
+        remove_files(self.path(), |path| is_whole_manifest(path) && !needed.paths.contains(path))?;
+        let data = (!needed.is_data_unknown).then_some(FILE_DATA_DIRECTORY);
+        for directory in CHUNK_DIRECTORIES.into_iter().chain([FILE_INDEX_DIRECTORY]).chain(data) {
             removed.bytes +=
-                remove_files(&self.path().join(directory), |path| !needed.contains(path))?;
+                remove_files(&self.path().join(directory), |path| !needed.paths.contains(path))?;
         }
         Ok(removed)
     }
 
     /// The backups to remove, and the files that the others need.
-    fn plan_removal(&self, keep: usize) -> Result<(Removed, BTreeSet<PathBuf>), BackupError> {
+    fn plan_removal(&self, keep: usize) -> Result<(Removed, Needed), BackupError> {
         let (seen, covered, newest) = Default::default();
         let mut retention =
             Retention { keep, seen, covered, newest, verifier: Verifier::default() };
@@ -120,12 +168,10 @@ impl BackupDirectory {
             }
         }
         removed.backups.reverse();
-        let mut needed = BTreeSet::new();
+        let mut needed = Needed::default();
         for name in names.iter().filter(|name| removed.backups.binary_search(name).is_err()) {
-            needed.insert(self.whole_manifest_path(name));
-            needed.extend(
-                self.open(name)?.manifest.all_chunks().map(|it| self.path().join(it.path())),
-            );
+            needed.paths.insert(self.whole_manifest_path(name));
+            needed.add(&self.open(name)?);
         }
         Ok((removed, needed))
     }

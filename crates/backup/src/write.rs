@@ -9,8 +9,8 @@ use crate::lock::WriteLock;
 use crate::read::read_chunk;
 use crate::time::utc;
 use crate::{
-    Backup, BackupDirectory, BackupError, Cluster, KeySpace, Manifest, Missing, Part, Record,
-    Source,
+    Backup, BackupDirectory, BackupError, Cluster, FilesPart, KeySpace, Manifest, Missing, Part,
+    Record, Source,
 };
 use bytes::Bytes;
 use std::fs;
@@ -31,18 +31,20 @@ pub enum Format {
 /// next one uses the chunks that were written.
 #[derive(Debug)]
 pub struct BackupWriter {
-    directory: BackupDirectory,
+    pub(crate) directory: BackupDirectory,
     _lock: WriteLock,
     time: String,
     parts: Vec<Part>,
     missing: Vec<Missing>,
+    pub(crate) files: Option<FilesPart>,
+    leaves_out_files: bool,
     new_bytes: u64,
 }
 
 /// Writes one part. If it is dropped before [`PartWriter::finish`], the backup does not have the part.
 #[derive(Debug)]
 pub struct PartWriter<'a> {
-    backup: &'a mut BackupWriter,
+    pub(crate) backup: &'a mut BackupWriter,
     chunk_directory: &'static str,
     content: ChunkContent,
     last_key: Option<Bytes>,
@@ -68,12 +70,14 @@ impl BackupDirectory {
             time: utc(now.as_secs()),
             parts: Vec::new(),
             missing: Vec::new(),
+            files: None,
+            leaves_out_files: false,
             new_bytes: 0,
         })
     }
 }
 
-impl PartWriter<'_> {
+impl<'a> PartWriter<'a> {
     /// Adds a record. Keys ascend.
     ///
     /// # Errors
@@ -94,22 +98,19 @@ impl PartWriter<'_> {
 
     fn end_chunk(&mut self) -> Result<(), BackupError> {
         let content = self.content.take();
-        let name = self.store(&content)?;
+        let name = self.backup.store(self.chunk_directory, &content)?;
         self.chunks.push(name);
         Ok(())
     }
 
-    /// Writes a chunk, unless an earlier backup has an intact one.
-    fn store(&mut self, content: &[u8]) -> Result<ChunkName, BackupError> {
-        let name = ChunkName::of(self.chunk_directory, content);
-        let directory = self.backup.directory.path();
-        if read_chunk(directory, &name).is_err() {
-            let path = directory.join(name.path());
-            let file = prepare(&directory.join(self.chunk_directory), content)?;
-            file.persist(&path).map_err(|error| io_error("name", path)(error.error))?;
-            self.backup.new_bytes += name.length();
+    /// Ends the records, and returns their chunks.
+    pub(crate) fn into_chunks(
+        mut self,
+    ) -> Result<(&'a mut BackupWriter, Vec<ChunkName>), BackupError> {
+        if !self.content.is_empty() {
+            self.end_chunk()?;
         }
-        Ok(name)
+        Ok((self.backup, self.chunks))
     }
 
     /// Adds the part to the backup, with the records of its users and roles.
@@ -117,18 +118,17 @@ impl PartWriter<'_> {
     /// # Errors
     /// See [`BackupError`].
     pub fn finish(
-        mut self,
+        self,
         source: Source,
         key_space: Option<KeySpace>,
         accounts: &[Record],
     ) -> Result<(), BackupError> {
-        if !self.content.is_empty() {
-            self.end_chunk()?;
-        }
-        accounts.iter().for_each(|(key, value)| self.content.add(key, value));
-        let content = self.content.take();
-        let accounts = if accounts.is_empty() { None } else { Some(self.store(&content)?) };
-        let Self { backup, records, chunks, .. } = self;
+        let (directory, records, mut content) =
+            (self.chunk_directory, self.records, ChunkContent::new());
+        let (backup, chunks) = self.into_chunks()?;
+        accounts.iter().for_each(|(key, value)| content.add(key, value));
+        let accounts =
+            (!accounts.is_empty()).then(|| backup.store(directory, &content.take())).transpose()?;
         backup.parts.push(Part { source, key_space, records, chunks, accounts });
         Ok(())
     }
@@ -137,12 +137,16 @@ impl PartWriter<'_> {
 impl BackupWriter {
     /// Begins the next part. The first one is the backup's origin; the others are key spaces.
     pub fn part(&mut self) -> PartWriter<'_> {
+        self.part_in(if self.parts.is_empty() {
+            FIRST_PART_DIRECTORY
+        } else {
+            OTHER_PARTS_DIRECTORY
+        })
+    }
+
+    pub(crate) fn part_in(&mut self, chunk_directory: &'static str) -> PartWriter<'_> {
         PartWriter {
-            chunk_directory: if self.parts.is_empty() {
-                FIRST_PART_DIRECTORY
-            } else {
-                OTHER_PARTS_DIRECTORY
-            },
+            chunk_directory,
             backup: self,
             content: ChunkContent::new(),
             last_key: None,
@@ -151,13 +155,34 @@ impl BackupWriter {
         }
     }
 
+    /// Writes a chunk, unless an earlier backup has an intact one.
+    pub(crate) fn store(
+        &mut self,
+        chunk_directory: &'static str,
+        content: &[u8],
+    ) -> Result<ChunkName, BackupError> {
+        let (name, directory) = (ChunkName::of(chunk_directory, content), self.directory.path());
+        if read_chunk(directory, &name).is_err() {
+            let path = directory.join(name.path());
+            let file = prepare(&directory.join(chunk_directory), content)?;
+            file.persist(&path).map_err(|error| io_error("name", path)(error.error))?;
+            self.new_bytes += name.length();
+        }
+        Ok(name)
+    }
+
+    /// Records that the cluster may have files, which are not saved.
+    pub fn leave_out_files(&mut self) {
+        self.leaves_out_files = true;
+    }
+
     /// Records that a key space could not be saved.
     pub fn lacks(&mut self, missing: Missing) {
         self.missing.push(missing);
     }
 
     /// Completes the backup, and returns it with the number of bytes that no earlier one had. Every byte of it was read
-    /// back then.
+    /// back then, except for objects that an earlier backup has stored. With files, it is never for older releases.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -165,10 +190,12 @@ impl BackupWriter {
     /// # Panics
     /// If the backup has no part.
     pub fn finish(self, cluster: Cluster, format: Format) -> Result<(Backup, u64), BackupError> {
-        let Self { directory, _lock, time, parts, missing, new_bytes } = self;
+        let Self { directory, _lock, time, parts, missing, files, leaves_out_files, new_bytes } =
+            self;
+        let format = if files.is_some() { Format::Parts } else { format };
         assert!(!parts.is_empty(), "a backup has its origin");
         CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
-        let manifest = Manifest { time, cluster, parts, missing };
+        let manifest = Manifest { time, cluster, parts, missing, files, leaves_out_files };
         for name in (1..).map(|number| name(&manifest.time, number)) {
             // Another backup may have been begun in the same second.
             if write_manifest(&directory, &name, &manifest, format)? {

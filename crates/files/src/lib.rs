@@ -18,6 +18,7 @@ mod cluster;
 mod collect;
 mod commit;
 mod error;
+mod export;
 mod fetch;
 mod files;
 mod get;
@@ -27,6 +28,7 @@ pub mod limits;
 mod memory;
 mod put;
 mod repair;
+mod restore;
 mod send;
 mod service;
 mod shared;
@@ -36,15 +38,17 @@ mod stores;
 mod writers;
 
 pub use error::Error;
+pub use export::Export;
 pub use files::{Files, Parts};
 pub use get::{Download, OpenObject};
 pub use hold::Hold;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
+pub use restore::{Restore, RestoreItem, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, MemberStore, Problems, Status, StoreStatus};
 pub use synod_objects::{
     Algorithm, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, CompletedPart, Completion,
     Conditions, Counts, Digests, Etag, Etags, Hasher, Headers, ListRequest, Listed, Name, Object,
-    Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, State, Upload, check_bucket_name,
-    md5,
+    Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, Saved, State, Upload,
+    check_bucket_name, md5,
 };

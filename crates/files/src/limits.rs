@@ -100,3 +100,15 @@ pub const SCRUB_INTERVAL: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// How long a member stays ready to leave after the last attempt to remove it.
 pub const LEAVING_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The number of small objects that a restore puts at once, so that they share their syncs.
+pub(crate) const RESTORE_PUTS_MAX: usize = 32;
+
+/// The size of such an object, in bytes. It is in memory meanwhile.
+pub(crate) const RESTORE_BUFFERED_BYTES_MAX: u64 = 1 << 20;
+
+/// After so many records a restore waits for its puts and records its position, from which it continues after an interruption.
+pub(crate) const RESTORE_CHECKPOINT_RECORDS: usize = 1000;
+
+/// The same after so many bytes.
+pub(crate) const RESTORE_CHECKPOINT_BYTES: u64 = 64 << 20;

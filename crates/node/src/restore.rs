@@ -13,12 +13,14 @@ mod accounts;
 mod error;
 mod history;
 mod state;
+mod unfinished;
 
 pub(crate) use accounts::account_commands;
 pub use error::RestoreError;
 pub use history::History;
 pub(crate) use state::import_state;
 pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
+pub(crate) use unfinished::check_not_restoring;
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};
 use crate::cluster_version::ClusterVersion;
@@ -61,6 +63,8 @@ pub struct FirstMember {
     pub accounts: Accounts,
     /// The backup, by which other restores of it are recognized.
     pub restored_from: RestoredFrom,
+    /// Whether files follow. No node starts in the directory then until [`FirstMember::finish_files`].
+    pub awaits_files: bool,
 }
 
 /// A directory that is being filled.
@@ -101,6 +105,7 @@ impl FirstMember {
                 // Without an identity, what remains is refused by every node.
                 let _ = fs::remove_dir_all(root.join(directory));
             }
+            let _ = fs::remove_file(root.join(unfinished::MARKER_FILE));
         }
         created
     }
@@ -136,6 +141,9 @@ impl FirstMember {
         log.append(&records)
             .and_then(|_| log.sync())
             .map_err(|error| RestoreError::Log(error.to_string()))?;
+        if self.awaits_files {
+            unfinished::create_marker(&self.data_directory).map_err(RestoreError::Directory)?;
+        }
         let identity = Identity {
             store,
             incarnation: 1,

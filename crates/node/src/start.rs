@@ -26,6 +26,7 @@ use crate::key_spaces::LocalKeySpaces;
 use crate::node::Node;
 use crate::peer_admission::PeerAdmission;
 use crate::recovery;
+use crate::restore::check_not_restoring;
 use std::net::TcpListener;
 use std::sync::Arc;
 use synod_consensus::Protocol;
@@ -45,13 +46,14 @@ impl Node {
         peer_listeners: Vec<TcpListener>,
     ) -> Result<Self, StartError> {
         let directory = config.data_directory.clone();
-        let failed = |cause| StartError { data_directory: directory, cause };
+        let failed = |cause| StartError { data_directory: directory.clone(), cause };
+        check_not_restoring(&directory).map_err(failed)?;
         start_node(config, peer_listeners).await.map_err(failed)
     }
 }
 
 /// Starts a node, which joins a running cluster first if that is what its configuration means.
-async fn start_node(
+pub(crate) async fn start_node(
     config: NodeConfig,
     peer_listeners: Vec<TcpListener>,
 ) -> Result<Node, StartErrorCause> {

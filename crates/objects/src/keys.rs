@@ -11,6 +11,7 @@ pub(crate) const HOLDS: &[u8] = b"h";
 pub(crate) const INLINE: &[u8] = b"i";
 pub(crate) const OBJECTS: &[u8] = b"o";
 pub(crate) const PIECES: &[u8] = b"p";
+pub(crate) const RESTORES: &[u8] = b"r";
 pub(crate) const UPLOADS: &[u8] = b"u";
 pub(crate) const WRITERS: &[u8] = b"w";
 
@@ -49,6 +50,10 @@ pub(crate) fn pieces_of(blob: Blob) -> KeyRange {
 
 pub(crate) fn deleted(since_ms: u64, blob: Blob) -> Bytes {
     [DELETED, &since_ms.to_be_bytes(), &blob.0].concat().into()
+}
+
+pub(crate) fn restore(backup: u64) -> Bytes {
+    [RESTORES, &backup.to_be_bytes()].concat().into()
 }
 
 pub(crate) fn writer(kind: &[u8], id: WriterId) -> Bytes {

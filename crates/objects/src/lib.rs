@@ -15,6 +15,7 @@
 //! # Tests
 //! `tests/suite/` applies entries to a real key space: repeated, delayed, and in every order.
 
+mod backup;
 mod buckets;
 mod check;
 mod checksum;
@@ -36,6 +37,7 @@ mod records;
 mod state;
 mod write;
 
+pub use backup::{Progress, Saved};
 pub use check::RecordCheck;
 pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
 pub use compare::{Comparison, Finding, Span};

@@ -211,7 +211,7 @@ impl Iterator for Scan {
     }
 }
 
-fn bucket_of(found: &KeyValue) -> Result<Bucket, Error> {
+pub(crate) fn bucket_of(found: &KeyValue) -> Result<Bucket, Error> {
     let name = str::from_utf8(&found.key[1..]).map_err(|error| damaged(found, &error))?;
     Ok(Bucket { name: name.to_owned(), created_ms: decoded(found, decode_bucket)? })
 }

@@ -4,7 +4,10 @@
 //! the engine keeps what the state needs, compacted history included. So a client must read at least
 //! [`BACKUP_BYTES_PER_SECOND_MIN`]; otherwise the backup ends with an error.
 
+mod files;
 mod restore;
+
+pub(crate) use files::FileBackup;
 
 use crate::errors::backup_too_slow;
 use crate::limits::BACKUP_BYTES_PER_SECOND_MIN;

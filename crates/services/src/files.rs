@@ -3,7 +3,7 @@
 //! [`synod_files::Files`] checks the rights to buckets and keys.
 
 mod convert;
-mod errors;
+pub(crate) mod errors;
 mod get;
 mod metrics;
 mod put;

@@ -1,7 +1,7 @@
 //! Serves the whole API of the client port: etcd's services and Synod's own.
 
 use crate::access::Access;
-use crate::backup::Backup;
+use crate::backup::{Backup, FileBackup};
 use crate::broadcasts::Broadcasts;
 use crate::cluster::Cluster;
 use crate::files::Files;
@@ -11,6 +11,7 @@ use crate::tree::Tree;
 use futures::future::BoxFuture;
 use synod_api::synod::access::v1::access_server::AccessServer;
 use synod_api::synod::backup::v1::backup_server::BackupServer;
+use synod_api::synod::backup::v1::file_backup_server::FileBackupServer;
 use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
 use synod_api::synod::files::v1::files_server::FilesServer;
@@ -42,6 +43,7 @@ fn add_services(
         .add_service(service!(BackupServer, Backup(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone())))
+        .add_service(service!(FileBackupServer, FileBackup(base.clone(), files.clone())))
         .add_service(service!(FilesServer, Files { base: base.clone(), files }))
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
         .add_service(service!(LocksServer, Locks(locks.clone())))

@@ -572,3 +572,479 @@ pub mod backup_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// A bucket or an object, as docs/format/backup.md describes it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FileRecord {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FilePage {
+    #[prost(message, repeated, tag = "1")]
+    pub records: ::prost::alloc::vec::Vec<FileRecord>,
+}
+/// One for each page.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExportFilesRequest {
+    /// Places of objects in the page, from 0, ascending.
+    #[prost(uint32, repeated, tag = "1")]
+    pub wanted: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ExportFilesResponse {
+    #[prost(oneof = "export_files_response::Kind", tags = "1, 2, 3, 4")]
+    pub kind: ::core::option::Option<export_files_response::Kind>,
+}
+/// Nested message and enum types in `ExportFilesResponse`.
+pub mod export_files_response {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Page(super::FilePage),
+        /// The next bytes of a wanted object, and of no other.
+        #[prost(bytes, tag = "2")]
+        Data(::prost::bytes::Bytes),
+        /// Instead of the rest of an object's bytes: no member has them.
+        #[prost(bool, tag = "3")]
+        Lost(bool),
+        /// The export is complete. The revision of its state; 0 if the cluster has no bucket.
+        #[prost(uint64, tag = "4")]
+        End(u64),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreFilesRequest {
+    #[prost(oneof = "restore_files_request::Kind", tags = "1, 2, 3")]
+    pub kind: ::core::option::Option<restore_files_request::Kind>,
+}
+/// Nested message and enum types in `RestoreFilesRequest`.
+pub mod restore_files_request {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        /// The first request.
+        #[prost(message, tag = "1")]
+        Start(super::RestoreFilesStart),
+        #[prost(message, tag = "2")]
+        Record(super::FileRecord),
+        #[prost(bytes, tag = "3")]
+        Data(::prost::bytes::Bytes),
+    }
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreFilesStart {
+    /// Identifies the backup. The cluster records how far its restore has come, and leaves out what clients have deleted since it
+    /// first began. Without it, nothing is recorded or left out.
+    #[prost(uint64, optional, tag = "1")]
+    pub backup: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreFilesResponse {
+    /// In the first response: the key of the last record that an earlier call has dealt with.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub position: ::prost::bytes::Bytes,
+    /// In the second one: the objects that were created, their size, and the objects that were left out.
+    #[prost(uint64, tag = "2")]
+    pub objects: u64,
+    #[prost(uint64, tag = "3")]
+    pub bytes: u64,
+    #[prost(uint64, tag = "4")]
+    pub skipped: u64,
+}
+/// Generated client implementations.
+pub mod file_backup_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    #[derive(Debug, Clone)]
+    pub struct FileBackupClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> FileBackupClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> FileBackupClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            FileBackupClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// All buckets and objects at one moment, with every write that was acknowledged before the call. The member sends a page
+        /// of records, the client answers which objects it wants, and the member sends their bytes in that order. The export counts
+        /// only if it ends with `end`.
+        pub async fn export_files(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = super::ExportFilesRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ExportFilesResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.FileBackup/ExportFiles",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.FileBackup", "ExportFiles"));
+            self.inner.streaming(req, path, codec).await
+        }
+        /// Creates the buckets and objects that do not exist. The member answers the first request with a position. The client sends
+        /// the records behind it in ascending order, each object followed by its bytes. When the requests end, the member sends its counts.
+        pub async fn restore_files(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = super::RestoreFilesRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::RestoreFilesResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.FileBackup/RestoreFiles",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.FileBackup", "RestoreFiles"));
+            self.inner.streaming(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod file_backup_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with FileBackupServer.
+    #[async_trait]
+    pub trait FileBackup: std::marker::Send + std::marker::Sync + 'static {
+        /// Server streaming response type for the ExportFiles method.
+        type ExportFilesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ExportFilesResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// All buckets and objects at one moment, with every write that was acknowledged before the call. The member sends a page
+        /// of records, the client answers which objects it wants, and the member sends their bytes in that order. The export counts
+        /// only if it ends with `end`.
+        async fn export_files(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::ExportFilesRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<Self::ExportFilesStream>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the RestoreFiles method.
+        type RestoreFilesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::RestoreFilesResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Creates the buckets and objects that do not exist. The member answers the first request with a position. The client sends
+        /// the records behind it in ascending order, each object followed by its bytes. When the requests end, the member sends its counts.
+        async fn restore_files(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::RestoreFilesRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<Self::RestoreFilesStream>,
+            tonic::Status,
+        >;
+    }
+    #[derive(Debug)]
+    pub struct FileBackupServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> FileBackupServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for FileBackupServer<T>
+    where
+        T: FileBackup,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/synod.backup.v1.FileBackup/ExportFiles" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExportFilesSvc<T: FileBackup>(pub Arc<T>);
+                    impl<
+                        T: FileBackup,
+                    > tonic::server::StreamingService<super::ExportFilesRequest>
+                    for ExportFilesSvc<T> {
+                        type Response = super::ExportFilesResponse;
+                        type ResponseStream = T::ExportFilesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::ExportFilesRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FileBackup>::export_files(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExportFilesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.FileBackup/RestoreFiles" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestoreFilesSvc<T: FileBackup>(pub Arc<T>);
+                    impl<
+                        T: FileBackup,
+                    > tonic::server::StreamingService<super::RestoreFilesRequest>
+                    for RestoreFilesSvc<T> {
+                        type Response = super::RestoreFilesResponse;
+                        type ResponseStream = T::RestoreFilesStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::RestoreFilesRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FileBackup>::restore_files(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestoreFilesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for FileBackupServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "synod.backup.v1.FileBackup";
+    impl<T> tonic::server::NamedService for FileBackupServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}

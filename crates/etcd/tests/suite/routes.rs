@@ -152,6 +152,8 @@ const ROUTES: &[Route] = &[
     ("synod.backup.v1.Backup/Export", &[], Root),
     ("synod.backup.v1.Backup/ExportKeySpace", &[("name", "none")], Root),
     ("synod.backup.v1.Backup/RestoreKeySpace", &[], Root),
+    ("synod.backup.v1.FileBackup/ExportFiles", &[], Root),
+    ("synod.backup.v1.FileBackup/RestoreFiles", &[], Root),
     ("synod.broadcast.v1.Broadcasts/Listen", &[("topic", "news")], Read),
     ("synod.broadcast.v1.Broadcasts/Send", &[("topic", "news")], Write),
     ("synod.cluster.v1.Cluster/Apply", &[], Root),

@@ -80,6 +80,15 @@ impl StoppedMember {
         Ok(Some((accounts, state(&self.data, group, log)?)))
     }
 
+    /// The state of the group of files; `None` if the member has no replica of it. Ask once.
+    ///
+    /// # Errors
+    /// The data is damaged.
+    pub fn files(&self) -> Result<Option<Reader>, StartErrorCause> {
+        let replica = self.files_group()?.and_then(|group| Some((group, self.replica(group)?)));
+        replica.map(|(group, log)| state(&self.data, group, log)).transpose()
+    }
+
     /// The key spaces of which the member has no replica.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use synod_files::{Error, Refusal};
 use synod_port::grpc::status;
 use tonic::{Code, Status};
 
-pub(super) fn status_of(error: impl Into<Error>) -> Status {
+pub(crate) fn status_of(error: impl Into<Error>) -> Status {
     let error = error.into();
     let code = match &error {
         Error::Denied(reason) => return failure(Failure::Refused(Refused::Denied(*reason))),

@@ -14,21 +14,22 @@ use restore::Restore;
 use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
-use synod_backup::{BackupDirectory, BackupError, Manifest, Part, Removed, Verifier};
+use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
 
 /// Notes for the help of `synod backup remove`.
 const REMOVE_HELP: &str = "\
 Backups of each cluster and of each single key space are counted separately. The last intact backup
-of a cluster or key space always stays; to remove it, delete its .backup file.
+of a cluster, of its files, or of a key space always stays; to remove it, delete its .backup file.
 
 Example:
   synod backup remove /mnt/backups --keep 30";
 
 /// Notes for the help of `synod backup verify`.
 const VERIFY_HELP: &str = "\
-Exit code 1 if anything is damaged or missing, also a key space that was down during a backup. Without
-Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use
-NAME.manifest where there is one.";
+Exit code 1 if anything is damaged or missing, also a key space or an object that a backup lacks.
+Without Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use
+NAME.manifest where there is one. That leaves out the bytes of objects in file-data/, whose names
+begin with their SHA-256.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
@@ -59,9 +60,9 @@ pub(crate) enum Backup {
         #[arg(long, value_name = "COUNT")]
         keep: NonZero<usize>,
     },
-    /// Create the data directory of a new cluster from a backup, or one key space in a running cluster
+    /// Create the data directory of a new cluster from a backup, or a key space or files in a running cluster
     #[command(after_help = restore::HELP)]
-    Restore(Restore),
+    Restore(Box<Restore>),
 }
 
 impl Backup {
@@ -85,7 +86,15 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
     let names = directory.list().map_err(refused)?;
     let opened = |name: &String| directory.open(name).map(|backup| backup.manifest().clone());
     let found: Vec<_> = names.iter().map(|name| (name, opened(name))).collect();
-    let rows: Vec<Vec<String>> = found.iter().map(|(name, manifest)| row(name, manifest)).collect();
+    let mut rows: Vec<Vec<String>> =
+        found.iter().map(|(name, manifest)| row(name, manifest)).collect();
+    let mut columns =
+        vec!["backup", "revision", "bytes", "cluster", "origin", "key spaces", "missing"];
+    let files: Vec<_> = found.iter().map(|(_, it)| it.as_ref().ok().and_then(files_cell)).collect();
+    if files.iter().any(Option::is_some) {
+        columns.push("files");
+        rows.iter_mut().zip(files).for_each(|(row, cell)| row.push(cell.unwrap_or("-".to_owned())));
+    }
     let object = |(name, manifest): &(&String, Result<Manifest, BackupError>)| match manifest {
         Ok(manifest) => json!({
             "backup": name,
@@ -96,12 +105,13 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
             "consensus": manifest.cluster.consensus,
             "key_spaces": saved(manifest),
             "missing": missing(manifest),
+            "files": files_json(manifest),
         }),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
     };
     Ok(Report {
         plain: lines(&rows),
-        columns: vec!["backup", "revision", "bytes", "cluster", "origin", "key spaces", "missing"],
+        columns,
         json: found.iter().map(object).collect(),
         rows,
         ..Report::default()
@@ -124,6 +134,28 @@ fn row(name: &str, manifest: &Result<Manifest, BackupError>) -> Vec<String> {
     std::iter::once(name.to_owned()).chain(cells).collect()
 }
 
+/// The number of objects, if a backup says anything of files.
+fn files_cell(manifest: &Manifest) -> Option<String> {
+    let saved = manifest.files.as_ref().map(|files| files.objects.to_string());
+    saved.or(manifest.leaves_out_files.then(|| "left out".to_owned()))
+}
+
+fn files_json(manifest: &Manifest) -> Value {
+    match &manifest.files {
+        Some(FilesPart { buckets, objects, bytes, lost, .. }) => {
+            json!({ "buckets": buckets, "objects": objects, "bytes": bytes, "lost": lost })
+        }
+        None if manifest.leaves_out_files => json!({ "left_out": true }),
+        None => Value::Null,
+    }
+}
+
+/// The name of the object with this key in a backup, quoted for a terminal.
+fn file_name(key: &[u8]) -> String {
+    let name = synod_files::Saved::name_in(key).map(|name| name.to_string());
+    format!("{:?}", name.unwrap_or_default())
+}
+
 /// What a backup is of, for people.
 fn origin(manifest: &Manifest) -> String {
     match manifest.origin() {
@@ -142,9 +174,14 @@ fn missing(manifest: &Manifest) -> Vec<&str> {
     manifest.missing.iter().map(|missing| missing.key_space.as_str()).collect()
 }
 
-/// One sentence for each key space that a backup lacks.
+/// One sentence for each key space that a backup lacks, and then one for its lost objects.
 fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
-    manifest.missing.iter().map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason))
+    let lost = manifest.files.iter().map(|files| files.lost).filter(|lost| *lost > 0);
+    let key_spaces = manifest
+        .missing
+        .iter()
+        .map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason));
+    key_spaces.chain(lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}")))
 }
 
 fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, Problem> {

@@ -27,7 +27,9 @@ const WAITS: [Route; 3] = [
 ];
 
 /// Streams that the server of these tests does not have.
-const ABSENT: [&str; 3] = [
+const ABSENT: [&str; 5] = [
+    "synod.backup.v1.FileBackup/ExportFiles",
+    "synod.backup.v1.FileBackup/RestoreFiles",
     "synod.files.v1.Files/Get",
     "synod.compute.v1.Wake/Wait",
     "synod.backup.v1.Backup/ExportKeySpace",

@@ -1,10 +1,13 @@
 //! `synod backup create`.
 
+mod files;
 mod running;
 mod stopped;
 
+pub(super) use running::cluster_id;
+
 use super::export::NotStored;
-use super::{lacks, lines, missing, refused, saved};
+use super::{files_json, lacks, lines, missing, refused, saved};
 use crate::client::Global;
 use crate::client::output::Report;
 use crate::client::problem::Problem;
@@ -19,11 +22,15 @@ pub(super) const HELP: &str = "\
 The backup has the cluster's keys and the key spaces of all teams, with every write that was
 acknowledged before the command, and with revisions, history, leases and users. On the port of a key
 space, it has that key space. One directory holds many backups; what an earlier one has is not
-stored again. Every byte is read back before the backup counts.
+stored again. Every new byte is read back before the backup counts.
+
+Files are saved after the keys, all as of one moment. An object that the last backup in the
+directory has is not read again.
 
 Prints the backup's name, its revision, its size, and how many bytes were new.
 
-Exit code 4: a key space could not be saved. The backup has everything else, and records what it lacks.
+Exit code 4: a key space, files or lost objects could not be saved. The backup has everything else,
+and records what it lacks.
 
 Example:
   synod backup create /mnt/backups --endpoints n1:2379,n2:2379,n3:2379";
@@ -39,6 +46,12 @@ pub(crate) struct Create {
     /// Read the data directory of a stopped member instead of asking the cluster. It may lack the newest writes
     #[arg(long, value_name = "DIRECTORY")]
     data_dir: Option<PathBuf>,
+    /// Save everything but the files
+    #[arg(long, conflicts_with = "keyspace")]
+    skip_files: bool,
+    /// Go on without objects of which no member has an intact copy
+    #[arg(long, conflicts_with_all = ["keyspace", "data_dir", "skip_files"])]
+    skip_lost_files: bool,
 }
 
 /// A backup with all its parts, and the cluster that they are from with its version.
@@ -46,23 +59,39 @@ type Written = (BackupWriter, Cluster, u32);
 
 impl Create {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
-        let (directory, only) = (BackupDirectory::at(self.directory), self.keyspace.as_deref());
-        let (writer, cluster, version) = match &self.data_dir {
-            Some(data) => stopped::save(&directory, data, only).await?,
-            None => running::save(&directory, global, only).await?,
+        let (directory, only) = (BackupDirectory::at(&self.directory), self.keyspace.as_deref());
+        let ((writer, cluster, version), read) = match &self.data_dir {
+            Some(data) => (stopped::save(&directory, data, only).await?, files::Read::default()),
+            None => running::save(&directory, global, &self).await?,
         };
         let may_go_back = version < ClusterVersion::V3.number();
         let format = if may_go_back { Format::AlsoForOlderReleases } else { Format::Parts };
         let (backup, new_bytes) = writer.finish(cluster, format).map_err(refused)?;
-        Ok(report(&backup, new_bytes))
+        let mut report = report(&backup, new_bytes, read);
+        if backup.manifest().leaves_out_files && !self.skip_files {
+            eprintln!(
+                "synod: the backup {} has everything else, but only a running cluster can save its files",
+                backup.name()
+            );
+            report.exit_code = Some(4);
+        }
+        Ok(report)
     }
 }
 
-fn report(backup: &Backup, new_bytes: u64) -> Report {
+fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
     let (name, manifest) = (backup.name(), backup.manifest());
     let (revision, bytes) = (manifest.first().source.revision, manifest.bytes());
     for lack in lacks(manifest) {
         eprintln!("synod: the backup {name} has everything else, but {lack}");
+    }
+    let mut files = files_json(manifest);
+    if let Some(saved) = &manifest.files {
+        eprintln!(
+            "saved {} objects; {} with {} bytes were new",
+            saved.objects, read.objects, read.bytes
+        );
+        (files["read_objects"], files["read_bytes"]) = (read.objects.into(), read.bytes.into());
     }
     let row = vec![name.to_owned(), revision.to_string(), bytes.to_string(), new_bytes.to_string()];
     Report {
@@ -71,9 +100,9 @@ fn report(backup: &Backup, new_bytes: u64) -> Report {
         rows: vec![row],
         json: json!({
             "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
-            "key_spaces": saved(manifest), "missing": missing(manifest),
+            "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
         }),
-        exit_code: (!manifest.missing.is_empty()).then_some(4),
+        exit_code: lacks(manifest).next().map(|_| 4),
         ..Report::default()
     }
 }

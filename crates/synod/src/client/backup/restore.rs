@@ -1,5 +1,8 @@
 //! `synod backup restore`.
 
+mod files;
+mod files_offline;
+mod files_online;
 mod key_space;
 
 use super::{lacks, lines, origin, refused, saved};
@@ -10,6 +13,7 @@ use crate::client::{Global, etcd_data};
 use crate::process::create_private_files;
 use crate::server::{HostPort, check_name, has_etcd_member};
 use clap::{ArgAction, Args};
+use files::{Only, Verified};
 use serde_json::json;
 use std::path::PathBuf;
 use synod_auth::Accounts;
@@ -31,6 +35,11 @@ has the keys, versions and leases of the backup, the users with their passwords 
 key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
 on one node only: every restore is a cluster of its own. Access keys are kept only with
 --key-secret-file.
+
+Files are checked first, and then written to the data directory too. If that is interrupted, no node
+starts in it, and the same command continues. With --keys-first the cluster begins without them, and
+--files adds them while it runs. That replaces no object, and can be repeated:
+  synod backup restore /mnt/backups --files --backup NAME
 
 Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
 skips 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from
@@ -56,8 +65,9 @@ clients can continue their watches with --bump-revision 0:
 /// More revisions than a cluster uses between two backups: 11 days at 1,000 writes per second.
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
-/// The flags that have no meaning for one key space.
-const OF_NEW_CLUSTER: [&str; 6] = [
+/// The flags that have no meaning for a running cluster.
+const OF_NEW_CLUSTER: [&str; 7] = [
+    "keys_first",
     "name",
     "data_dir",
     "initial_advertise_peer_urls",
@@ -85,6 +95,20 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
     #[arg(conflicts_with_all = OF_NEW_CLUSTER)]
     port: Option<u16>,
+    /// Restore only the files, into the running cluster
+    #[arg(long, conflicts_with_all = OF_NEW_CLUSTER)]
+    #[arg(conflicts_with_all = ["keyspace", "new_name", "port", "bump_revision", "mark_compacted"])]
+    files: bool,
+    /// Restore the absent objects of this bucket and prefix, also those that were deleted
+    #[arg(long, value_name = "BUCKET[/PREFIX]", requires = "files", value_parser = Only::parse)]
+    #[arg(conflicts_with_all = OF_NEW_CLUSTER, conflicts_with = "keyspace")]
+    only: Option<Only>,
+    /// Create the new cluster without its files, so that it serves keys sooner; --files adds them
+    #[arg(long)]
+    keys_first: bool,
+    /// Omit the objects that are damaged in the backup, and exit with 4
+    #[arg(long, conflicts_with_all = ["keyspace", "keys_first"])]
+    skip_damaged_files: bool,
     /// Key spaces to omit from the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     skip_keyspaces: Vec<String>,
@@ -121,7 +145,8 @@ impl Restore {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
         match &self.keyspace {
             Some(name) => self.restore_key_space(name, global).await,
-            None => self.restore_cluster(),
+            None if self.files => self.restore_files(global).await,
+            None => self.restore_cluster().await,
         }
     }
 
@@ -130,7 +155,7 @@ impl Restore {
         RevisionPolicy { skipped: self.bump_revision, compact }
     }
 
-    fn restore_cluster(&self) -> Result<Report, Problem> {
+    async fn restore_cluster(&self) -> Result<Report, Problem> {
         check_name("name", &self.name).map_err(Problem::Usage)?;
         let flag = "initial-advertise-peer-urls";
         let parse = |url: &String| HostPort::parse(flag, url.trim());
@@ -150,19 +175,16 @@ impl Restore {
             accounts: Accounts::default(),
             // The members of an etcd have different files, so all its data counts as one backup.
             restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
+            awaits_files: false,
         };
         let policy = self.policy();
         create_private_files();
         let is_of_etcd = self.source.is_file() || has_etcd_member(&self.source);
-        let (name, restored) = if is_of_etcd {
+        let Restored { name, cluster: restored, exit_code } = if is_of_etcd {
             self.restore_etcd(member.clone(), policy)?
         } else {
-            self.restore_backup(member.clone(), policy)?
+            self.restore_backup(member.clone(), policy).await?
         };
-        let restored = restored.map_err(|error| match error {
-            RestoreError::Member(_) => Problem::Usage(error.to_string()),
-            error => Problem::Refused(error.to_string()),
-        })?;
         let urls: Vec<String> = urls.iter().map(HostPort::to_string).collect();
         eprintln!(
             "start the node with its own --listen-client-urls and --listen-peer-urls, and:\n  --name {} \
@@ -179,12 +201,16 @@ impl Restore {
             columns: vec!["backup", "cluster", "member"],
             rows: vec![row],
             json,
+            exit_code,
             ..Report::default()
         })
     }
 
-    /// Restores a backup, and returns its name.
-    fn restore_backup(&self, mut member: FirstMember, policy: RevisionPolicy) -> Restored {
+    async fn restore_backup(
+        &self,
+        mut member: FirstMember,
+        policy: RevisionPolicy,
+    ) -> Result<Restored, Problem> {
         let directory = BackupDirectory::at(&self.source);
         let backup = self
             .backup
@@ -206,13 +232,45 @@ impl Restore {
             };
             member.consensus = protocol.parse().map_err(unknown)?;
         }
-        let restored =
-            member.restore(state(&backup, manifest.first()), self.key_spaces(&backup)?, policy);
-        if restored.is_ok() {
-            self.describe(&backup);
-            warn_of_lost_keys(&member.accounts);
+        let key_spaces = self.key_spaces(&backup)?;
+        member.awaits_files = self.restores_files(&backup)?;
+        let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
+        let unfinished = unfinished.map_err(not_restored)?.flatten();
+        let check = || Verified::check(&backup, None, self.skip_damaged_files);
+        let files = member.awaits_files.then(check).transpose()?;
+        let cluster = match unfinished {
+            Some(cluster) => {
+                eprintln!(
+                    "continuing with the files; the keys stay as the first run has written them"
+                );
+                cluster
+            }
+            None => {
+                let keys = state(&backup, manifest.first());
+                let cluster = member.restore(keys, key_spaces, policy).map_err(not_restored)?;
+                warn_of_lost_keys(&member.accounts);
+                cluster
+            }
+        };
+        let exit_code = files.as_ref().and_then(Verified::exit_code);
+        if let Some(files) = files {
+            let restored = files_offline::restore(&member, files).await?;
+            eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
         }
-        Ok((backup.name().to_owned(), restored))
+        self.describe(&backup);
+        Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
+    }
+
+    /// Whether the new data directory gets files. A cluster begins without those that it had only if the operator says so.
+    fn restores_files(&self, backup: &Backup) -> Result<bool, Problem> {
+        if backup.manifest().leaves_out_files && !self.keys_first {
+            return Err(Problem::Refused(format!(
+                "the backup {} was made without the cluster's files: choose another --backup, or restore \
+                 this one with --keys-first, and then the files of another with --files",
+                backup.name()
+            )));
+        }
+        Ok(backup.manifest().files.is_some() && !self.keys_first)
     }
 
     fn add_master_secret(&self, accounts: &mut Accounts) -> Result<(), Problem> {
@@ -274,6 +332,13 @@ impl Restore {
             "restored cluster {:x} as of {}; key spaces: {names}",
             manifest.cluster.id, manifest.time
         );
+        if self.keys_first && manifest.files.is_some() {
+            eprintln!(
+                "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}",
+                self.source.display(),
+                backup.name()
+            );
+        }
         for (missing, lack) in manifest.missing.iter().zip(lacks(manifest)) {
             eprintln!(
                 "WARNING: the backup {lack}. Once the cluster runs, `synod backup restore {} --keyspace {}` \
@@ -284,8 +349,12 @@ impl Restore {
         }
     }
 
-    /// Restores a snapshot or a data directory of an etcd, and returns its path.
-    fn restore_etcd(&self, mut member: FirstMember, policy: RevisionPolicy) -> Restored {
+    /// Restores a snapshot or a data directory of an etcd.
+    fn restore_etcd(
+        &self,
+        mut member: FirstMember,
+        policy: RevisionPolicy,
+    ) -> Result<Restored, Problem> {
         let name = self.source.display().to_string();
         if self.backup.is_some() || self.key_secret_file.is_some() {
             let flag = if self.backup.is_some() { "--backup" } else { "--key-secret-file" };
@@ -299,8 +368,8 @@ impl Restore {
         let accounts = database.accounts().map_err(unreadable)?;
         member.accounts = accounts_of_etcd(accounts, accounts_changes).map_err(unreadable)?;
         let history = etcd_data::history(&mut database, writes).map_err(unreadable)?;
-        let restored = member.restore_history(history, policy);
-        Ok((name, restored))
+        let cluster = member.restore_history(history, policy).map_err(not_restored)?;
+        Ok(Restored { name, cluster, exit_code: None })
     }
 }
 
@@ -325,5 +394,17 @@ fn accounts(backup: &Backup, part: &Part) -> Result<Accounts, Problem> {
     })
 }
 
-/// The name of the source and the outcome, unless the source cannot be read at all.
-type Restored = Result<(String, Result<RestoredCluster, RestoreError>), Problem>;
+fn not_restored(error: RestoreError) -> Problem {
+    match error {
+        RestoreError::Member(_) => Problem::Usage(error.to_string()),
+        error => Problem::Refused(error.to_string()),
+    }
+}
+
+/// A new cluster.
+struct Restored {
+    /// The name of the backup, or the path of an etcd's data.
+    name: String,
+    cluster: RestoredCluster,
+    exit_code: Option<u8>,
+}

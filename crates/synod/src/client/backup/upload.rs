@@ -62,7 +62,7 @@ pub(super) async fn upload(
 }
 
 /// Completes once a member that keeps its connection open no longer answers on it.
-async fn until_silent(channel: UserChannel) {
+pub(super) async fn until_silent(channel: UserChannel) {
     let mut member = MaintenanceClient::new(channel);
     loop {
         sleep(PROBE_INTERVAL).await;

@@ -1,6 +1,7 @@
 //! Backs up a running cluster, or the key space whose port the endpoints are.
 
-use super::{Written, go_on_without, without_origin};
+use super::files::{self, Read};
+use super::{Create, Written, go_on_without, without_origin};
 use crate::client::backup::export::{Export, NotStored, Sender};
 use crate::client::backup::refused;
 use crate::client::connection::Cluster;
@@ -14,15 +15,16 @@ use synod_api::synod::backup::v1::backup_client::BackupClient;
 use synod_api::synod::backup::v1::{self as pb, ExportKeySpaceRequest, ExportRequest};
 use synod_backup::{BackupDirectory, BackupWriter, KeySpace, Origin};
 use synod_client::{Kind, UserChannel};
+use synod_node::ClusterVersion;
 use tonic::{Code, Response, Status};
 
-/// Saves everything that the endpoints serve, or `only` one key space.
+/// Saves everything that the endpoints serve, or only one key space.
 pub(super) async fn save(
     directory: &BackupDirectory,
     global: &Global,
-    only: Option<&str>,
-) -> Result<Written, Problem> {
-    let cluster = Cluster::new(global)?;
+    flags: &Create,
+) -> Result<(Written, Read), Problem> {
+    let (cluster, only) = (Cluster::new(global)?, flags.keyspace.as_deref());
     let (own, sender) = export_port(&cluster, global).await?;
     if let (Some(name), Some(own)) = (only, &own.key_space)
         && own.name != name
@@ -60,9 +62,20 @@ pub(super) async fn save(
             go_on_without(&mut writer, name, error)?;
         }
     }
+    let is_cluster = Origin { cluster: source.id, group }.is_cluster();
+    let mut read = Read::default();
+    // After the keys, so that the backup has the objects that they mention.
+    match (is_cluster && source.version >= ClusterVersion::V3.number(), flags.skip_files) {
+        (true, false) => {
+            read = files::save(&mut writer, (&cluster, source.id), flags.skip_lost_files).await?
+        }
+        (true, true) => writer.leave_out_files(),
+        (false, _) => {}
+    }
     let predecessor = Some(source.predecessor).filter(|id| *id != 0);
     let consensus = Some(source.consensus).filter(|name| !name.is_empty());
-    Ok((writer, synod_backup::Cluster { id: source.id, predecessor, consensus }, source.version))
+    let origin = synod_backup::Cluster { id: source.id, predecessor, consensus };
+    Ok(((writer, origin, source.version), read))
 }
 
 fn client(channel: UserChannel) -> BackupClient<UserChannel> {
@@ -143,14 +156,15 @@ async fn export_own_port(cluster: &Cluster, global: &Global, name: &str) -> Opti
         Global { endpoints: listed.client_urls, user: UserFlags::default(), ..global.clone() };
     let (mut export, sender) = export_port(&Cluster::new(&team).ok()?, global).await.ok()?;
     // The port may lead to something else than the key space, such as the keys of the cluster.
-    let own_id = cluster_id(cluster).await?;
+    let own_id = cluster_id(cluster).await.ok()?;
     let is_other_group = sender.cluster_id != own_id && sender.cluster_id as u32 == own_id as u32;
     export.key_space = Some(KeySpace { name: listed.name, port, quota_bytes: listed.quota_bytes });
     is_other_group.then_some(export)
 }
 
-async fn cluster_id(cluster: &Cluster) -> Option<u64> {
-    Some(status(cluster).await.ok()?.0)
+/// The id that clients of the endpoints see.
+pub(in crate::client::backup) async fn cluster_id(cluster: &Cluster) -> Result<u64, Problem> {
+    Ok(status(cluster).await?.0)
 }
 
 /// The cluster's id and its consensus protocol, if the member names it.

@@ -33,9 +33,18 @@ pub(super) async fn save(
             go_on_without(&mut writer, &key_space.name, error)?;
         }
     }
+    if only.is_none() && may_have_files(&member) {
+        writer.leave_out_files();
+    }
     let consensus = Some(source.consensus.to_string());
     let cluster = Cluster { id: source.cluster, predecessor: source.predecessor, consensus };
     Ok((writer, cluster, source.cluster_version))
+}
+
+/// One member may lack chunks, so its files are not saved.
+fn may_have_files(member: &StoppedMember) -> bool {
+    let is_empty = |state| synod_files::State(state).buckets().is_ok_and(|it| it.is_empty());
+    !member.files().is_ok_and(|state| state.is_none_or(is_empty))
 }
 
 async fn store(writer: &mut BackupWriter, export: Result<Export, String>) -> Result<(), NotStored> {

@@ -1,0 +1,23 @@
+//! The files of a backup: an index with a record for each bucket and object, and chunks with the bytes of the objects.
+//!
+//! The records are opaque here. An object's bytes are identified by its blob, which never changes, so a backup refers to
+//! the chunks in which an earlier one has stored them.
+
+mod earlier;
+mod read;
+mod record;
+mod write;
+
+pub use read::{FileBytes, FilesDamage};
+pub use record::FileRecord;
+pub use write::{FilesWriter, ObjectWriter};
+
+/// Identifies the bytes of an object within its cluster.
+pub type BlobId = [u8; 16];
+
+/// Objects below this size share chunks of about this size, in bytes: each chunk costs a file and a sync. A shared chunk stays
+/// while any of its objects is needed, so it is small.
+const SHARED_CHUNK_BYTES: u64 = 1 << 20;
+
+/// The size of the chunks of a larger object, in bytes. It limits the memory of a backup and of a restore.
+const OWN_CHUNK_BYTES: usize = 8 << 20;

@@ -1,0 +1,70 @@
+//! Finds the bytes that an earlier backup has stored.
+
+use super::BlobId;
+use super::record::{Content, Extent};
+use crate::{Backup, BackupDirectory, ChunkName};
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::Range;
+
+/// The blobs of one backup whose chunks exist. It takes about 50 bytes for each object, and 200 for each chunk.
+#[derive(Debug, Default)]
+pub(super) struct EarlierBlobs {
+    /// Ascending, each with its places in `extents`.
+    blobs: Vec<(BlobId, Range<usize>)>,
+    /// A place in `chunks`, an offset and a length.
+    extents: Vec<(usize, u32, u32)>,
+    chunks: Vec<ChunkName>,
+}
+
+impl EarlierBlobs {
+    /// Reads the newest backup of a cluster's files. A blob that only older ones have was deleted, and never returns.
+    /// What cannot be read counts as absent, so the new backup stores it again.
+    pub(super) fn of(directory: &BackupDirectory, cluster: u64) -> Self {
+        let names = directory.list().unwrap_or_default();
+        let mut backups = names.iter().rev().filter_map(|name| directory.open(name).ok());
+        let newest =
+            backups.find(|it| it.manifest.cluster.id == cluster && it.manifest.files.is_some());
+        newest.as_ref().map(Self::read).unwrap_or_default()
+    }
+
+    fn read(backup: &Backup) -> Self {
+        let (mut found, mut places) = (Self::default(), BTreeMap::new());
+        for record in backup.file_records().flatten() {
+            let Content::Object(blob, extents) = record.content else { continue };
+            let locate = |Extent { chunk, offset, length }| {
+                let place = places.entry(chunk).or_insert_with(|| found.add_chunk(backup, chunk));
+                place.map(|place| (place, offset, length))
+            };
+            if let Some(extents) = extents.into_iter().map(locate).collect::<Option<Vec<_>>>() {
+                let start = found.extents.len();
+                found.extents.extend(extents);
+                found.blobs.push((blob, start..found.extents.len()));
+            }
+        }
+        found.blobs.sort_unstable_by_key(|(blob, _)| *blob);
+        found
+    }
+
+    /// Returns the place of a chunk, if its file has the right length. Its bytes are not read.
+    fn add_chunk(&mut self, backup: &Backup, chunk: ChunkName) -> Option<usize> {
+        let length = fs::metadata(backup.directory.join(chunk.path())).ok()?.len();
+        (length == chunk.length()).then(|| {
+            self.chunks.push(chunk);
+            self.chunks.len() - 1
+        })
+    }
+
+    /// Where the bytes of a blob of this size are.
+    pub(super) fn find(&self, blob: BlobId, size: u64) -> Option<Vec<Extent>> {
+        if size == 0 {
+            return Some(Vec::new());
+        }
+        let at = self.blobs.binary_search_by_key(&blob, |(blob, _)| *blob).ok()?;
+        let extent =
+            |&(place, offset, length): &_| Extent { chunk: self.chunks[place], offset, length };
+        let extents: Vec<Extent> =
+            self.extents[self.blobs[at].1.clone()].iter().map(extent).collect();
+        (extents.iter().map(|it| u64::from(it.length)).sum::<u64>() == size).then_some(extents)
+    }
+}

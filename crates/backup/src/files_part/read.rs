@@ -1,0 +1,130 @@
+//! Reads and checks the files of a backup.
+
+use super::FileRecord;
+use super::record::Extent;
+use crate::read::{damaged, read_chunk, read_records};
+use crate::{Backup, BackupError, ChunkName, Verifier};
+use bytes::Bytes;
+use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
+
+/// The number of shared chunks that a reader keeps, each below 2 MiB. Neighbouring objects are spread over the chunks of as
+/// many backups as have added some of them.
+const CACHED_CHUNKS_MAX: usize = 64;
+
+/// Reads the bytes of objects. It is fastest in the order of their records.
+#[derive(Debug)]
+pub struct FileBytes {
+    directory: PathBuf,
+    /// The most recently used one first.
+    cached: VecDeque<(ChunkName, Bytes)>,
+}
+
+/// What is wrong with the files of a backup.
+#[derive(Debug, Default)]
+pub struct FilesDamage {
+    /// One for each damaged or missing file.
+    pub errors: Vec<BackupError>,
+    chunks: BTreeSet<ChunkName>,
+}
+
+impl FilesDamage {
+    /// Whether bytes of this object are damaged.
+    #[must_use]
+    pub fn affects(&self, record: &FileRecord) -> bool {
+        record.extents().iter().any(|extent| self.chunks.contains(&extent.chunk))
+    }
+}
+
+impl Backup {
+    /// The buckets and objects, in order. A damaged chunk of the index yields one error instead of its records.
+    pub fn file_records(&self) -> impl Iterator<Item = Result<FileRecord, BackupError>> + '_ {
+        self.manifest.files.iter().flat_map(|files| &files.chunks).flat_map(|name| {
+            match self.file_records_in(name) {
+                Ok(records) => records.into_iter().map(Ok).collect(),
+                Err(error) => vec![Err(error)],
+            }
+        })
+    }
+
+    /// A reader of the bytes of its objects.
+    #[must_use]
+    pub fn file_bytes(&self) -> FileBytes {
+        FileBytes { directory: self.directory.clone(), cached: VecDeque::new() }
+    }
+
+    /// The chunks that the records in a chunk of the index refer to.
+    pub(crate) fn data_chunks(&self, index: &ChunkName) -> Result<Vec<ChunkName>, BackupError> {
+        let records = self.file_records_in(index)?;
+        Ok(records.iter().flat_map(FileRecord::extents).map(|extent| extent.chunk).collect())
+    }
+
+    fn file_records_in(&self, name: &ChunkName) -> Result<Vec<FileRecord>, BackupError> {
+        let records = read_records(&self.directory, name)?.into_iter().map(FileRecord::decode);
+        let records = records.collect::<Result<_, _>>();
+        records.map_err(|error| damaged(&self.directory, name, error.to_string()))
+    }
+}
+
+impl FileBytes {
+    /// The bytes of an object, in pieces of at most 8 MiB. Each chunk is checked before any of its bytes are returned.
+    pub fn of<'a>(
+        &'a mut self,
+        record: &'a FileRecord,
+    ) -> impl Iterator<Item = Result<Bytes, BackupError>> + 'a {
+        record.extents().iter().map(|extent| self.read(extent))
+    }
+
+    fn read(&mut self, extent: &Extent) -> Result<Bytes, BackupError> {
+        let at = self.cached.iter().position(|(name, _)| *name == extent.chunk);
+        let content = match at.and_then(|at| self.cached.remove(at)) {
+            Some((_, content)) => content,
+            None => read_chunk(&self.directory, &extent.chunk)?.into(),
+        };
+        let (offset, length) = (extent.offset as usize, extent.length as usize);
+        if length < content.len() {
+            self.cached.push_front((extent.chunk, content.clone()));
+            self.cached.truncate(CACHED_CHUNKS_MAX);
+        }
+        Ok(content.slice(offset..offset + length))
+    }
+}
+
+impl Verifier {
+    /// Reads the whole index of files, and every byte of the objects whose keys are wanted.
+    pub fn verify_files(
+        &mut self,
+        backup: &Backup,
+        is_wanted: impl Fn(&[u8]) -> bool,
+    ) -> FilesDamage {
+        let (mut damage, mut records) = (FilesDamage::default(), 0);
+        for record in backup.file_records() {
+            records += 1;
+            match record {
+                Ok(record) if is_wanted(&record.key) => self.check(backup, &record, &mut damage),
+                Ok(_) => {}
+                Err(error) => damage.errors.push(error),
+            }
+        }
+        let expected = backup.manifest.files.as_ref().map_or(0, |files| files.records());
+        if damage.errors.is_empty() {
+            damage.errors.extend(backup.check_count(expected, records));
+        }
+        damage
+    }
+
+    fn check(&mut self, backup: &Backup, record: &FileRecord, damage: &mut FilesDamage) {
+        for Extent { chunk, .. } in record.extents() {
+            if self.intact_data.contains(chunk) || damage.chunks.contains(chunk) {
+                continue;
+            }
+            match read_chunk(&backup.directory, chunk) {
+                Ok(_) => self.intact_data.insert(*chunk),
+                Err(error) => {
+                    damage.errors.push(error);
+                    damage.chunks.insert(*chunk)
+                }
+            };
+        }
+    }
+}

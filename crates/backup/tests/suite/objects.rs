@@ -1,0 +1,153 @@
+//! The files of backups: what backups share, damage, and removal.
+
+use super::{SOURCE, files};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::fs;
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use synod_backup::{Backup, BackupDirectory, BackupError, Cluster, Format, Verifier};
+
+/// Objects by the byte that their key and their blob consist of.
+type Objects = BTreeMap<u8, Vec<u8>>;
+
+fn objects(sizes: &[(u8, usize)]) -> Objects {
+    let content = |id: u8, size| (0..size).map(|at: usize| (at % 251) as u8 ^ id).collect();
+    sizes.iter().map(|&(id, size)| (id, content(id, size))).collect()
+}
+
+/// Returns the backup, and the objects whose bytes it has asked for. `None` leaves the files out.
+fn write(root: &Path, cluster: u64, objects: Option<&Objects>) -> (Backup, Vec<u8>) {
+    let directory = BackupDirectory::at(root);
+    let (revision, mut asked) = (directory.list().unwrap().len() as u64, Vec::new());
+    let mut writer = directory.begin().unwrap();
+    writer.part().finish(SOURCE, None, &[]).unwrap();
+    if let Some(objects) = objects {
+        let mut files = writer.files(cluster);
+        files.add_bucket(("b".into(), "bucket".into())).unwrap();
+        for (&id, content) in objects {
+            let (record, size) = ((vec![b'o', id].into(), "object".into()), content.len() as u64);
+            if files.knows([id; 16], size) {
+                files.add_known(record, [id; 16], size).unwrap();
+                continue;
+            }
+            asked.push(id);
+            let mut object = files.object();
+            content.chunks(700_000).for_each(|piece| object.write(piece).unwrap());
+            object.finish(record, [id; 16]).unwrap();
+        }
+        files.finish(revision).unwrap();
+    } else {
+        writer.leave_out_files();
+    }
+    (writer.finish(Cluster { id: cluster, ..Cluster::default() }, Format::Parts).unwrap().0, asked)
+}
+
+fn read(backup: &Backup) -> Objects {
+    let (mut bytes, records) = (backup.file_bytes(), backup.file_records().skip(1));
+    let object = |record: synod_backup::FileRecord| {
+        (record.key[1], bytes.of(&record).collect::<Result<Vec<Bytes>, _>>().unwrap().concat())
+    };
+    records.map(Result::unwrap).map(object).collect()
+}
+
+fn damaged(backup: &Backup) -> Vec<PathBuf> {
+    let path = |error| match error {
+        BackupError::Damaged { path, .. } => path,
+        other => panic!("{other}"),
+    };
+    Verifier::default().verify(backup).into_iter().map(path).collect()
+}
+
+fn flip(path: &Path) {
+    let mut content = fs::read(path).unwrap();
+    *content.last_mut().unwrap() ^= 1;
+    fs::write(path, content).unwrap();
+}
+
+fn keep_one(root: &Path) -> Vec<String> {
+    BackupDirectory::at(root).remove_old(NonZero::<usize>::MIN).unwrap();
+    BackupDirectory::at(root).list().unwrap()
+}
+
+#[test]
+fn a_backup_asks_only_for_new_blobs_and_outlives_the_one_that_stored_the_others() {
+    let root = tempfile::tempdir().unwrap();
+    let root = root.path();
+    let mut now =
+        objects(&[(1, 0), (2, 10), (3, 9 << 20), (4, 900_000), (5, 900_000), (6, 1 << 20), (8, 1)]);
+    let (first, asked) = write(root, 1, Some(&now));
+    assert_eq!((read(&first) == now, asked), (true, vec![2, 3, 4, 5, 6, 8]));
+    now.retain(|id, _| ![2, 6].contains(id));
+    now.extend(objects(&[(7, 30)]));
+    write(root, 1, None);
+    let (second, asked) = write(root, 1, Some(&now));
+    assert_eq!(asked, [7]);
+    let before = files(&root.join("file-data")).len();
+    assert_eq!(keep_one(root), [second.name()]);
+    assert_eq!(
+        files(&root.join("file-data")).len(),
+        before - 1,
+        "only object 6 had a chunk of its own"
+    );
+    assert!(read(&second) == now && damaged(&second).is_empty());
+    assert_eq!(write(root, 2, Some(&now)).1, [3, 4, 5, 7, 8], "blobs of another cluster");
+}
+
+#[test]
+fn every_damaged_file_is_named_and_stored_again_once_it_is_deleted() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, now) = (root.path(), objects(&[(1, 10), (2, 20), (3, 1 << 20)]));
+    let (backup, _) = write(root, 1, Some(&now));
+    let paths = [files(&root.join("file-data")), files(&root.join("file-index"))].concat();
+    assert_eq!(paths.len(), 3);
+    for path in paths {
+        flip(&path);
+        assert_eq!(damaged(&backup), std::slice::from_ref(&path));
+        fs::remove_file(&path).unwrap();
+        assert!(!write(root, 1, Some(&now)).1.is_empty());
+        assert!(damaged(&backup).is_empty());
+    }
+}
+
+#[test]
+fn the_last_intact_files_stay_and_so_do_the_bytes_of_a_damaged_index() {
+    let root = tempfile::tempdir().unwrap();
+    let root = root.path();
+    let (intact, _) = write(root, 1, Some(&objects(&[(1, 10)])));
+    let (without, _) = write(root, 1, None);
+    assert_eq!(keep_one(root), [intact.name(), without.name()]);
+    let (newest, _) = write(root, 1, Some(&objects(&[(2, 10)])));
+    let index = root.join(newest.manifest().files.as_ref().unwrap().chunks[0].path());
+    flip(&index);
+    assert_eq!(keep_one(root), [intact.name(), newest.name()]);
+    flip(&index);
+    assert!(damaged(&intact).is_empty() && damaged(&newest).is_empty());
+}
+
+#[test]
+fn a_backup_that_cannot_write_leaves_the_earlier_ones_whole() {
+    let root = tempfile::tempdir().unwrap();
+    let (root, directory) = (root.path(), BackupDirectory::at(root.path()));
+    let (first, _) = write(root, 1, Some(&objects(&[(1, 10)])));
+    let mut writer = directory.begin().unwrap();
+    let mut files = writer.files(1);
+    files.add_bucket(("b".into(), "bucket".into())).unwrap();
+    fs::rename(root.join("file-data"), root.join("away")).unwrap();
+    assert!(matches!(files.object().write(&vec![0; 8 << 20]), Err(BackupError::Io { .. })));
+    fs::rename(root.join("away"), root.join("file-data")).unwrap();
+    assert_eq!(directory.list().unwrap(), [first.name()]);
+    assert!(damaged(&first).is_empty());
+}
+
+/// `tests/golden_with_files/` was written by `synod backup create`. The tests of the binary restore it.
+#[test]
+fn the_first_backup_with_files_is_read() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_files");
+    let backup = BackupDirectory::at(golden).newest_with_files().unwrap();
+    assert!(damaged(&backup).is_empty());
+    let record =
+        backup.file_records().map(Result::unwrap).find(|it| it.key == "ophotos\0note.txt").unwrap();
+    let bytes = backup.file_bytes().of(&record).collect::<Result<Vec<_>, _>>().unwrap();
+    assert_eq!(bytes, ["a small note\n"]);
+}
