@@ -34,6 +34,7 @@
 //! byte flipped), `limits.rs` (full disks, file descriptors), `format.rs` (a golden segment), and
 //! `store.rs` and `directory.rs` (the interface, on simulated and real disks).
 
+mod buffer;
 mod chunk;
 mod directory;
 mod error;
@@ -46,6 +47,7 @@ mod segment;
 mod segments;
 mod store;
 
+pub use buffer::Buffer;
 pub use chunk::{
     BLOCK_BYTES, Blocks, CHUNK_BYTES_MAX, Chunk, ChunkName, IndexEntry, NAME_BYTES, Usage,
 };

@@ -1,5 +1,6 @@
 //! Reads chunks while the writer works.
 
+use crate::Buffer;
 use crate::error::lacks_descriptors;
 use crate::index::Index;
 use crate::record::{Record, RecordHeader};
@@ -82,12 +83,16 @@ impl ChunkReader {
         let start = blocks.start * BLOCK_BYTES;
         let length = (record.entry.length as usize).min(blocks.end * BLOCK_BYTES) - start;
         let file = self.segments.open(record.segment.number)?;
+        let read = |offset, length| {
+            let mut buffer = Buffer::with_capacity(length);
+            file.read_into(offset, length, &mut buffer).map(|()| buffer.into_bytes())
+        };
         let (header, data) = if start == 0 {
-            let mut bytes = file.read_at(record.offset, record.header_bytes() + length)?;
+            let mut bytes = read(record.offset, record.header_bytes() + length)?;
             (bytes.split_to(record.header_bytes()), bytes)
         } else {
             let header = file.read_at(record.offset, record.header_bytes())?;
-            (header, file.read_at(record.payload_offset() + start as u64, length)?)
+            (header, read(record.payload_offset() + start as u64, length)?)
         };
         let header = RecordHeader::decode(&header, record.segment, record.offset)
             .filter(|header| header.record == *record)

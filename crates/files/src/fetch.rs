@@ -6,9 +6,8 @@ use crate::memory::READ_BYTES_MAX;
 use crate::shared::Shared;
 use crate::status::Condition;
 use crate::stores::{self, Request, Response};
-use bytes::BytesMut;
 use std::sync::Arc;
-use synod_chunks::{BLOCK_BYTES, Blocks, Chunk, IndexEntry};
+use synod_chunks::{BLOCK_BYTES, Blocks, Buffer, Chunk, IndexEntry};
 use synod_consensus::StoreId;
 use synod_objects::Placement;
 use tokio::time::timeout;
@@ -65,7 +64,7 @@ pub(crate) async fn read_blocks(
 
 /// Reads a whole chunk, with the checksums of its writer. Its blocks may come from several damaged copies.
 pub(crate) async fn read_chunk(shared: &Arc<Shared>, chunk: IndexEntry) -> Result<Chunk, Error> {
-    let (mut data, mut checksums) = (BytesMut::with_capacity(chunk.length as usize), Vec::new());
+    let (mut data, mut checksums) = (Buffer::with_capacity(chunk.length as usize), Vec::new());
     while data.len() < chunk.length as usize {
         let blocks = read_blocks(
             shared,
@@ -80,7 +79,7 @@ pub(crate) async fn read_chunk(shared: &Arc<Shared>, chunk: IndexEntry) -> Resul
     Ok(Chunk {
         name: chunk.name,
         slot: chunk.slot,
-        blocks: Blocks { data: data.freeze(), checksums },
+        blocks: Blocks { data: data.into_bytes(), checksums },
     })
 }
 

@@ -11,11 +11,11 @@ use crate::send::{ChunkSender, check_space, choose_slot};
 use crate::shared::{blocking, new_blob, time_ms};
 use crate::writers::LeasedKey;
 use crate::{Error, Files};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::Need;
 use synod_backend::Access;
-use synod_chunks::Blocks;
+use synod_chunks::{Blocks, Buffer};
 use synod_objects::{
     Algorithm, Blob, Content, Digests, Hasher, Name, Object, Piece, PieceId, PutOptions, Refusal,
 };
@@ -39,7 +39,7 @@ pub struct Put<T> {
     target: T,
     /// The bytes that the client has yet to send.
     rest: u64,
-    buffer: BytesMut,
+    buffer: Buffer,
     /// `None` while a chunk is being hashed.
     hasher: Option<Hasher>,
     /// `None` for bytes that are stored with the metadata.
@@ -126,7 +126,7 @@ impl<T> Put<T> {
             Some((ChunkSender::begin(shared, common.id, slot, chunk_bytes).await?, buffer))
         };
         let hasher = Some(Hasher::new(body.algorithms));
-        Ok(Self { common, target, rest: body.size, buffer: BytesMut::new(), hasher, sender })
+        Ok(Self { common, target, rest: body.size, buffer: Buffer::default(), hasher, sender })
     }
 
     /// Takes the next bytes. Waits while the stores are behind, and fails once the caller's right is withdrawn.
@@ -138,8 +138,9 @@ impl<T> Put<T> {
             self.sender.as_ref().map_or(usize::MAX, |(sender, _)| sender.chunk_bytes());
         while !bytes.is_empty() {
             if self.buffer.is_empty() {
-                self.buffer
-                    .reserve(usize::try_from(self.rest).unwrap_or(usize::MAX).min(chunk_bytes));
+                self.buffer = Buffer::with_capacity(
+                    usize::try_from(self.rest).unwrap_or(usize::MAX).min(chunk_bytes),
+                );
             }
             let (taken, others) = bytes.split_at(bytes.len().min(chunk_bytes - self.buffer.len()));
             self.buffer.extend_from_slice(taken);
@@ -167,7 +168,7 @@ impl<T> Put<T> {
             return Ok(Written {
                 common,
                 target,
-                content: Content::Inline(buffer.freeze(), digests),
+                content: Content::Inline(buffer.into_bytes(), digests),
                 _writer: None,
             });
         };
@@ -180,7 +181,7 @@ impl<T> Put<T> {
         files.request(access, needs)?.require_rights().await?;
         let (hasher, data) = (
             self.hasher.take().ok_or_else(interrupted)?,
-            std::mem::take(&mut self.buffer).freeze(),
+            std::mem::take(&mut self.buffer).into_bytes(),
         );
         let (hasher, blocks) = if data.len() <= HASHED_IN_PLACE_BYTES_MAX {
             hashed(hasher, data)

@@ -52,6 +52,11 @@ pub trait Disk: Send + Sync + std::fmt::Debug {
 pub trait DiskFile: Send + Sync + std::fmt::Debug {
     /// Reads exactly `length` bytes from `offset`. Fails with `UnexpectedEof` if there are fewer.
     fn read_at(&self, offset: u64, length: usize) -> io::Result<Bytes>;
+    /// The same into an empty buffer. It may read further, as far as the buffer has room, before it truncates it.
+    fn read_into(&self, offset: u64, length: usize, buffer: &mut Vec<u8>) -> io::Result<()> {
+        buffer.extend_from_slice(&self.read_at(offset, length)?);
+        Ok(())
+    }
     /// Writes all of `bytes` at `offset`, extending the file with zeros if needed. Durable only
     /// after [`DiskFile::sync_data`].
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;

@@ -1,8 +1,8 @@
 //! The frames of a stream between a gateway and a store. `docs/format/peer.md` has the bytes.
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use std::io;
-use synod_chunks::CHUNK_BYTES_MAX;
+use synod_chunks::{Buffer, CHUNK_BYTES_MAX};
 use synod_codec::{Reader, Writer, checksum, extend_checksum};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -63,13 +63,13 @@ impl Begun {
 
 /// Reads into memory that is not zeroed first.
 async fn read(stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Bytes> {
-    let (mut bytes, mut stream) = (BytesMut::with_capacity(length), stream.take(length as u64));
+    let (mut bytes, mut stream) = (Buffer::with_capacity(length), stream.take(length as u64));
     while bytes.len() < length {
-        if stream.read_buf(&mut bytes).await? == 0 {
+        if stream.read_buf(&mut *bytes).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
-    Ok(bytes.freeze())
+    Ok(bytes.into_bytes())
 }
 
 pub(super) fn invalid<E: Into<Box<dyn std::error::Error + Send + Sync>>>(error: E) -> io::Error {

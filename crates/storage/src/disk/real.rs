@@ -131,14 +131,20 @@ impl DiskFile for RealFile {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let mut buffer = Vec::with_capacity(length);
+        self.read_into(offset, length, &mut buffer)?;
+        Ok(Bytes::from(buffer))
+    }
+
+    fn read_into(&self, offset: u64, length: usize, buffer: &mut Vec<u8>) -> io::Result<()> {
+        buffer.reserve(length);
         while buffer.len() < length {
             let position = offset + buffer.len() as u64;
-            if retry_on_intr(|| pread(&self.file, spare_capacity(&mut buffer), position))? == 0 {
+            if retry_on_intr(|| pread(&self.file, spare_capacity(buffer), position))? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
         buffer.truncate(length);
-        Ok(Bytes::from(buffer))
+        Ok(())
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
