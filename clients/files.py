@@ -12,6 +12,7 @@ import shutil
 import signal
 import tempfile
 import time
+import traceback
 from collections.abc import Callable
 
 from files_backup import backups, backups_fail
@@ -70,6 +71,9 @@ def passes(name: str, consensus: str, arguments: argparse.Namespace) -> bool:
                                 arguments.client))
         except (Failed, SystemExit) as failure:
             print(f"  FAILED: {failure}", flush=True)
+            return False
+        except Exception:
+            print(f"  FAILED: {traceback.format_exc()}", flush=True)
             return False
     print(f"  passed in {time.monotonic() - began:.0f} s", flush=True)
     return True

@@ -143,7 +143,7 @@ class FilesCluster(SecureCluster):
     def await_no_chunks(self) -> None:
         def is_empty() -> None:
             status = self.report("status")
-            expect(status["pieces"] == 0 and all(it.get("chunks") == 0 for it in status["members"]),
+            expect(status["deleted"] == 0 and all(it.get("chunks") == 0 for it in status["members"]),
                    f"deleted files are not freed: {status}")
 
         eventually(is_empty, TIMEOUT_SECONDS)

@@ -9,7 +9,7 @@ from cluster import TIMEOUT_SECONDS
 from files_cluster import BUCKET, FREE_SOON, FilesCluster, Run, in_parallel
 from files_disk import copies, mark_of
 from files_http import KIB, MIB, PART_BYTES_MIN, Content
-from files_load import DirectWriter, ToolWriter, Writer, await_progress, writing
+from files_load import DirectWriter, ToolWriter, Writer, await_progress, pausing, writing
 from files_tools import tool
 from secure_cluster import eventually, expect
 
@@ -77,11 +77,16 @@ class Changes:
         eventually(lambda: expect(not self.cluster.read("cluster", "plan")["has_begun"], "slots still move"),
                    2 * TIMEOUT_SECONDS)
 
+    def check(self) -> None:
+        """Stores never settle while files change, so the writers pause."""
+        with pausing(self.writers):
+            self.cluster.expect_clean()
+
     def grow(self) -> None:
         name = next(self.names)
         self.cluster.add(name)
         self.while_killing(self.move_slots)
-        self.cluster.await_copies()
+        self.check()
         expect(self.cluster.stores()[name]["chunks"] > 0, f"{name} has got no chunks")
         self.run.say(f"{name} is added")
 
@@ -128,8 +133,9 @@ def members(run: Run) -> None:
                 changes.grow()
                 changes.shrink(drains=True)
                 changes.shrink(drains=False)
-                cluster.await_copies()
+                changes.check()
                 changes.replace()
+                changes.check()
         check_end(run, cluster, writers)
 
 

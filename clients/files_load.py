@@ -83,6 +83,8 @@ class Writer(threading.Thread, abc.ABC):
         self.chance, self.ledger = random.Random(seed), Ledger()
         self.outcomes: collections.Counter[Outcome] = collections.Counter()
         self.steps, self.is_stopping = 0, False
+        self.may_go_on = threading.Event()
+        self.may_go_on.set()
         self.failure: BaseException | None = None
         cluster.gateways()[0].request("PUT", bucket).expect(200, "creating a bucket")
 
@@ -99,6 +101,7 @@ class Writer(threading.Thread, abc.ABC):
     def run(self) -> None:
         try:
             while not self.is_stopping:
+                self.may_go_on.wait()
                 self.steps += 1
                 self.step()
         except BaseException as failure:
@@ -226,6 +229,18 @@ def await_progress(writers: Sequence[Writer], changes: int = 1) -> None:
             writer.cluster.expect_alive()
             expect(time.monotonic() < deadline, f"writes no longer succeed; {writer.summary()}")
             time.sleep(0.05)
+
+
+@contextlib.contextmanager
+def pausing(writers: Sequence[Writer]) -> Iterator[None]:
+    """The writers begin no further step meanwhile."""
+    for writer in writers:
+        writer.may_go_on.clear()
+    try:
+        yield
+    finally:
+        for writer in writers:
+            writer.may_go_on.set()
 
 
 @contextlib.contextmanager

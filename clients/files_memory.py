@@ -14,14 +14,14 @@ RESIDENT_BYTES_MAX = 300 * MIB
 TRANSFERS = 100
 
 
-def check_peaks(run: Run, cluster: FilesCluster, what: str) -> None:
+def report_peak(run: Run, cluster: FilesCluster, what: str) -> int:
     statuses = (pathlib.Path(f"/proc/{cluster.processes[it].pid}/status").read_text() for it in cluster.members)
     peaks = [int(re.findall(r"VmHWM:\s*(\d+) kB", status)[0]) << 10 for status in statuses]
     run.say(f"{what}: the nodes' peaks are {', '.join(str(peak // MIB) for peak in peaks)} MiB")
-    expect(max(peaks) <= RESIDENT_BYTES_MAX, f"a node needs more than {RESIDENT_BYTES_MAX // MIB} MiB")
+    return max(peaks)
 
 
-def pass_through(run: Run, cluster: FilesCluster) -> None:
+def pass_through(run: Run, cluster: FilesCluster) -> int:
     """Each file is freed before the next one, so the disk needs room for three copies of one."""
     gateway, name, size, count = cluster.gateway("n1"), f"{BUCKET}/large", run.scaled(GIB), 6
     for number in range(count):
@@ -30,10 +30,10 @@ def pass_through(run: Run, cluster: FilesCluster) -> None:
         gateway.expect_content(name, content)
         gateway.delete(name)
         cluster.await_no_chunks()
-    check_peaks(run, cluster, f"{count * size // MIB} MiB in and out")
+    return report_peak(run, cluster, f"{count * size // MIB} MiB in and out")
 
 
-def all_at_once(run: Run, cluster: FilesCluster) -> None:
+def all_at_once(run: Run, cluster: FilesCluster) -> int:
     """No transfer ends before all have begun."""
     gateway, begun = cluster.gateway("n1"), threading.Barrier(2 * TRANSFERS, timeout=TIMEOUT_SECONDS)
     source, upload_bytes = Content("source", run.scaled(32 * MIB, least=MIB)), run.scaled(10 * MIB, least=MIB)
@@ -58,11 +58,11 @@ def all_at_once(run: Run, cluster: FilesCluster) -> None:
     in_parallel(lambda number: download() if number % 2 else upload(number), range(2 * TRANSFERS), 2 * TRANSFERS)
     for number in range(0, 2 * TRANSFERS, 2):
         cluster.gateway("n2").expect_content(f"{BUCKET}/{number}", Content(str(number), upload_bytes))
-    check_peaks(run, cluster, f"{TRANSFERS} uploads and {TRANSFERS} downloads at once")
+    return report_peak(run, cluster, f"{TRANSFERS} uploads and {TRANSFERS} downloads at once")
 
 
 def memory(run: Run) -> None:
     """A node needs at most 300 MiB while 6 GiB pass through it, and for 100 uploads and 100 downloads at once."""
     with run.cluster(FREE_SOON) as cluster:
-        pass_through(run, cluster)
-        all_at_once(run, cluster)
+        peak = max(pass_through(run, cluster), all_at_once(run, cluster))
+    expect(peak <= RESIDENT_BYTES_MAX, f"a node needs more than {RESIDENT_BYTES_MAX // MIB} MiB")

@@ -214,4 +214,5 @@ def completions(run: Run) -> None:
         gateway = cluster.gateway("n1")
         in_parallel(lambda key: gateway.delete(f"{BUCKET}/{key}"), gateway.names(BUCKET), 4)
         cluster.await_no_chunks()
+        cluster.expect_clean()
         run.say(f"{len(chosen)} orders, and no chunk is left")
