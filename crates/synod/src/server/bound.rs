@@ -1,13 +1,13 @@
 //! Binds the URLs of a flag.
 
 use super::listen::listen;
-use super::port_tls::PortTls;
 use super::serve::Failed;
 use super::url::{HostPort, Scheme};
 use crate::exit::Exit;
 use std::io;
 use std::net::TcpListener;
 use synod_port::{ClientPort, DescriptorLimit};
+use synod_tls::ServerTls;
 
 /// Listening sockets, and their URLs with the ports that were bound.
 pub(super) struct Bound {
@@ -34,12 +34,13 @@ impl Bound {
     /// The sockets as ports for clients, with TLS where the URL asks for it.
     pub(super) fn into_ports(
         self,
-        tls: &PortTls,
+        tls: Option<&ServerTls>,
         descriptors: DescriptorLimit,
     ) -> Result<Vec<ClientPort>, Failed> {
         let port = |(listener, scheme)| {
             let listener = to_tokio(listener).map_err(Failed::cannot_start)?;
-            Ok(ClientPort::new(listener, tls.of_clients(scheme)).with_descriptors(descriptors))
+            Ok(ClientPort::new(listener, tls.filter(|_| scheme == Scheme::Https).cloned())
+                .with_descriptors(descriptors))
         };
         self.listeners.into_iter().map(port).collect()
     }

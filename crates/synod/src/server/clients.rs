@@ -35,6 +35,8 @@ pub(super) struct ClientPorts {
     /// The protocols with ports of their own.
     pub(super) protocols: Vec<Opened>,
     pub(super) tls: Option<ServerTls>,
+    /// The same for ports that ask for no client certificate.
+    pub(super) anonymous_tls: Option<ServerTls>,
     pub(super) descriptors: DescriptorLimit,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     pub(super) root_password: Option<RootPassword>,
@@ -64,6 +66,9 @@ pub(super) async fn serve_clients(
     let mut tasks = JoinSet::new();
     if let Some(tls) = ports.tls.clone() {
         tasks.spawn(tls.watch_files("clients"));
+    }
+    if let Some(tls) = ports.anonymous_tls {
+        tasks.spawn(tls.watch_files("clients without certificates"));
     }
     let audit = access_control.audit().clone();
     let key_spaces = KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors);

@@ -200,14 +200,14 @@ fn served(
     tls: &TlsPlan,
 ) -> Result<Vec<Offer<HostPort>>, String> {
     let mut served = Vec::new();
-    for Offer { flag, urls, protocol } in offers {
+    for Offer { flag, urls, protocol, waives_certificates } in offers {
         let urls = parse_all_if_any(flag, &urls)?;
         if !insecure {
             check_loopback(flag, &urls)?;
         }
         check_certificate(flag, &urls, tls)?;
         if !urls.is_empty() {
-            served.push(Offer { flag, urls, protocol });
+            served.push(Offer { flag, urls, protocol, waives_certificates });
         }
     }
     Ok(served)

@@ -2,15 +2,17 @@
 
 use super::plan::Plan;
 use super::serve::Failed;
-use super::url::{HostPort, Scheme};
+use super::url::HostPort;
 use crate::exit::Exit;
 use synod_node::PeerTls;
-use synod_tls::{FileRole, Identity, PeerFiles, ServerTls, TlsError};
+use synod_tls::{FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};
 use tracing::warn;
 
 /// The TLS configuration of each port that has one.
 pub(super) struct PortTls {
     pub(super) client: Option<ServerTls>,
+    /// The same without client certificates, if a protocol waives them.
+    pub(super) anonymous: Option<ServerTls>,
     pub(super) peer: Option<PeerTls>,
 }
 
@@ -18,17 +20,21 @@ impl PortTls {
     /// Reads the files and generates self-signed certificates if the flags ask for them.
     pub(super) fn load(plan: &Plan) -> Result<Self, Failed> {
         let client = plan.tls.client.clone().map(ServerTls::for_clients).transpose();
+        let waived = plan
+            .tls
+            .client
+            .clone()
+            .filter(|_| plan.protocols.iter().any(|it| it.waives_certificates));
+        let anonymous = waived
+            .map(|files| ServerTls::for_clients(ServerFiles { client_authorities: None, ..files }))
+            .transpose();
         let peer = plan.tls.peer.clone().map(PeerTls::load).transpose();
         warn_of_open_ports(plan);
         Ok(Self {
             client: client.map_err(|error| failed("", &error))?,
+            anonymous: anonymous.map_err(|error| failed("", &error))?,
             peer: peer.map_err(|error| failed(peer_prefix(plan, &error), &error))?,
         })
-    }
-
-    /// Returns the configuration of a client listener: none for `http` URLs.
-    pub(super) fn of_clients(&self, scheme: Scheme) -> Option<ServerTls> {
-        self.client.clone().filter(|_| scheme == Scheme::Https)
     }
 }
 
@@ -56,7 +62,7 @@ fn failed(prefix: &str, error: &TlsError) -> Failed {
 /// Warns of ports beyond loopback that are encrypted but do not check certificates.
 fn warn_of_open_ports(plan: &Plan) {
     let is_open = |addresses: &[HostPort]| addresses.iter().any(|address| !address.is_loopback());
-    let accepts_anyone = |files: &synod_tls::ServerFiles| files.client_authorities.is_none();
+    let accepts_anyone = |files: &ServerFiles| files.client_authorities.is_none();
     if plan.tls.client.as_ref().is_some_and(accepts_anyone) && is_open(&plan.listen_client) {
         warn!(
             "clients need no certificate: anyone who can connect to the client port can read and \

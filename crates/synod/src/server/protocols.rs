@@ -24,6 +24,11 @@ pub(crate) struct ProtocolFlags {
     /// URLs to serve files on, with S3's API
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_s3_urls: Vec<String>,
+
+    /// Ask clients of S3 for no certificate, despite --trusted-ca-file: its tools and browsers have
+    /// none. Enable authentication first, or anyone who can connect can read and write all files
+    #[arg(long)]
+    s3_without_client_certs: bool,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -41,11 +46,13 @@ pub(super) struct Offer<Url = String> {
     pub(super) flag: &'static str,
     pub(super) urls: Vec<Url>,
     pub(super) protocol: Arc<dyn Protocol>,
+    /// Whether its clients need no certificate, whatever those of the client port need.
+    pub(super) waives_certificates: bool,
 }
 
 impl Offer {
     fn new(flag: &'static str, urls: &[String], protocol: impl Protocol + 'static) -> Self {
-        Self { flag, urls: urls.to_vec(), protocol: Arc::new(protocol) }
+        Self { flag, urls: urls.to_vec(), protocol: Arc::new(protocol), waives_certificates: false }
     }
 }
 
@@ -58,7 +65,10 @@ impl ProtocolFlags {
         let zookeeper = self.zookeeper.protocol(node)?;
         Ok(vec![
             Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),
-            Offer::new("listen-s3-urls", &self.listen_s3_urls, synod_s3::S3),
+            Offer {
+                waives_certificates: self.s3_without_client_certs,
+                ..Offer::new("listen-s3-urls", &self.listen_s3_urls, synod_s3::S3)
+            },
         ])
     }
 }

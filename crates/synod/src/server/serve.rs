@@ -115,19 +115,21 @@ fn open_ports(
     let (tls, descriptors) = (PortTls::load(plan)?, files.of_clients());
     let mut protocols = Vec::new();
     for (planned, bound) in plan.protocols.iter().zip(bound) {
-        protocols.push(planned.protocol.open(bound.into_ports(&tls, descriptors)?));
+        let tls = if planned.waives_certificates { &tls.anonymous } else { &tls.client };
+        protocols.push(planned.protocol.open(bound.into_ports(tls.as_ref(), descriptors)?));
     }
     let mut config = node_config(plan, &client.urls, &peer.urls)?;
     config.peer_tls = tls.peer.clone();
     config.engine_open_files = files.of_engine();
     let client_urls = client.urls.clone();
-    let mut api = client.into_ports(&tls, descriptors)?;
-    api.extend(http.into_ports(&tls, descriptors)?);
+    let mut api = client.into_ports(tls.client.as_ref(), descriptors)?;
+    api.extend(http.into_ports(tls.client.as_ref(), descriptors)?);
     let ports = ClientPorts {
         api,
-        metrics: metrics.into_ports(&tls, descriptors.for_monitoring())?,
+        metrics: metrics.into_ports(tls.client.as_ref(), descriptors.for_monitoring())?,
         protocols,
         tls: tls.client,
+        anonymous_tls: tls.anonymous,
         descriptors,
         root_password,
         client_urls,

@@ -205,3 +205,52 @@ async fn a_new_protocol_has_tls_limits_rights_audit_and_metrics() {
     let ((), mut root) = timeout(TIMEOUT, both).await.unwrap();
     assert!(root.ask("colour").await.is_err(), "the protocol stops with its node");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_port_of_s3_waives_certificates_and_only_if_told() {
+    for is_waived in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, [client, peer, s3]) = (directory.path(), [(); 3].map(|()| address::free()));
+        let (ca, hosts) = (Authority::new(path, "ca"), [client, s3].map(|it| it.ip().to_string()));
+        let pair = ca.issue_for(path, "node", &[&hosts[0], &hosts[1]], |_| {});
+        let flags = [
+            "start".to_owned(),
+            format!("--data-dir={}", path.join("data").display()),
+            format!("--listen-client-urls=https://{client}"),
+            format!("--listen-peer-urls=http://{peer}"),
+            format!("--listen-s3-urls=https://{s3}"),
+            format!("--cert-file={}", pair.certificate.display()),
+            format!("--key-file={}", pair.key.display()),
+            format!("--trusted-ca-file={}", ca.file.display()),
+        ];
+        let waiver = is_waived.then(|| "--s3-without-client-certs".to_owned());
+        let plan =
+            Plan::of_flags(Start::parse_from(flags.into_iter().chain(waiver)).flags).unwrap();
+        let (stop, stopped) = oneshot::channel::<()>();
+        let requests = StopRequests::listen(false).unwrap().or(stopped);
+        let node = serve_until(plan, OpenFiles::of_limit(1 << 20).unwrap(), requests);
+        let responds = async |address: SocketAddr| {
+            let files = ClientFiles {
+                trust: Trust::Authorities(ca.file.clone()),
+                identity: None,
+                self_signed: None,
+            };
+            let (tls, socket) = (
+                ClientTls::for_clients(files).unwrap().without_http2(),
+                Client::socket(address).await,
+            );
+            let Ok(stream) = tls.connect(&address.to_string(), socket).await else { return false };
+            let response = Client(BufStream::new(stream)).ask("GET / HTTP/1.0\r\n\r").await;
+            response.is_ok_and(|line| line.starts_with("HTTP/1."))
+        };
+        let clients = async {
+            let responses = (responds(s3).await, responds(client).await);
+            stop.send(()).unwrap();
+            responses
+        };
+        let (served, responses) =
+            timeout(TIMEOUT, async { tokio::join!(node, clients) }).await.unwrap();
+        served.unwrap();
+        assert_eq!(responses, (is_waived, false));
+    }
+}
