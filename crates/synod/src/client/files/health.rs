@@ -49,7 +49,7 @@ const FAULTS: [Finding; 5] = [
     ),
     (
         |store| store.condition() == Condition::Silent,
-        "no response from {}: start it, or replace it with `synod member replace`",
+        "no response from {}: start it, or replace it with `synod member replace`; without a majority, see `synod recover`",
     ),
     (|store| store.condition() == Condition::Unreachable, "{} cannot use its disk: see its log"),
     (

@@ -137,6 +137,8 @@ async fn files_that_follow_the_keys_undo_nothing_that_clients_have_done() {
     assert_eq!(new.texts().await, ["b=old", "c=old", "d=new", "e=old", "f=new"]);
     let other = new.run(&["backup", "restore", &backups, "--files", "--only", "other"]);
     assert_ends(&other, 5, "has no bucket other");
+    let typo = new.run(&["backup", "restore", &backups, "--files", "--only", "s3://photos/typo"]);
+    assert_ends(&typo, 5, "has no object in photos");
 }
 
 #[tokio::test(flavor = "multi_thread")]

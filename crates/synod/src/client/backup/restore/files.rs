@@ -23,6 +23,7 @@ pub(super) struct Only {
 
 impl Only {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let text = text.strip_prefix("s3://").unwrap_or(text);
         let (bucket, prefix) = text.split_once('/').unwrap_or((text, ""));
         synod_files::check_bucket_name(bucket).map_err(|refusal| refusal.to_string())?;
         Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
@@ -65,6 +66,16 @@ impl Verified {
         {
             let (name, bucket) = (backup.name(), &only.bucket);
             return Err(Problem::Refused(format!("the backup {name} has no bucket {bucket}")));
+        }
+        let is_object =
+            |record: FileRecord| is_wanted(&record.key) && Saved::name_in(&record.key).is_some();
+        if let Some(Only { bucket, prefix }) = only.as_ref().filter(|it| !it.prefix.is_empty())
+            && !backup.file_records().flatten().any(is_object)
+        {
+            return Err(Problem::Refused(format!(
+                "the backup {} has no object in {bucket} that begins with {prefix:?}: check the prefix, or choose an older --backup",
+                backup.name()
+            )));
         }
         Ok(Self { backup: backup.clone(), only, damage })
     }
