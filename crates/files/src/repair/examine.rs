@@ -60,6 +60,12 @@ pub(super) async fn examine(
             wanted.push((chunk, true));
         }
     }
+    // Reading the damaged copies of others makes them look, too. For a deleted object that would never end.
+    let damaged =
+        wanted.iter().filter(|(_, is_damaged)| *is_damaged).map(|(chunk, _)| blob_of(chunk));
+    let damaged: BTreeSet<Blob> = damaged.collect();
+    let deleted = deleted_among(shared, damaged).await?;
+    wanted.retain(|(chunk, _)| !deleted.contains(&blob_of(chunk)));
     let memory = Budget::new(FETCHING_BYTES_MAX);
     let fetches: Vec<_> = wanted
         .into_iter()
@@ -81,12 +87,21 @@ async fn forget_deleted(
 ) -> Result<(), Error> {
     let lost: BTreeSet<Blob> =
         found.iter().filter(|(_, it)| it.lost > 0).map(|(id, _)| id.blob).collect();
-    if !lost.is_empty() {
-        let state = shared.cluster.state()?;
-        let deleted = blocking(move || state.deleted_among(&lost)).await?;
-        found.retain(|id, _| !deleted.contains(&id.blob));
-    }
+    let deleted = deleted_among(shared, lost).await?;
+    found.retain(|id, _| !deleted.contains(&id.blob));
     Ok(())
+}
+
+async fn deleted_among(shared: &Shared, blobs: BTreeSet<Blob>) -> Result<BTreeSet<Blob>, Error> {
+    if blobs.is_empty() {
+        return Ok(blobs);
+    }
+    let state = shared.cluster.state()?;
+    blocking(move || state.deleted_among(&blobs)).await
+}
+
+fn blob_of(chunk: &IndexEntry) -> Blob {
+    ChunkId::from(chunk.name).piece.blob
 }
 
 async fn free(shared: &Shared, names: Vec<ChunkName>) -> Result<(), Error> {

@@ -79,7 +79,9 @@ async fn rotten_copies_are_never_returned_and_are_replaced() {
     // The hold keeps the pieces of the deleted object, as the time for downloads would.
     let (hold, _) = files.hold(&access).await.unwrap();
     files.delete(&access, &name("lost"), &Conditions::default()).await.unwrap();
-    cluster.until_stores(all_have(2)).await;
+    cluster
+        .until_stores(|stores| all_have(2)(stores) && stores.iter().all(|it| it.unexamined == 0))
+        .await;
     drop(hold);
     cluster.until_stores(all_have(1)).await;
     cluster.stop().await;
