@@ -3,6 +3,8 @@
 use super::*;
 use crate::head::tests::parts;
 use jiff::SignedDuration;
+use ring::digest::{SHA256, digest};
+use synod_sigv4::hex;
 
 const SECRET: &str = "secret/of+the=test";
 const PUT: &str = "PUT /b//a%20b%2B%C3%BC/../%2A?uploadId=a%2Fb%20c&partNumber=1&a-b=&a";
