@@ -26,8 +26,11 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         for change in [Change::AddUser { name: ROOT.into(), password: None }, add_key] {
             until_done(|| nodes["c"].handle().change_accounts(change.clone(), Caller::Node)).await;
         }
-        let secret = |node: &Node| node.handle().accounts().read().secret_of(&id).unwrap();
-        let before = secret(&nodes["c"]);
+        let secret = async |node: &Node| {
+            until_done(|| node.handle().confirm_accounts()).await;
+            node.handle().accounts().read().secret_of(&id).unwrap()
+        };
+        let before = secret(&nodes["c"]).await;
         assert_eq!(get(&nodes["c"], "key").await.as_deref(), Some("value"));
         let cluster = nodes["c"].handle().cluster();
         nodes.remove("c").unwrap().stop().await;
@@ -49,7 +52,7 @@ async fn a_survivor_continues_alone_and_takes_new_members() {
         assert_ne!(c.handle().cluster(), cluster);
         assert_eq!(get(&c, "key").await.as_deref(), Some("value"), "{protocol}");
         put(&c, "key", "alone").await;
-        assert_eq!(secret(&c).reveal(), before.reveal(), "access keys are kept");
+        assert_eq!(secret(&c).await.reveal(), before.reveal(), "access keys are kept");
 
         // The setting may stay: a restart continues nothing again.
         let new_cluster = c.handle().cluster();
