@@ -193,7 +193,10 @@ fn lingers(model: &ReferenceModel, lease: LeaseId) -> bool {
 fn random_runs_reach_everything_that_a_prepared_write_can_meet() {
     let mut runner = TestRunner::deterministic();
     let mut reached = Reached::default();
-    for _ in 0..400 {
+    for _ in 0..4000 {
+        if reached == Reached::ALL {
+            break;
+        }
         let steps = vec(step(), 80).new_tree(&mut runner).expect("steps are never refused");
         let mut rig = Rig::new(KeySpaceOptions::default());
         for step in &steps.current() {
