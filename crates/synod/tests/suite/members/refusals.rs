@@ -56,7 +56,7 @@ const DIFFERENCES: [(&str, &str); 2] = [
 #[tokio::test]
 async fn refused_changes_have_the_codes_and_texts_of_etcd() {
     match etcd() {
-        Some(etcd) => assert_eq!(answers(&etcd).await, OF_ETCD, "left: {}", etcd.display()),
+        Some(etcd) => assert_eq!(answers_of_etcd(&etcd).await, OF_ETCD, "left: {}", etcd.display()),
         None => skip("etcd is not installed (Debian: etcd-server)"),
     }
     let expected: String = OF_ETCD.lines().map(of_synod).collect();
@@ -72,6 +72,16 @@ fn of_synod(line: &str) -> String {
     let (request, answer) = line.split_once(": ").unwrap();
     let differs = DIFFERENCES.iter().find(|(differing, _)| *differing == request);
     format!("{request}: {}\n", differs.map_or(answer, |(_, answer)| answer))
+}
+
+/// On a busy machine etcd 3.4 may drop any change, and never answer it. Then this begins again.
+async fn answers_of_etcd(etcd: &Path) -> String {
+    for _ in 0..4 {
+        if let Ok(answers) = timeout(24 * DROPPED, answers(etcd)).await {
+            return answers;
+        }
+    }
+    panic!("{} keeps dropping changes", etcd.display());
 }
 
 /// Sends every request to a cluster of one member, and the last ones to a cluster of three.
