@@ -24,7 +24,7 @@ impl pb::access_server::Access for Access {
         let id = AccessKey::new_id(draw().map_err(failure)?);
         let created_at = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
         let header = change(&call, Change::AddKey { user, id: id.clone(), created_at }).await?;
-        // This node knows the change. Asking others could fail, and leave a key whose secret nobody has.
+        // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.
         let accounts = call.access.known_accounts();
         let deleted = || files_refused(FilesRefusal::KeyNotFound);
         let secret = accounts.secret_of(&id).ok_or_else(deleted)?.reveal().to_owned();

@@ -55,7 +55,7 @@ pub(crate) fn invalid_znode(why: &str) -> Status {
     status(Code::InvalidArgument, &format!("synod: {why}"), false)
 }
 
-/// Without authentication anybody could take the master secret, and use the access keys once it is enabled.
+/// Without authentication any client could export the master secret, and use the access keys once it is enabled.
 pub(crate) fn secret_needs_authentication() -> Status {
     let text =
         "synod: the master secret is shown only to administrators: run `synod auth enable` first";

@@ -32,7 +32,7 @@ pub(super) async fn get(
     }
     let download = opened.read(offset..object.size).await.map_err(status_of)?;
     let first = pb::GetResponse { header: header(&call), object: Some(object), data: Bytes::new() };
-    // A stream that nobody polls would keep the download forever; a task notices that.
+    // A task drives the download, so that it can time out if the client stops reading.
     let (sender, sent) = mpsc::channel(1);
     let task = tokio::spawn(async move { until_closing(&call, pass_on(download, sender)).await });
     let failure = once(task)

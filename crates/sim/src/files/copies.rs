@@ -109,7 +109,7 @@ impl World {
     }
 
     /// Checks a chunk that a member has just freed, after it asked the holders in `asked`. It must have all its copies
-    /// without that member, on the holders unless the row has moved on, and nobody may rely on the freed one.
+    /// without that member, on the holders unless the row has moved on, and no member may rely on the freed one.
     pub(super) fn check_handed_over(&self, member: StoreId, chunk: IndexEntry, asked: &Placement) {
         let (copies, version) = (self.copies.borrow(), asked.row_version(chunk.slot));
         if !copies.committed.contains_key(&chunk.name) || !self.is_member(member) {

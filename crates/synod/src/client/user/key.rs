@@ -48,7 +48,7 @@ pub(crate) enum Key {
     },
     /// Save the master secret, with which `synod backup restore --key-secret-file` keeps the access keys
     ExportSecret {
-        /// A new file. Whoever has it and a key's id can use that key
+        /// A new file. Keep it secret: with it, a key's id is enough to use that key
         file: PathBuf,
     },
 }
