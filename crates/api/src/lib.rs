@@ -113,6 +113,15 @@ pub mod synod {
         }
     }
 
+    /// Commits and reads over several key spaces, znodes and files.
+    pub mod transactions {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.transactions.v1.rs");
+        }
+    }
+
     /// The tree of ZooKeeper's clients.
     pub mod tree {
         /// Version 1.
