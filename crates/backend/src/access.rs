@@ -13,8 +13,10 @@ mod data;
 mod decisions;
 mod listener;
 mod request;
+mod transactions;
 
 pub use listener::{Heard, Listener};
+pub use transactions::{Share, ShareFailure};
 
 use crate::{AccessControl, Backend, Context, Failure, Refused};
 use request::Request;

@@ -5,18 +5,20 @@
 
 use crate::access::{Access, denied};
 use crate::confirmations::Confirmations;
-use crate::limits::RIGHTS_TIMEOUT;
+use crate::limits::{KEY_SPACES_KNOWN_MAX, RIGHTS_TIMEOUT};
 use crate::lines::Crowded;
 use crate::logins::Logins;
 use crate::tokens::{TokenKind, Tokens};
 use crate::{
     Audit, Backend, Context, Failure, Refused, SharedAccounts, SharedAlarms, SharedBackend,
 };
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use synod_auth::{Caller, Denied, HashCost, Settings};
+use synod_consensus::GroupId;
 use tokio::time::{Instant, timeout};
 
 /// How logins are treated.
@@ -26,6 +28,19 @@ pub struct LoginOptions {
     pub tokens: TokenKind,
     /// What hashing a new password costs.
     pub hash_cost: HashCost,
+}
+
+impl LoginOptions {
+    /// The options for a team's key space. A JSON Web Token says nothing of the key space: those of its administrator would be
+    /// valid for the cluster.
+    #[must_use]
+    pub fn for_key_space(&self) -> Self {
+        let tokens = match &self.tokens {
+            TokenKind::Jwt(..) => TokenKind::default(),
+            simple @ TokenKind::Simple(_) => simple.clone(),
+        };
+        Self { tokens, ..self.clone() }
+    }
 }
 
 /// See the module's documentation. Clones share what they remember.
@@ -38,7 +53,9 @@ pub(crate) struct Shared {
     pub(crate) alarms: SharedAlarms,
     logins: Logins,
     tokens: Tokens,
-    hash_cost: HashCost,
+    options: LoginOptions,
+    /// Those of teams' key spaces that transactions have used.
+    key_spaces: Mutex<BTreeMap<GroupId, AccessControl>>,
     audit: Audit,
     pub(crate) started: Instant,
     pub(crate) confirmations: Confirmations,
@@ -78,8 +95,9 @@ impl AccessControl {
             alarms: backend.alarms(),
             backend,
             logins: Logins::new(&draw().expect("the operating system has random numbers")),
-            tokens: Tokens::new(options.tokens),
-            hash_cost: options.hash_cost,
+            tokens: Tokens::new(options.tokens.clone()),
+            options,
+            key_spaces: Mutex::default(),
             audit,
             started: Instant::now(),
             confirmations: Confirmations::default(),
@@ -89,7 +107,7 @@ impl AccessControl {
     /// What hashing a new password costs.
     #[must_use]
     pub fn hash_cost(&self) -> HashCost {
-        self.0.hash_cost
+        self.0.options.hash_cost
     }
 
     /// The audit log, for the protocols.
@@ -190,6 +208,17 @@ impl AccessControl {
                 return Ok(settings);
             }
         }
+    }
+
+    /// Decides on the access to a team's key space as its own port does.
+    pub(crate) fn of_key_space(&self, name: &str, group: GroupId, port: SharedBackend) -> Self {
+        let mut known = self.0.key_spaces.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() >= KEY_SPACES_KNOWN_MAX {
+            known.clear();
+        }
+        let new =
+            || Self::new(port, self.0.options.for_key_space(), self.audit().of_key_space(name));
+        known.entry(group).or_insert_with(new).clone()
     }
 
     pub(crate) fn now_ms(&self) -> u64 {

@@ -3,6 +3,7 @@
 use crate::{
     Answer, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, KeySpace,
     KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PlacementPlan, Route,
+    Transactions,
 };
 use tokio::sync::broadcast;
 
@@ -44,6 +45,12 @@ pub trait Administration: Send + Sync + 'static {
     /// Lets plans empty a member, or use it again. Fails with [`crate::Refused::Plan`] in addition to what any request may
     /// meet.
     fn drain_member(&self, member: u64, drains: bool) -> Answer<()>;
+
+    /// Commits and reads over several groups.
+    ///
+    /// # Errors
+    /// [`crate::Refused::KeySpaces`] if the cluster's version is too old.
+    fn transactions(&self) -> Result<&dyn Transactions, Failure>;
 
     /// What the members that this one reaches have noticed of the cluster, the oldest first. They forget it when they stop.
     fn events(&self) -> Answer<Vec<ClusterEvent>>;

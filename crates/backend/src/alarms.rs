@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
-use synod_mvcc::{Command, Txn, TxnOperation};
+use synod_mvcc::{Command, Part, Txn, TxnOperation};
 
 /// How many alarms can be raised in one key space: more than both kinds for each of 7 voters and 32 learners.
 pub const ALARMS_MAX: usize = 100;
@@ -115,7 +115,8 @@ impl SharedAlarms {
 #[must_use]
 pub fn adds_data(command: &Command) -> bool {
     match command {
-        Command::Put(_) | Command::LeaseGrant { .. } | Command::Prepare(_) => true,
+        Command::Put(_) | Command::LeaseGrant { .. } => true,
+        Command::Transaction(command) => command.part().is_some_and(Part::adds_data),
         Command::Txn(txn) => puts(txn),
         Command::Tree(batch) => batch.adds_data(),
         Command::FoundTree { .. } | Command::ImportTree(_) => true,
@@ -126,10 +127,6 @@ pub fn adds_data(command: &Command) -> bool {
         | Command::LeaseRevoke { .. }
         | Command::LeaseExpire { .. }
         | Command::LessorEpoch { .. }
-        | Command::Decide { .. }
-        | Command::Resolve { .. }
-        | Command::Forget { .. }
-        | Command::ReserveTimestamps { .. }
         | Command::RequireRights { .. } => false,
     }
 }

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use synod_auth::{Caller, Change};
 use synod_consensus::StoreId;
-use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
+use synod_mvcc::{Applied, Command, LeaseId, LeaseTime, Reader, Renewals, TransactionId};
 use tokio::sync::watch;
 
 /// A backend behind a pointer.
@@ -43,10 +43,9 @@ pub trait Backend: Send + Sync + 'static {
     fn revision_changed(&self, context: &Context) -> Result<watch::Receiver<u64>, Failure>;
 
     /// Resolves the intent that a request met: ends its transaction, as it was decided or by an
-    /// abort, after which the request can be repeated. Only its coordinator may end a transaction
-    /// whose lease is valid, so this takes up to the rest of that lease. Dropping the future loses
-    /// nothing.
-    fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()>;
+    /// abort, after which the request can be repeated. That takes up to a lease. Dropping the future
+    /// loses nothing.
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()>;
 
     /// Renews a lease; `None` if it does not exist.
     fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>>;

@@ -41,9 +41,10 @@ mod placement;
 mod proxies;
 mod status;
 mod tokens;
+mod transactions;
 mod tree;
 
-pub use access::{Access, Heard, Listener};
+pub use access::{Access, Heard, Listener, Share, ShareFailure};
 pub use access_control::{AccessControl, Credentials, LoginOptions, draw};
 pub use accounts::SharedAccounts;
 pub use administration::Administration;
@@ -72,4 +73,5 @@ pub use status::{
 };
 pub use synod_transport::{InboundStream, Service, Stream};
 pub use tokens::TokenKind;
+pub use transactions::Transactions;
 pub use tree::NoTree;

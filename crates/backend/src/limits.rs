@@ -41,3 +41,7 @@ pub(crate) const TOKENS_KNOWN_MAX: usize = 100_000;
 /// How many events may wait for the audit log. One takes about 300 bytes, and a disk writes so many in a
 /// fraction of a second.
 pub(crate) const AUDIT_EVENTS_MAX: usize = 10_000;
+
+/// For how many key spaces a node remembers the logins of transactions. Far more than a cluster has at a time, so this only
+/// drops those that were deleted.
+pub(crate) const KEY_SPACES_KNOWN_MAX: usize = 4096;

@@ -17,8 +17,8 @@ use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, Instant, Origin, StoreId};
 use synod_mvcc::{
-    Applied, Command, Fatal, IntentOwner, KeySpace, LeaseId, LeaseTime, Lessor, Reader, Renewal,
-    Renewals, Reply, Revision, RightsCheck,
+    Applied, Command, Fatal, KeySpace, LeaseId, LeaseTime, Lessor, Reader, Renewal, Renewals,
+    Reply, Revision, RightsCheck, TransactionId,
 };
 use synod_storage::MemoryEngine;
 use tokio::sync::{broadcast, watch};
@@ -265,15 +265,14 @@ impl Backend for MemoryBackend {
     }
 
     /// Aborts nothing: waits until somebody has proposed the end of the transaction.
-    fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
         self.shared.intent_waits.fetch_add(1, Ordering::Relaxed);
         let (backend, context) = (self.clone(), context.clone());
         let mut changed = self.shared.changed.subscribe();
         Box::pin(async move {
             loop {
                 let reader = backend.reader(&context)?;
-                let record = reader.transaction(owner.transaction).map_err(fatal)?;
-                if record.is_none_or(|record| record.state.fate().is_some()) {
+                if reader.prepared(owner).map_err(fatal)?.is_none() {
                     return Ok(());
                 }
                 // The sender lives as long as this backend.
@@ -464,6 +463,10 @@ impl Administration for MemoryBackend {
 
     fn drain_member(&self, _member: u64, _drains: bool) -> Answer<()> {
         answer(Err(NO_CLUSTER))
+    }
+
+    fn transactions(&self) -> Result<&dyn crate::Transactions, Failure> {
+        Err(NO_CLUSTER)
     }
 
     fn events(&self) -> Answer<Vec<ClusterEvent>> {

@@ -85,6 +85,10 @@ pub struct NodeMetrics {
     pub log_queue_bytes: u64,
     /// The duration of the log's syncs, in seconds.
     pub log_syncs: Histogram,
+    /// The keys of the group that open transactions hold.
+    pub intents: u64,
+    /// The decisions and votes on transactions that the group keeps.
+    pub decisions: u64,
 }
 
 /// A histogram of measurements.

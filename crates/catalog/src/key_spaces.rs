@@ -54,6 +54,8 @@ pub enum KeySpaceRefusal {
     OldCluster,
     /// The cluster's version is too old for a restore into the running cluster.
     OldClusterForRestore,
+    /// The cluster's version is too old for commits and reads over several key spaces.
+    OldClusterForTransactions,
     /// The node is restoring as many key spaces as it may.
     TooManyRestores,
     /// The records to be restored are not the whole state of a key space.
@@ -87,6 +89,10 @@ impl fmt::Display for KeySpaceRefusal {
             Self::OldClusterForRestore => write!(
                 f,
                 "a restore into a running cluster needs cluster version 3: run `synod cluster upgrade` first"
+            ),
+            Self::OldClusterForTransactions => write!(
+                f,
+                "transactions over several key spaces need cluster version 3: run `synod cluster upgrade` first"
             ),
             Self::TooManyRestores => {
                 write!(f, "the member is restoring other key spaces: try again when one has ended")

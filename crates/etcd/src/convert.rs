@@ -13,6 +13,7 @@ pub use accounts::{accounts_of_etcd, allowed_by, type_allowing};
 pub(crate) use accounts::{grant, password, permission, to_etcd};
 pub use logged::logged_write;
 pub(crate) use read::{range, range_reply};
+pub use txn::compare;
 pub(crate) use txn::{is_serializable, txn, txn_reply};
 pub(crate) use watch::{response, watch_request};
 pub(crate) use write::{delete, delete_reply, put, put_reply};
@@ -35,7 +36,8 @@ pub(crate) fn key_range(key: Bytes, range_end: Bytes) -> KeyRange {
 }
 
 /// Converts a stored key.
-pub(crate) fn key_value(kv: KeyValue) -> mvccpb::KeyValue {
+#[must_use]
+pub fn key_value(kv: KeyValue) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
         key: kv.key,
         create_revision: kv.create_revision.0,

@@ -11,7 +11,7 @@ use crate::errors::{blocked_by_intent, failure};
 use crate::limits::RESOLVE_RETRY_DELAY;
 use std::time::Duration;
 use synod_backend::Failure;
-use synod_mvcc::IntentOwner;
+use synod_mvcc::TransactionId;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
@@ -31,12 +31,16 @@ impl IntentRetry {
     ///
     /// # Errors
     /// If the time is over, or this member cannot continue. The request certainly had no effect.
-    pub(crate) async fn resolve(&mut self, base: &Call, owner: IntentOwner) -> Result<(), Status> {
+    pub(crate) async fn resolve(
+        &mut self,
+        base: &Call,
+        owner: TransactionId,
+    ) -> Result<(), Status> {
         let ends = *self.ends.get_or_insert_with(|| Instant::now() + self.limit);
         match timeout_at(ends, base.access.resolve_intent(owner)).await {
             Ok(Ok(())) if Instant::now() < ends => Ok(()),
             Ok(Err(fatal @ Failure::Fatal(_))) => Err(failure(fatal)),
-            // It cannot be resolved now: the primary group may be electing a leader.
+            // It cannot be resolved now: the group that decides may be electing a leader.
             Ok(Err(_)) => match timeout_at(ends, sleep(RESOLVE_RETRY_DELAY)).await {
                 Ok(()) => Ok(()),
                 Err(_) => Err(blocked_by_intent()),

@@ -9,8 +9,9 @@ use crate::cluster::{Cluster, confirm};
 use crate::error::is_transient;
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use crate::shared::now;
-use synod_auth::Need;
-use synod_backend::{Access, Failure};
+use synod_auth::{FileNeed, Need};
+use synod_backend::{Access, Failure, Refused};
+use synod_mvcc::{Applied, Refusal};
 use synod_objects::{Decision, Entry, Now, State};
 use tokio::time::{Instant, sleep};
 
@@ -46,8 +47,29 @@ impl<'a> Request<'a> {
 
     /// The same with every write that was acknowledged before this call.
     pub(crate) async fn confirmed_state(&self) -> Result<State, Error> {
-        confirm(&self.access).await?;
+        self.confirm().await?;
         self.state().await
+    }
+
+    /// Waits until the local state has every acknowledged write to the names of the request, those of commits over several
+    /// groups included.
+    async fn confirm(&self) -> Result<(), Error> {
+        confirm(&self.access).await?;
+        let state = self.cluster.state()?;
+        if state.0.intents() == 0 {
+            return Ok(());
+        }
+        self.require_rights().await?;
+        for need in self.needs {
+            if let Need::Files(FileNeed::Read { bucket, key } | FileNeed::Write { bucket, key }) =
+                need
+            {
+                for commit in state.open_commits(bucket, key)? {
+                    self.access.resolve_intent(commit).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Checks something on the local state, and on a confirmed one if that refuses.
@@ -82,7 +104,7 @@ impl<'a> Request<'a> {
         decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_objects::Error>,
     ) -> Result<T, Error> {
         let deadline = Instant::now() + WAIT_TIMEOUT;
-        confirm(&self.access).await?;
+        self.confirm().await?;
         loop {
             let decision = decide(&self.state().await?, now()?)?;
             match decision {
@@ -109,6 +131,13 @@ impl<'a> Request<'a> {
         let mut may_have_been_applied = false;
         let applied = loop {
             let failure = match self.access.propose_needing(self.needs, &command).await {
+                Ok(Applied { result: Err(Refusal::BlockedByIntent(owner)), .. }) => {
+                    match self.access.resolve_intent(owner).await {
+                        Ok(()) if Instant::now() <= deadline => continue,
+                        // The entry had no effect, whatever became of the resolver.
+                        _ => Failure::Refused(Refused::NoLeader),
+                    }
+                }
                 Ok(applied) => break applied,
                 Err(failure) => failure,
             };

@@ -31,6 +31,7 @@ mod repair;
 mod restore;
 mod send;
 mod service;
+mod share;
 mod shared;
 mod status;
 mod store;
@@ -48,7 +49,7 @@ pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, MemberStore, Problems, Status, StoreStatus};
 pub use synod_objects::{
     Algorithm, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, CompletedPart, Completion,
-    Conditions, Counts, Digests, Etag, Etags, Hasher, Headers, ListRequest, Listed, Name, Object,
-    Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, Saved, State, Upload,
-    check_bucket_name, md5,
+    Conditions, Counts, Digests, Etag, Etags, FileChange, Hasher, Headers, ListRequest, Listed,
+    Name, Object, Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, Saved, State,
+    Upload, check_bucket_name, md5,
 };

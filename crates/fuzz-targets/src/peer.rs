@@ -11,7 +11,7 @@ use synod_node::bootstrap::{Bootstrap, BootstrapConfig, BootstrapRecord};
 use synod_node::identity::{Identity, IdentityFile};
 use synod_node::{ClusterVersion, fuzzing};
 use synod_storage::SimDisk;
-use synod_transaction::{Answer, Effect, Tag};
+use synod_transaction::{Request, Response};
 use synod_transport::{
     ClusterId, Frame, FrameKind, FrameReader, Hello, HelloRead, Refusal, Service,
 };
@@ -62,8 +62,8 @@ pub(crate) const SERVICES: Target = Target {
 };
 
 const SERVICE_DECODERS: [fn(&[u8]) -> bool; 9] = [
-    |input| Effect::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
-    |input| Answer::decode(Tag(1), Bytes::copy_from_slice(input)).is_ok(),
+    |input| Request::decode(Bytes::copy_from_slice(input)).is_ok(),
+    |input| Response::decode(Bytes::copy_from_slice(input)).is_ok(),
     |input| round_trip(input, ProxyReport::decode, ProxyReport::encode),
     fuzzing::decodes_joining,
     fuzzing::decodes_member,

@@ -8,10 +8,7 @@ use synod_codec::{Reader, Writer, checksum};
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, LogIndex, Origin, StoreId};
 use synod_group::recording::read_step;
 use synod_group::{decode_message, encode_message};
-use synod_mvcc::{
-    CHUNK_BYTES_MAX, Command, Importer, Intent, KeySpace, LeaseQuestion, LeaseTime, Timestamp,
-    TimestampQuestion,
-};
+use synod_mvcc::{CHUNK_BYTES_MAX, Command, Importer, Intent, KeySpace, LeaseQuestion, LeaseTime};
 use synod_storage::{Disk, Log, LogIdentity, LogOptions, MemoryEngine, Record, SimDisk};
 
 /// Messages between the members of a group, and the steps of a journal.
@@ -31,8 +28,7 @@ pub(crate) const COMMAND: Target = Target {
     name: "command",
     run: |input| {
         let bytes = Bytes::copy_from_slice(input);
-        let _ = (LeaseQuestion::decode(bytes.clone()), LeaseTime::decode(bytes.clone()));
-        let _ = (TimestampQuestion::decode(bytes.clone()), Timestamp::decode(bytes));
+        let _ = (LeaseQuestion::decode(bytes.clone()), LeaseTime::decode(bytes));
         is_command(input) | is_intent(input)
     },
     seeds: || [tagged_seeds(is_command), tagged_seeds(is_intent)].concat(),

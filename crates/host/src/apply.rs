@@ -34,9 +34,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_consensus::{GroupId, Instant, LogIndex, SoftState};
 use synod_group::{Committed, Evaluate, Input, Outcome, RequestId, UnknownReason};
-use synod_mvcc::{Fatal, IntentOwner, Revision};
+use synod_mvcc::{Fatal, Revision};
 use synod_storage::{Engine, Generation};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 
 /// The history that is removed: the compact revision of each group, in the generation in use.
 pub(crate) type RemovedHistory = BTreeMap<GroupId, (Generation, Revision)>;
@@ -104,8 +104,6 @@ pub(crate) struct ApplyThread {
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
     pub(crate) stop_signal: StopSignal,
     pub(crate) groups: BTreeMap<GroupId, HostedMachine>,
-    /// Takes the intents that kept leases from ending, to have them resolved.
-    pub(crate) intents_met: mpsc::Sender<(GroupId, IntentOwner)>,
     /// The requests that wait until all compacted history is removed.
     pub(crate) history_waiters: Vec<oneshot::Sender<RemovedHistory>>,
     /// Whether counting keys was not complete the last time.
@@ -258,9 +256,8 @@ impl ApplyThread {
 
     fn evaluate(&mut self, group: GroupId, evaluate: Evaluate) {
         let now = self.clock.now();
-        if let Some((ask, answer)) = self.machine(group).answer(now, evaluate) {
-            self.inbox.completion(group, Input::Answered { ask, answer });
-        }
+        let (ask, answer) = (evaluate.ask, self.machine(group).answer(now, evaluate));
+        self.inbox.completion(group, Input::Answered { ask, answer });
     }
 
     fn switch(
@@ -280,20 +277,12 @@ impl ApplyThread {
         Ok(())
     }
 
-    /// Runs the keepers' timers, proposes their commands, and passes on their answers and the
-    /// intents that they met.
+    /// Runs the keepers' timers, and proposes their commands.
     fn poll_keepers(&mut self) -> Result<(), Fatal> {
         let now = self.clock.now();
-        for (group, HostedMachine { machine, .. }) in &mut self.groups {
+        for HostedMachine { machine, .. } in self.groups.values_mut() {
             machine.take_over(now)?;
             machine.poll_keeper(now, &self.requests, &self.inbox);
-            for (ask, answer) in machine.release_parked(now) {
-                self.inbox.completion(*group, Input::Answered { ask, answer });
-            }
-            for owner in machine.take_blocking_intents() {
-                // An intent that finds no room is met again by the next expiry.
-                let _ = self.intents_met.try_send((*group, owner));
-            }
         }
         Ok(())
     }

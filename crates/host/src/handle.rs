@@ -16,6 +16,7 @@ use std::sync::{Arc, Weak};
 use synod_backend::{Failure, Leadership, NodeMetrics, Refused};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{GroupMessage, GroupStatus};
+use synod_mvcc::Reader;
 use tokio::sync::{Mutex, Semaphore};
 
 /// A handle to the groups that a node hosts. Clones refer to the same groups.
@@ -167,6 +168,7 @@ impl HostHandle {
     #[must_use]
     pub fn metrics(&self, group: GroupId) -> NodeMetrics {
         let group = self.hosted(group);
+        let reader = group.as_ref().ok().map(|group| group.reader());
         let (proposals_pending, proposals_failed) = self.shared.requests.proposals();
         NodeMetrics {
             leader_changes: group.map_or(0, |group| group.leader_changes()),
@@ -174,6 +176,8 @@ impl HostHandle {
             proposals_failed,
             log_queue_bytes: self.shared.log.bytes() as u64,
             log_syncs: histogram(&self.shared.log_syncs),
+            intents: reader.as_ref().map_or(0, Reader::intents),
+            decisions: reader.and_then(|it| it.ledger().ok()).map_or(0, |it| it.decisions),
         }
     }
 }

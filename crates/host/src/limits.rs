@@ -104,20 +104,6 @@ pub const GROUP_MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// each, and the rest waits.
 pub const GROUP_REQUESTS_IN_PROGRESS_MAX: usize = 1 << 10;
 
-/// The lease of a transaction's coordinator, from the transaction's start. Afterwards any node may
-/// end the transaction, so a dead coordinator's intents block others for this long. A commit takes
-/// milliseconds, or an election (about a second) and a few more tries. etcd's clients give up after
-/// five seconds, and must be served before that.
-pub const TRANSACTION_LEASE: Duration = Duration::from_secs(3);
-
 /// The maximum number of transactions in progress, reads of several groups included. Each makes a
 /// few requests at a time, so this leaves most of [`REQUESTS_IN_FLIGHT_MAX`] to others.
 pub const TRANSACTIONS_IN_FLIGHT_MAX: usize = 2 << 10;
-
-/// The maximum number of questions for timestamps that wait for a reservation in progress; further
-/// ones are asked again. As many as there may be transactions on a cluster's other nodes.
-pub const PARKED_QUESTIONS_MAX: usize = 16 << 10;
-
-/// The maximum number of intents, met by expiries of leases, that wait to be resolved. Further ones
-/// are met again.
-pub const INTENTS_MET_MAX: usize = 64;

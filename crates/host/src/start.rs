@@ -10,7 +10,7 @@ use crate::error::HostError;
 use crate::flush_thread::{FlushThread, flush_bytes};
 use crate::handle::{HostHandle, HostShared};
 use crate::host::Host;
-use crate::limits::{INTENTS_MET_MAX, REQUESTS_IN_FLIGHT_MAX};
+use crate::limits::REQUESTS_IN_FLIGHT_MAX;
 use crate::log_thread::LogThread;
 use crate::open_group::OpenGroup;
 use crate::peer_sender::PeerSender;
@@ -22,9 +22,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_catalog::LeftGroup;
 use synod_consensus::GroupId;
-use synod_mvcc::IntentOwner;
 use synod_storage::{Generation, GroupLog, Log};
-use tokio::sync::{Mutex, Semaphore, mpsc};
+use tokio::sync::{Mutex, Semaphore};
 
 /// A host whose groups are open, and whose threads do not run yet.
 #[derive(Debug)]
@@ -78,7 +77,7 @@ impl OpenHost {
         self.handle.status()
     }
 
-    /// Starts the threads, and the task that resolves intents on the current tokio runtime.
+    /// Starts the threads.
     ///
     /// # Errors
     /// The operating system provides no thread.
@@ -93,10 +92,9 @@ impl OpenHost {
         let (shared, transactions) = (&*handle.shared, Transactions::new(handle.clone(), locator));
         let (flush, threads) = (Arc::default(), Vec::new());
         let mut host = Host { handle: handle.clone(), transactions, flush, threads };
-        let (intents_met, intents_to_resolve) = mpsc::channel(INTENTS_MET_MAX);
 
         let log_thread = log_thread(shared, log, sender.clone());
-        let apply_thread = apply_thread(&host, &engines, machines, intents_met);
+        let apply_thread = apply_thread(&host, &engines, machines);
         let snapshot_thread = snapshot_thread(shared, &engines, newest, left);
         let flush_thread = flush_thread(&host, &engines);
         host.spawn("log", move || log_thread.run())?;
@@ -105,8 +103,6 @@ impl OpenHost {
         host.spawn("flush", move || flush_thread.run())?;
         let (core, stop_signal) = (core(shared, groups, sender), &shared.stop_signal);
         host.threads.push(core_thread.begin(core, shared.config.store, stop_signal.clone()));
-        let resolving = host.transactions.clone().resolve_met_intents(intents_to_resolve);
-        stop_signal.spawn("intents", resolving);
         Ok(host)
     }
 }
@@ -161,7 +157,6 @@ fn apply_thread(
     host: &Host,
     engines: &Arc<Engines>,
     groups: BTreeMap<GroupId, HostedMachine>,
-    intents_met: mpsc::Sender<(GroupId, IntentOwner)>,
 ) -> ApplyThread {
     let shared = &host.handle.shared;
     ApplyThread {
@@ -174,7 +169,6 @@ fn apply_thread(
         snapshots: Arc::clone(&shared.snapshots),
         stop_signal: shared.stop_signal.clone(),
         groups,
-        intents_met,
         history_waiters: Vec::new(),
         is_counting: false,
     }

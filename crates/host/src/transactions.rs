@@ -1,9 +1,8 @@
-//! Transactions over several groups, for client protocols. `docs/internals/transactions.md` describes the
-//! protocol. `synod-transaction` implements it without IO, and this module carries out its effects.
+//! Transactions over several groups. `docs/internals/transactions.md` describes the protocols. `synod-transaction`
+//! implements them without IO, and this module carries out its effects.
 //!
 //! # Invariants
-//! - As long as the node runs, a transaction continues until all its intents are resolved, whether
-//!   or not a client waits for it.
+//! - As long as the node runs, a task continues to its end, whether or not a client waits for it.
 //! - A node runs one resolver at a time for a transaction's intents in a group, however many
 //!   requests have met them.
 
@@ -14,10 +13,10 @@ mod resolutions;
 
 pub use remote::GroupLocator;
 
+use crate::failure::StopReason;
 use crate::handle::HostHandle;
-use crate::limits::{TRANSACTION_LEASE, TRANSACTIONS_IN_FLIGHT_MAX};
+use crate::limits::TRANSACTIONS_IN_FLIGHT_MAX;
 use crate::random;
-use bytes::Bytes;
 use driver::Driver;
 use effects::begin_anywhere;
 use remote::Remotes;
@@ -25,14 +24,14 @@ use resolutions::IntentResolutions;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_backend::{Failure, Refused, Unknown};
-use synod_catalog::{GroupRecord, GroupState};
-use synod_consensus::GroupId;
-
-use synod_mvcc::{IntentWrite, Timestamp, TimestampQuestion, TransactionId};
+use synod_consensus::{GroupId, Instant};
+use synod_mvcc::RightsCheck;
 use synod_transaction::{
-    Answer, Config, Coordinator, Effect, Machine, Outcome, SnapshotOutcome, SnapshotRead, Spec,
+    Answer, CommitId, Config, Effect, IntentResolution, Machine, Outcome, Pause, SWEEP_INTERVAL,
+    Snapshots, Spec, Sweeper, Task, Wanted,
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::sleep;
 
 /// The transactions that a node coordinates or resolves. Clones refer to the same ones.
 #[derive(Clone, Debug)]
@@ -44,15 +43,13 @@ pub struct Transactions {
 struct Shared {
     host: HostHandle,
     locator: Box<dyn GroupLocator>,
-    /// Permits for transactions in progress, reads of several groups among them.
+    /// Permits for the commits and reads of clients that are in progress.
     permits: Arc<Semaphore>,
     resolutions: IntentResolutions,
     remotes: Remotes,
 }
 
-fn config() -> Config {
-    Config { lease: TRANSACTION_LEASE, ..Config::default() }
-}
+const STOPPED: Failure = Failure::Refused(Refused::Stopped);
 
 impl Transactions {
     pub(crate) fn new(host: HostHandle, locator: Box<dyn GroupLocator>) -> Self {
@@ -65,103 +62,129 @@ impl Transactions {
         &self.shared.host
     }
 
-    /// Draws a timestamp greater than every one that any node returned before this call.
+    /// Commits a transaction, or aborts it. The future completes with the decision; the participants resolve afterwards.
     ///
     /// # Errors
-    /// Group 0's leader did not answer in time.
-    pub async fn draw_timestamp(&self) -> Result<Timestamp, Failure> {
-        let answer = self.host().ask(GroupId::META, TimestampQuestion.encode()).await?;
-        // Only a node of an incompatible release gives an answer that cannot be decoded.
-        Timestamp::decode(answer).map_err(|_| Failure::Unknown(Unknown::LeaderLost))
-    }
-
-    /// Commits a transaction, or aborts it. The future completes with the decision; the transaction
-    /// is resolved afterwards, even if the future is dropped.
-    ///
-    /// # Errors
-    /// The transaction certainly did not begin: there is no such group, too many transactions are in progress, the node
-    /// is stopping, or the quota is used up.
+    /// The transaction certainly did not begin: too many are in progress, or the node is stopping.
     pub async fn commit(&self, spec: Spec) -> Result<Outcome, Failure> {
-        spec.parts.keys().try_for_each(|group| self.check_exists(*group))?;
-        let mut groups = spec.parts.keys();
-        if adds_data(&spec) && groups.any(|group| self.host().is_over_quota(*group)) {
-            return Err(Failure::Refused(Refused::DiskFull));
-        }
-        let permit = self.transaction_permit()?;
-        let id = TransactionId(random_id());
-        let coordinator =
-            Coordinator::new(config(), id, random_seed(), spec, self.host().clock().now());
-        let (sender, receiver) = oneshot::channel();
-        let transactions = self.clone();
-        tokio::spawn(async move {
-            let _permit = permit;
-            coordinate(Driver::new(transactions, coordinator), sender).await;
-        });
-        // The coordinator ends early only with its node.
-        Ok(receiver.await.unwrap_or(Outcome::Unknown))
+        let commit = |config, seed, now| synod_transaction::commit(config, seed, now, spec);
+        Ok(self.run(Some(self.permit()?), commit).await.unwrap_or(Outcome::Unknown))
     }
 
-    /// Reads keys of several groups as of one moment, without writing anything.
+    /// Says what became of the commit with an id, and aborts it unless it is decided.
     ///
     /// # Errors
-    /// The read did not begin: there is no such group, too many transactions are in progress, or the node is stopping.
-    pub async fn read_groups(
-        &self,
-        keys: BTreeMap<GroupId, Vec<Bytes>>,
-    ) -> Result<SnapshotOutcome, Failure> {
-        keys.keys().try_for_each(|group| self.check_exists(*group))?;
-        let _permit = self.transaction_permit()?;
-        let read = SnapshotRead::new(config(), random_seed(), keys, self.host().clock().now());
-        let mut driver = Driver::new(self.clone(), read);
-        driver.run_until(Machine::is_done).await;
-        let stopped = Failure::Refused(Refused::Stopped);
-        driver.machine().outcome().cloned().ok_or(stopped)
+    /// As [`Transactions::commit`].
+    pub async fn settle_id(&self, id: CommitId, check: RightsCheck) -> Result<Outcome, Failure> {
+        let settle = |config, seed, now| synod_transaction::settle_id(config, seed, now, id, check);
+        Ok(self.run(Some(self.permit()?), settle).await.unwrap_or(Outcome::Unknown))
     }
 
-    /// Carries out an effect of a transaction's machine that runs outside of this node.
+    /// Reads keys of several groups as of one moment.
+    ///
+    /// # Errors
+    /// As [`Transactions::commit`].
+    pub async fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> Result<Snapshots, Failure> {
+        let read = |config, seed, now| synod_transaction::read(config, seed, now, wanted);
+        self.run(Some(self.permit()?), read).await.ok_or(STOPPED)
+    }
+
+    /// Ends all transactions that a group has prepared by now.
+    ///
+    /// # Errors
+    /// Some may still be open.
+    pub async fn drain(&self, group: GroupId) -> Result<(), Failure> {
+        let drain = |config, seed, now| synod_transaction::drain(config, seed, now, group);
+        resolved(self.run(None, drain).await)
+    }
+
+    /// Keeps commits over several groups out of these, and ends their open ones: see [`synod_transaction::pause`].
+    ///
+    /// # Errors
+    /// The node is stopping.
+    pub async fn pause(&self, groups: Vec<GroupId>) -> Result<Pause, Failure> {
+        let pause = |config, seed, now| synod_transaction::pause(config, seed, now, groups);
+        self.run(None, pause).await.ok_or(STOPPED)
+    }
+
+    /// Ends a pause, and returns the drained groups in which it has lasted.
+    ///
+    /// # Errors
+    /// The node is stopping.
+    pub async fn resume(&self, pause: Pause) -> Result<Vec<GroupId>, Failure> {
+        let resume = |config, seed, now| synod_transaction::resume(config, seed, now, pause);
+        self.run(None, resume).await.ok_or(STOPPED)
+    }
+
+    /// Removes what transactions leave in a group, while this node leads it. Runs as long as the node hosts the group.
+    pub async fn sweep(self, group: GroupId) {
+        let Some(shared) = self.host().status().group(group) else { return };
+        let (clock, mut sweeper) = (self.host().clock(), Sweeper::default());
+        loop {
+            sleep(clock.until_check(SWEEP_INTERVAL)).await;
+            if shared.leader() != Some(self.host().config().store) {
+                sweeper = Sweeper::default();
+                continue;
+            }
+            match sweeper.look(Config::default(), seed, clock.now(), (group, &shared.reader())) {
+                Ok(Some(task)) => drop(self.spawn(None, task)),
+                Ok(None) => {}
+                Err(fatal) => self.host().stop_signal().send(StopReason::State(fatal.to_string())),
+            }
+        }
+    }
+
+    /// Carries out an effect of a task that runs outside of this node.
     pub fn carry_out(&self, effect: Effect) -> impl Future<Output = Answer> + Send + use<> {
         begin_anywhere(self, effect)
     }
 
-    /// Refuses a group that does not run.
-    fn check_exists(&self, group: GroupId) -> Result<(), Failure> {
-        let record = GroupRecord::read(&self.host().status().meta().reader(), group);
-        match record.map_err(|error| Failure::Fatal(error.to_string()))? {
-            Some(record) if record.state == GroupState::Running => Ok(()),
-            Some(_) => Err(Failure::Refused(Refused::UnknownGroup)),
-            None => self.host().hosted(group).map(drop),
-        }
+    /// Starts a task, and waits for its outcome; `None` if the node stops first.
+    async fn run<T: Clone + Send + Sync + 'static>(
+        &self,
+        permit: Option<OwnedSemaphorePermit>,
+        start: impl FnOnce(Config, u64, Instant) -> Task<T>,
+    ) -> Option<T> {
+        self.spawn(permit, start(Config::default(), seed(), self.host().clock().now())).await.ok()
     }
 
-    fn transaction_permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+    /// Drives a task to its end, and reports its outcome as soon as it has one.
+    fn spawn<T: Clone + Send + Sync + 'static>(
+        &self,
+        permit: Option<OwnedSemaphorePermit>,
+        task: Task<T>,
+    ) -> oneshot::Receiver<T> {
+        let (sender, receiver) = oneshot::channel();
+        let mut driver = Driver::new(self.clone(), task);
+        tokio::spawn(async move {
+            let _permit = permit;
+            driver.run_until(|task| task.outcome().is_some()).await;
+            if let Some(outcome) = driver.machine().outcome().cloned() {
+                // The client may be gone. The task continues all the same.
+                let _ = sender.send(outcome);
+                driver.run_until(Machine::is_done).await;
+            }
+        });
+        receiver
+    }
+
+    fn permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
         if self.host().stop_signal().reason().is_some() {
-            return Err(Failure::Refused(Refused::Stopped));
+            return Err(STOPPED);
         }
         let permits = Arc::clone(&self.shared.permits);
         permits.try_acquire_owned().map_err(|_| Failure::Refused(Refused::TooManyRequests))
     }
 }
 
-/// Reports the outcome as soon as it is known, and continues until everything is resolved.
-async fn coordinate(mut driver: Driver<Coordinator>, outcome: oneshot::Sender<Outcome>) {
-    if driver.run_until(|coordinator| coordinator.outcome().is_some()).await {
-        let known = *driver.machine().outcome().expect("that is what it ran for");
-        // The client may be gone. The transaction continues all the same.
-        let _ = outcome.send(known);
-        driver.run_until(Machine::is_done).await;
+/// `None` is a resolver that ended with its node.
+fn resolved(resolution: Option<IntentResolution>) -> Result<(), Failure> {
+    match resolution.ok_or(STOPPED)? {
+        IntentResolution::Resolved => Ok(()),
+        IntentResolution::GaveUp => Err(Failure::Unknown(Unknown::Timeout)),
     }
 }
 
-fn adds_data(spec: &Spec) -> bool {
-    let mut writes = spec.parts.values().flat_map(|part| &part.writes);
-    writes.any(|(_, write)| matches!(write, IntentWrite::Put { .. }))
-}
-
-fn random_id() -> [u8; 16] {
-    let halves = [random_seed().to_le_bytes(), random_seed().to_le_bytes()];
-    halves.concat().try_into().expect("twice eight bytes")
-}
-
-fn random_seed() -> u64 {
+fn seed() -> u64 {
     random::draw().expect("a system that gave randomness at the node's start goes on giving it")
 }

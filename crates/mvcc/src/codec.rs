@@ -10,8 +10,8 @@
 mod decode;
 mod encode;
 
-pub(crate) use decode::{read_all, read_lease};
-pub(crate) use encode::write_all;
+pub(crate) use decode::{read_all, read_compare, read_lease};
+pub(crate) use encode::{write_all, write_compare};
 
 /// The first byte of a command that was not checked against rights.
 pub(crate) const COMMAND_VERSION: u8 = 1;
@@ -28,17 +28,14 @@ pub(crate) mod command_tag {
     pub(crate) const LEASE_REVOKE: u8 = 6;
     pub(crate) const LEASE_EXPIRE: u8 = 7;
     pub(crate) const LESSOR_EPOCH: u8 = 8;
-    pub(crate) const PREPARE: u8 = 9;
-    pub(crate) const DECIDE: u8 = 10;
-    pub(crate) const RESOLVE: u8 = 11;
-    pub(crate) const FORGET: u8 = 12;
-    pub(crate) const RESERVE_TIMESTAMPS: u8 = 13;
+    // 9 to 13 are reserved: released nodes decode them, but never propose them.
     pub(crate) const REQUIRE_RIGHTS: u8 = 14;
     pub(crate) const FOUND_TREE: u8 = 15;
     pub(crate) const ATTACH_SESSIONS: u8 = 16;
     pub(crate) const TREE: u8 = 17;
     pub(crate) const SWEEP_TREE: u8 = 18;
     pub(crate) const IMPORT_TREE: u8 = 19;
+    pub(crate) const TRANSACTION: u8 = 20;
 }
 
 /// The kinds of operations in a transaction.

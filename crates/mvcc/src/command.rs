@@ -1,11 +1,11 @@
 //! The commands that a key space applies, and the reads that transactions contain.
 
 use crate::{
-    Fate, KeyRange, LeaseId, Prepare, Revision, SessionAttach, SweptZnode, Timestamp,
-    TransactionId, TreeBatch, leases, transactions, znodes,
+    KeyRange, LeaseId, Revision, SessionAttach, SweptZnode, TransactionCommand, TreeBatch, leases,
+    znodes,
 };
 use bytes::Bytes;
-use synod_consensus::{GroupId, Origin};
+use synod_consensus::Origin;
 use synod_tree::Import;
 
 /// A replicated command. Applying it is a pure function of the state and the command.
@@ -64,44 +64,8 @@ pub enum Command {
         /// The owner of the epoch: the leader's own proposal id, repeated in the payload.
         claimant: Origin,
     },
-    /// Check this group's part of a cross-group transaction, and put intents on its keys.
-    Prepare(Prepare),
-    /// Decide a cross-group transaction, in its primary group. The first decision stands, and is
-    /// the reply to every later one.
-    ///
-    /// A commit needs a prepared record, and turns this group's intents into versions, as one
-    /// revision. An abort needs none: it leaves a record that refuses a prepare that arrives late.
-    Decide {
-        /// The transaction.
-        transaction: TransactionId,
-        /// The proposed decision.
-        fate: Fate,
-        /// This group, for the record of an abort that finds none.
-        primary: GroupId,
-        /// All participating groups, for the same record.
-        participants: Vec<GroupId>,
-        /// The transaction's expiry, for the same record.
-        expires: Timestamp,
-    },
-    /// Apply the primary's decision in another participant. Does nothing if nothing is prepared
-    /// there.
-    Resolve {
-        /// The transaction.
-        transaction: TransactionId,
-        /// The decision in the primary's record.
-        fate: Fate,
-    },
-    /// Drop the primary's record of a transaction that was decided, and resolved in every
-    /// participant. An undecided one is refused with [`crate::Refusal::BlockedByIntent`].
-    Forget {
-        /// The transaction.
-        transaction: TransactionId,
-    },
-    /// Reserve timestamps up to a millisecond for the leader that proposes this. In group 0 only.
-    ReserveTimestamps {
-        /// The last millisecond to reserve, in cluster time.
-        through_ms: u64,
-    },
+    /// A step of a transaction over several groups.
+    Transaction(Box<TransactionCommand>),
     /// Refuse, from now on, clients' commands that were checked with older rights than these. Does
     /// nothing if newer ones are required already. See [`crate::RightsCheck`].
     RequireRights {
@@ -129,9 +93,9 @@ impl Command {
     pub const fn is_of_clients(&self) -> bool {
         match self {
             Self::Put(_) | Self::Delete(_) | Self::Txn(_) | Self::Compact { .. } => true,
-            Self::RequireRights { .. } | Self::ReserveTimestamps { .. } => false,
+            Self::RequireRights { .. } => false,
             leases::commands!() => leases::is_of_clients(self),
-            transactions::commands!() => transactions::is_of_clients(self),
+            Self::Transaction(command) => command.part().is_some(),
             znodes::commands!() => znodes::is_of_clients(self),
         }
     }

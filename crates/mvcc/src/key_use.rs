@@ -1,8 +1,6 @@
 //! Which keys a command uses, and how. A check of rights needs nothing else from a command.
 
-use crate::{
-    Command, Delete, KeyRange, LeaseId, Put, Range, Txn, TxnOperation, leases, transactions, znodes,
-};
+use crate::{Command, Delete, KeyRange, LeaseId, Put, Range, Txn, TxnOperation, leases, znodes};
 
 /// One use of keys by a command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,9 +31,9 @@ impl Command {
             Self::Delete(delete) => delete.each_use(visit),
             Self::Txn(txn) => txn.each_use(visit),
             Self::Compact { .. } => visit(KeyUse::Compact),
-            Self::RequireRights { .. } | Self::ReserveTimestamps { .. } => Ok(()),
+            Self::RequireRights { .. } => Ok(()),
             leases::commands!() => leases::each_use(self, visit),
-            transactions::commands!() => transactions::each_use(self, visit),
+            Self::Transaction(command) => command.each_use(visit),
             znodes::commands!() => znodes::each_use(self, visit),
         }
     }

@@ -3,7 +3,7 @@
 //! - A [`KeySpace`] applies the entries of a group's log to an engine, each in one atomic batch.
 //! - A [`Reader`] answers from one consistent state.
 //! - A [`WatchStream`] follows the ordered event index, with a cursor for each watch.
-//! - A [`Keeper`] holds what only the leader knows: how long leases last, and the next timestamps.
+//! - A [`Keeper`] holds what only the leader knows: how long leases last.
 //! - A [`Waiter`] follows a claim to a lock until it holds.
 //! - An [`AutoCompactor`] decides when history is compacted without a client's request.
 //!
@@ -23,13 +23,12 @@
 //! |---|---|
 //! | `leases/` | leases, and the lessor that expires them |
 //! | `transactions/` | cross-group transactions and their intents |
-//! | `timestamps/` | reservations of timestamps, and the oracle |
 //! | `znodes/` | ZooKeeper's tree and sessions |
 //! | `queue/` | queues of locks and elections; only reads, so it has no commands |
 //!
 //! The folders use the same names for the files that they need: `command.rs`, `codec.rs`,
-//! `layout.rs`, `apply.rs`, `read.rs` and `reference_model.rs`. `timestamps/` is the smallest
-//! example, and `znodes/` one with state in memory.
+//! `layout.rs`, `apply.rs`, `read.rs` and `reference_model.rs`. `transactions/` is an
+//! example with records of its own, and `znodes/` one with state in memory.
 //!
 //! # Adding a service
 //! A new service is such a folder, its exports here, and a line in each of these places:
@@ -44,7 +43,7 @@
 //! | `layout/keys.rs`, `read/hash.rs` | its kinds of records, if it stores more than keys |
 //! | `keyspace.rs`, `keyspace/apply.rs` | a field of [`KeySpace`] and of `ServiceChanges`, and a call in `commit`, if it keeps state in memory |
 //!
-//! Leases, transactions and znodes have several variants of [`Command`] each. Their macro
+//! Leases and znodes have several variants of [`Command`] each. Their macro
 //! `commands!()` is a pattern for all of them, so that each shared `match` has one arm per service
 //! and stays exhaustive.
 //!
@@ -63,7 +62,6 @@ mod cache;
 mod codec;
 mod command;
 mod fatal;
-mod keeper;
 mod key_counts;
 mod key_filter;
 mod key_use;
@@ -81,7 +79,6 @@ mod rights;
 mod ring;
 mod rules;
 mod snapshot;
-mod timestamps;
 mod transactions;
 mod types;
 mod watch;
@@ -90,15 +87,15 @@ mod znodes;
 pub use auto_compaction::{AutoCompactor, Retention};
 pub use command::*;
 pub use fatal::Fatal;
-pub use keeper::{Keeper, LeaseQuestion, LeaseTime, RenewAll, Renewals, TimestampQuestion};
 pub use key_use::KeyUse;
 pub use keyspace::{GarbageCollection, KeyCounting, KeySpace};
 pub use leases::{
-    EXPIRE_BATCH_MAX, LeaseEnd, LeaseInfo, LeaseKeeper, Lessor, Remaining, Renewal, TAKE_OVER_MAX,
+    EXPIRE_BATCH_MAX, Keeper, LeaseEnd, LeaseInfo, LeaseQuestion, LeaseTime, Lessor, Remaining,
+    RenewAll, Renewal, Renewals, TAKE_OVER_MAX,
 };
 pub use limits::{
     EXPIRE_KEYS_MAX, KEY_BYTES_MAX, LEASE_LINGER_SECONDS_MAX, LEASE_TTL_SECONDS_MAX,
-    LEASE_TTL_SECONDS_MIN, TXN_DEPTH_MAX,
+    LEASE_TTL_SECONDS_MIN, PAUSES_MAX, TXN_DEPTH_MAX,
 };
 pub use options::{KeySpaceFault, KeySpaceOptions};
 pub use queue::{
@@ -112,10 +109,10 @@ pub use snapshot::{
     CHUNK_BYTES_MAX, Dropped, Exported, HistoryError, HistoryWriter, ImportError, Importer,
     KeySpaceStore, Removal, RevisionPolicy, SnapshotChunk, SnapshotState,
 };
-pub use timestamps::{TIMESTAMP_WINDOW_MS, Timestamp, TimestampOracle};
 pub use transactions::{
-    Fate, Intent, IntentOwner, IntentWrite, Prepare, ReadCheck, TransactionId, TransactionRecord,
-    TransactionState,
+    Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Intent, IntentWrite,
+    Ledger, Part, PreparedRecord, Settlement, TransactionCommand, TransactionId, TransactionReply,
+    VoteReply, VoteStep,
 };
 pub use types::{Event, KeyRange, KeyValue, LeaseId, RangeEnd, Revision};
 pub use watch::{
@@ -124,5 +121,5 @@ pub use watch::{
 pub use znodes::{
     AttachKind, Attached, BatchNumber, BatchOutcome, Marked, SessionAttach, SessionPassword,
     SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch, TreeChange, TreeClients, TreeMark, TreeRefusal,
-    TreeRequest,
+    TreeRequest, path_of as znode_path,
 };

@@ -23,3 +23,7 @@ pub const EXPIRE_KEYS_MAX: usize = 10_000;
 
 /// The longest time to live of a lease, in seconds, as in etcd. The API layer refuses longer ones.
 pub const LEASE_TTL_SECONDS_MAX: i64 = 9_000_000_000;
+
+/// How many pauses of transactions a group may have at a time. Every prepare reads them. Each backup and each contended
+/// read has one for some milliseconds.
+pub const PAUSES_MAX: usize = 64;

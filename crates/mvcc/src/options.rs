@@ -98,6 +98,8 @@ pub enum KeySpaceFault {
     MissTreeChange,
     /// After a snapshot, watches of the tree miss the changes that it contains.
     HideLostChanges,
-    /// A prepare does not check whether the keys that were read have changed.
+    /// A prepare does not check its conditions.
     PrepareIgnoresReads,
+    /// An attempt is committed even after it was settled as aborted.
+    CommitAfterSettling,
 }

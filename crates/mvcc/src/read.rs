@@ -10,7 +10,7 @@ mod select;
 mod txn;
 
 pub(crate) use changes::last_change;
-pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches};
+pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches, holds};
 pub use events::EventAndPrevious;
 pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
 pub use hash::StateHash;

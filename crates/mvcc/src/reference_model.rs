@@ -14,7 +14,7 @@ mod query;
 mod txn;
 
 use crate::leases::{self, LeaseModel};
-use crate::transactions::{self, TransactionModel};
+use crate::transactions::TransactionModel;
 use crate::znodes::{self, TreeModel};
 use crate::{
     Applied, Command, Delete, DeleteReply, Event, KEY_BYTES_MAX, KeyRange, KeyValue, Put, PutReply,
@@ -34,8 +34,6 @@ pub struct ReferenceModel {
     pub(crate) history: Vec<Event>,
     pub(crate) leases: LeaseModel,
     pub(crate) transactions: TransactionModel,
-    /// The last millisecond whose timestamps are reserved.
-    pub(crate) reserved_ms: u64,
     /// The version of the rights that clients' commands must have been checked with.
     required_rights: u64,
     pub(crate) znodes: TreeModel,
@@ -58,7 +56,6 @@ impl ReferenceModel {
             history: Vec::new(),
             leases: LeaseModel::default(),
             transactions: TransactionModel::default(),
-            reserved_ms: 0,
             required_rights: 0,
             znodes: TreeModel::default(),
         }
@@ -135,8 +132,9 @@ impl ReferenceModel {
                 Ok(Reply::RightsRequired { version: self.required_rights })
             }
             leases::commands!() => self.carry_out_lease(command),
-            transactions::commands!() => self.carry_out_transaction(command),
-            Command::ReserveTimestamps { through_ms } => Ok(self.reserve_timestamps(*through_ms)),
+            Command::Transaction(command) => {
+                self.carry_out_transaction(command).map(Reply::Transaction)
+            }
             znodes::commands!() => self.carry_out_tree(command),
         }
     }

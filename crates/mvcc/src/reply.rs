@@ -1,6 +1,8 @@
 //! The replies and refusals of a key space.
 
-use crate::{Attached, Fate, IntentOwner, KeyValue, LeaseEnd, LeaseId, Revision, TreeAnswer};
+use crate::{
+    Attached, KeyValue, LeaseEnd, LeaseId, Revision, TransactionId, TransactionReply, TreeAnswer,
+};
 
 /// The result of a command. The same on every replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -40,28 +42,8 @@ pub enum Reply {
         /// The new epoch.
         epoch: u64,
     },
-    /// To a prepare: the intents are in place.
-    Prepared,
-    /// To a decision.
-    Decided {
-        /// The decision that stands: the first one, which may not be the proposed one.
-        fate: Fate,
-    },
-    /// To a resolution.
-    Resolved {
-        /// Whether the transaction was prepared here.
-        changed: bool,
-    },
-    /// To the command that forgets a transaction: it has no record any more.
-    Forgotten,
-    /// To a reservation: the milliseconds above `from_ms`, through `through_ms`. None if both are
-    /// equal: other reservations already reach as far.
-    TimestampsReserved {
-        /// The last millisecond that was reserved before.
-        from_ms: u64,
-        /// The last millisecond that is reserved now.
-        through_ms: u64,
-    },
+    /// To a step of a transaction over several groups.
+    Transaction(TransactionReply),
     /// To a requirement of rights.
     RightsRequired {
         /// The version that is required now.
@@ -155,13 +137,33 @@ pub enum Refusal {
     KeyTooLong,
     /// A key has an intent of a transaction whose decision is not known here. Resolve the intent,
     /// then retry.
-    BlockedByIntent(IntentOwner),
-    /// A key in a prepare has changed since the transaction read it.
-    ReadChanged,
-    /// A prepare that arrives after its transaction was decided.
-    TransactionDecided(Fate),
-    /// A commit of a transaction that is not prepared here.
-    NotPrepared,
+    BlockedByIntent(TransactionId),
+    /// A condition of a part does not hold.
+    ConditionFailed {
+        /// Its position among the conditions, from 0.
+        at: usize,
+    },
+    /// A precondition of a part does not hold.
+    PreconditionFailed,
+    /// The attempt began too long ago.
+    Closed {
+        /// A start that is accepted now.
+        start: u64,
+    },
+    /// The group takes no prepares for the moment, or no further pause.
+    Paused,
+    /// The tree refuses a write of a part.
+    Znode {
+        /// Its position among the writes, from 0.
+        at: usize,
+        /// Why.
+        reason: synod_tree::Refusal,
+    },
+    /// The ACL of a znode forbids a condition of a part.
+    ZnodeUnreadable {
+        /// Its position among the conditions, from 0.
+        at: usize,
+    },
     /// The command was checked with older rights than are required: check it again.
     OldRights {
         /// The required version.

@@ -1,26 +1,28 @@
-//! This group's part of cross-group transactions. `docs/internals/transactions.md` describes the protocol.
+//! This group's share of transactions over several groups. `docs/internals/transactions.md` describes the protocols.
 //!
-//! `apply.rs` prepares, decides, resolves and forgets them. A prepared transaction leaves intents
-//! (`intent.rs`), which every other read and write checks through [`IntentSource`].
+//! `apply.rs` prepares, commits and resolves parts, and `decide.rs` keeps the decisions and votes. A prepared transaction
+//! leaves intents (`intent.rs`), which every other read and write checks through [`IntentSource`].
 //!
 //! etcd's transactions within one group ([`Txn`](crate::Txn)) are not here, but with the keys.
 
 mod apply;
 mod codec;
 mod command;
+mod decide;
 mod draft;
 mod intent;
 mod layout;
 mod read;
+mod record;
 mod reference_model;
 
 pub(crate) use codec::{read_command, write_command};
 pub use command::{
-    Fate, IntentOwner, IntentWrite, Prepare, ReadCheck, TransactionId, TransactionRecord,
-    TransactionState,
+    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, Part, Settlement,
+    TransactionCommand, TransactionId, TransactionReply, VoteReply, VoteStep,
 };
-pub(crate) use command::{commands, each_use, is_of_clients};
 pub use intent::Intent;
 pub(crate) use layout::KINDS;
 pub(crate) use read::{Access, IntentSource, check_txn_intents};
+pub use record::{Decision, DecisionRecord, Ledger, PreparedRecord};
 pub(crate) use reference_model::TransactionModel;

@@ -1,5 +1,6 @@
 //! Implements the interface through which client protocols use a node.
 
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::roster::Roster;
 use crate::streams::open_stream;
@@ -8,13 +9,14 @@ use synod_auth::{Caller, Change};
 use synod_backend::{
     Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
     ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange,
-    KeySpaceExport, KeySpaceRestore, Leadership, Member, MemberChange, NodeMetrics, NodeView,
-    Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
+    KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, Member, MemberChange,
+    NodeMetrics, NodeView, Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts,
+    SharedAlarms, Status, Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
 use synod_mvcc::{
-    Applied, Command, IntentOwner, LeaseId, LeaseQuestion, LeaseTime, Reader, Renewals,
+    Applied, Command, LeaseId, LeaseQuestion, LeaseTime, Reader, Renewals, TransactionId,
 };
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tracing::warn;
@@ -96,7 +98,7 @@ impl Backend for NodeHandle {
         Ok(self.host().hosted(context.group())?.revision_changed())
     }
 
-    fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
         let resolution = self.transactions().resolve_intent(context.group(), owner);
         self.host().explained(resolution)
     }
@@ -244,6 +246,14 @@ impl Administration for NodeHandle {
 
     fn drain_member(&self, member: u64, drains: bool) -> Answer<()> {
         self.host().explained(in_task(self.clone().set_member_draining(member, drains)))
+    }
+
+    fn transactions(&self) -> Result<&dyn Transactions, Failure> {
+        if self.cluster_version() < ClusterVersion::V3 {
+            let reason = KeySpaceRefusal::OldClusterForTransactions;
+            return Err(Failure::Refused(Refused::KeySpaces(reason)));
+        }
+        Ok(self)
     }
 
     fn events(&self) -> Answer<Vec<ClusterEvent>> {

@@ -38,6 +38,7 @@ pub enum ClusterVersion {
     /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
     /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
     /// - Access keys and rights to files (`accounts.rs`).
+    /// - Transactions over several groups: their commands, records and requests to other nodes.
     V3 = 3,
 }
 

@@ -61,6 +61,21 @@ impl NodeHandle {
             .collect()
     }
 
+    /// A key space that runs, whether or not this node stores it. Asks group 0 only before a refusal.
+    pub(crate) async fn key_space_named(&self, name: &str) -> Result<KeySpacePort, Failure> {
+        let find = || {
+            let spaces = self.read_key_spaces()?;
+            let found = spaces.iter().find(|(own, _, runs)| *own == name && *runs);
+            let (_, record, _) = found.ok_or(refused(KeySpaceRefusal::NotFound))?;
+            KeySpacePort::new(self.clone(), name, record.group, record.port)
+        };
+        if let Ok(port) = find() {
+            return Ok(port);
+        }
+        self.linearize(&META).await?;
+        find()
+    }
+
     /// The key spaces whose clients this node passes on, because others store them, or it does not have all data yet.
     ///
     /// # Errors
@@ -85,7 +100,7 @@ impl NodeHandle {
         self.shared.serving.subscribe()
     }
 
-    fn read_key_spaces(&self) -> Result<KeySpaces, Failure> {
+    pub(crate) fn read_key_spaces(&self) -> Result<KeySpaces, Failure> {
         KeySpaces::read(&self.host().status().meta().reader()).map_err(unreadable)
     }
 

@@ -46,6 +46,7 @@ mod roster;
 mod services;
 mod start;
 mod streams;
+mod transactions;
 mod upgrade;
 
 pub use bootstrap::create_cluster_without;

@@ -10,7 +10,8 @@ use std::fmt::Display;
 use synod_codec::DecodeError;
 use synod_mvcc::{KeyRange, KeyValue, Range, RangeReply, Reader, Revision};
 
-/// One state of the group of files. It may be older than the cluster's, unless a read was confirmed before it was taken.
+/// One state of the group of files. It may be older than the cluster's, unless a read was confirmed before it was taken. It
+/// ignores intents: see [`State::open_commits`].
 #[derive(Clone, Debug)]
 pub struct State(pub Reader);
 
@@ -147,7 +148,10 @@ impl State {
     }
 
     pub(crate) fn count(&self, kind: &[u8]) -> Result<u64, Error> {
-        Ok(self.0.range(&Range { count_only: true, ..Range::of(keys::prefixed(kind)) })?.count)
+        Ok(self
+            .0
+            .range_stale(&Range { count_only: true, ..Range::of(keys::prefixed(kind)) })?
+            .count)
     }
 
     pub(crate) fn bucket_key(&self, name: &str) -> Result<KeyValue, Error> {
@@ -155,12 +159,13 @@ impl State {
     }
 
     pub(crate) fn find(&self, key: Bytes) -> Result<Option<KeyValue>, Error> {
-        Ok(self.0.range(&Range::of(KeyRange::single(key)))?.keys.pop())
+        Ok(self.0.range_stale(&Range::of(KeyRange::single(key)))?.keys.pop())
     }
 
     /// The first keys of a range, at most `limit`.
     pub(crate) fn page(&self, range: KeyRange, limit: usize) -> Result<RangeReply, Error> {
-        Ok(self.0.page(&Range { limit: limit as u64, ..Range::of(range) }, PAGE_BYTES_MAX)?)
+        let (limit, revision) = (limit as u64, Some(self.revision()));
+        Ok(self.0.page(&Range { limit, revision, ..Range::of(range) }, PAGE_BYTES_MAX)?)
     }
 
     /// The keys of a range, read in pages as they are needed.

@@ -36,7 +36,11 @@ impl From<RelayedClient> for Accepted {
     fn from(client: RelayedClient) -> Self {
         let RelayedClient { stream, address, certified_name } = client;
         // The certificate of the connection itself is that of the other node.
-        let introduced = Some(Peer { address, certified_name: certified_name.map(Into::into) });
+        let introduced = Some(Peer {
+            address,
+            certified_name: certified_name.map(Into::into),
+            certified_subject: None,
+        });
         Self { stream, introduced }
     }
 }
@@ -46,6 +50,7 @@ impl Accepted {
     #[must_use]
     pub fn peer(&self) -> Peer {
         let own = || Peer {
+            certified_subject: self.stream.certified_subject().map(Into::into),
             address: self.stream.socket().peer_addr().ok().map(|address| address.ip()),
             certified_name: self.stream.certified_name().map(Into::into),
         };

@@ -10,4 +10,6 @@ pub struct Peer {
     pub address: Option<IpAddr>,
     /// The common name of the client's certificate, which was verified.
     pub certified_name: Option<Arc<str>>,
+    /// The whole subject of that certificate, for the ACLs of znodes. Not known of a client that another node has passed on.
+    pub certified_subject: Option<Arc<str>>,
 }

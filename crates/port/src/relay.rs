@@ -24,7 +24,7 @@ where
     G: Send + 'static,
 {
     let pass_on = move |mut client: Accepted| {
-        let Peer { address, certified_name } = client.peer();
+        let Peer { address, certified_name, .. } = client.peer();
         let connecting = connect(address, certified_name.map(|name| name.to_string()));
         async move {
             let (mut host, _in_use) = connecting.await?;

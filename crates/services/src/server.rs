@@ -6,7 +6,9 @@ use crate::broadcasts::Broadcasts;
 use crate::cluster::Cluster;
 use crate::files::Files;
 use crate::key_spaces::KeySpaces;
+use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
+use crate::transactions::Transactions;
 use crate::tree::Tree;
 use futures::future::BoxFuture;
 use synod_api::synod::access::v1::access_server::AccessServer;
@@ -17,6 +19,7 @@ use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
 use synod_api::synod::files::v1::files_server::FilesServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
+use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
 use synod_backend::AccessControl;
 use synod_etcd::Limits;
@@ -38,7 +41,13 @@ fn add_services(
                 .max_encoding_message_size(usize::MAX)
         };
     }
+    let transactions = Transactions { base: base.clone(), files: files.clone() };
+    let transaction_bytes_max = base.limits.message_bytes_max() * TRANSACTION_PARTS_OF_FULL_SIZE;
     routes
+        .add_service(
+            service!(TransactionsServer, transactions)
+                .max_decoding_message_size(transaction_bytes_max),
+        )
         .add_service(service!(AccessServer, Access(base.clone())))
         .add_service(service!(BackupServer, Backup(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))

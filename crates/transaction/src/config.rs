@@ -6,7 +6,7 @@ use std::time::Duration;
 /// Time limits and retry bounds. They affect liveness only, unless a fault is injected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Config {
-    /// How long after its start timestamp only its coordinator may abort a transaction.
+    /// How long a resolver leaves an undecided transaction to its coordinator.
     pub lease: Duration,
     /// A request to the host without an answer after this long counts as lost.
     pub answer_timeout: Duration,
@@ -34,11 +34,23 @@ impl Default for Config {
 /// is tested is the one that ships.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TransactionFault {
-    /// Decides the commit as soon as the first participant has prepared.
+    /// Decides the commit if any participant has prepared.
     DecideBeforePrepared,
     /// Treats a decision with an unknown outcome as a commit.
     ResolveOnUnknown,
     /// Resolvers treat every intent as expired. This fault must be harmless: expiry decides when a
     /// transaction ends, never how.
     ExpireAtOnce,
+    /// A commit does not require that its id is new.
+    CommitIdTwice,
+    /// A condition that does not hold is reported before the id is settled.
+    AbortUnsettledId,
+    /// Decisions are removed without asking the participants.
+    ForgetByAge,
+    /// Parts are prepared as the node's own, whatever rights they were checked with.
+    PrepareWithoutRights,
+    /// One voter is enough for a three-phase commit.
+    PreCommitWithoutMajority,
+    /// A read of several groups reads each of them once.
+    ReadOnce,
 }

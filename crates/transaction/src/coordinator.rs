@@ -1,220 +1,226 @@
 //! Commits or aborts one transaction.
 //!
-//! A transaction in one group is a single entry. For several groups the coordinator prepares in
-//! all, draws the commit timestamp, decides in the primary, resolves in the others, and drops the
-//! record. An attempt that meets a foreign intent or an unreachable group aborts and releases
-//! everything it holds, resolves the intents it met, and starts again after a random backoff, as a
-//! new transaction with its own id.
-//!
 //! # Invariants
-//!
-//! - A commit is proposed only after every participant has prepared.
-//! - While the transaction holds intents, it waits only for its own requests.
-//! - The record in the primary is dropped only if every participant has resolved and no prepare can
-//!   still arrive.
+//! - A commit is proposed only after every participant has prepared, and only once for an attempt.
+//! - While an attempt holds intents, it waits only for its own requests.
 
-mod attempt;
-mod transitions;
-mod votes;
-
-use crate::call::Call;
-use crate::effect_buffer::EffectBuffer;
-use crate::resolvers::IntentResolvers;
-use crate::round::Round;
-use crate::{Answer, Config, Effect, Machine, Outcome, Spec};
-use attempt::Attempt;
+use crate::participants::{Prepared, prepare, resolve_in};
+use crate::resolver::{end, settle, start};
+use crate::task::{Io, Report, all, in_each};
+use crate::voting::Voters;
+use crate::{
+    ATTEMPT_BACKOFF_MAX, ATTEMPT_BACKOFF_MIN, Config, Lost, Outcome, Reason, Spec, Task,
+    TransactionFault,
+};
 use synod_consensus::{GroupId, Instant};
-use synod_mvcc::{Fate, Revision, Timestamp, TransactionId};
+use synod_mvcc::{
+    Attempt, Commit, CommitProtocol, Fate, Part, Refusal, Revision, RightsCheck, Settlement,
+    TransactionCommand,
+};
 
-/// Drives one transaction to its outcome. See the [crate documentation](crate).
-#[derive(Debug)]
-pub struct Coordinator {
-    effects: EffectBuffer,
+/// Commits a transaction, or aborts it. `seed` must be random: the ids of the attempts are drawn from it. The task has its
+/// outcome before the participants have resolved.
+#[must_use]
+pub fn commit(config: Config, seed: u64, now: Instant, spec: Spec) -> Task<Outcome> {
+    Task::start(config, seed, now, move |io, report| async move {
+        Coordinator { io, report, spec, began: now, start_min: 0 }.run().await
+    })
+}
+
+struct Coordinator {
+    io: Io,
+    report: Report<Outcome>,
     spec: Spec,
-    participants: Vec<GroupId>,
-    primary: GroupId,
-    /// The ids of all attempts are derived from this one.
-    id: TransactionId,
-    attempts: u32,
-    attempt: Attempt,
-    phase: Phase,
-    outcome: Option<Outcome>,
-    give_up_at: Instant,
+    began: Instant,
+    /// The lowest start that the groups accept, as far as they have said.
+    start_min: u64,
 }
 
-#[derive(Debug)]
-enum Phase {
-    /// Draws the start timestamp.
-    StartTimestamp(Call),
-    /// Proposes the whole transaction as one entry.
-    SingleEntry(Call),
-    /// Prepares in all participants.
-    Prepare(Round),
-    /// Draws the commit timestamp.
-    CommitTimestamp(Call),
-    /// Decides the commit.
-    Commit(Timestamp, Call),
-    /// Decides the abort.
-    Abort(Call),
-    /// Applies the decision in the other participants.
-    Resolve(Fate, Round),
-    /// Drops the record.
-    Forget(Call),
-    /// Resolves the intents that the attempt met. Holds no intents itself.
-    ResolveConflicts(IntentResolvers),
-    /// Starts the next attempt at this time. Holds no intents.
-    Backoff(Instant),
-    Done,
-}
+/// The outcome of an attempt, or the groups because of which it was certainly aborted: at least one.
+type Attempted = Result<Outcome, Vec<(GroupId, Reason)>>;
 
 impl Coordinator {
-    /// Starts the transaction at once. `id` must be random. `seed` should be; it only randomizes
-    /// the backoff.
-    #[must_use]
-    pub fn new(config: Config, id: TransactionId, seed: u64, spec: Spec, now: Instant) -> Self {
-        let participants = spec.participants();
-        let mut coordinator = Self {
-            effects: EffectBuffer::new(config, seed),
-            primary: spec.primary().unwrap_or(GroupId::DEFAULT),
-            participants,
-            spec,
-            id,
-            attempts: 0,
-            attempt: Attempt::default(),
-            phase: Phase::Done,
-            outcome: None,
-            give_up_at: now.after(config.retry_timeout),
+    async fn run(mut self) -> Outcome {
+        let give_up_at = self.began.after(self.io.config.retry_timeout);
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let failures = match self.attempt().await {
+                Ok(Outcome::Unknown) => return self.look_up().await.unwrap_or(Outcome::Unknown),
+                Ok(outcome) => return outcome,
+                Err(failures) => failures,
+            };
+            let worst = failures.iter().min_by_key(|(group, reason)| self.rank(*group, *reason));
+            let (group, reason) = *worst.expect("an attempt fails for a reason");
+            if let Reason::Refused(Refusal::ConditionFailed { at }) = reason {
+                return self.fail(self.condition_number(group, at)).await;
+            }
+            // An earlier copy of the request may be the reason, or may have committed all the same.
+            if let Some(outcome) = self.look_up().await {
+                return outcome;
+            }
+            let may_retry = attempts < self.io.config.attempts_max && self.io.now() < give_up_at;
+            if !reason.is_transient() || !may_retry {
+                return Outcome::Aborted(group, reason);
+            }
+            self.make_way(&failures, attempts).await;
+        }
+    }
+
+    /// Lasting refusals come first, then conditions in the client's order, then what another attempt may overcome.
+    fn rank(&self, group: GroupId, reason: Reason) -> (u8, u32, GroupId) {
+        match reason {
+            Reason::Refused(Refusal::ConditionFailed { at }) => {
+                (1, self.condition_number(group, at), group)
+            }
+            _ => (if reason.is_transient() { 2 } else { 0 }, 0, group),
+        }
+    }
+
+    /// 0 for the condition of the id.
+    fn condition_number(&self, group: GroupId, at: usize) -> u32 {
+        let checked = self.spec.parts.get(&group).filter(|it| at < it.part.conditions.len());
+        checked.map_or(0, |checked| checked.condition_number(at))
+    }
+
+    async fn look_up(&self) -> Option<Outcome> {
+        self.spec.id.as_ref()?.look_up(&self.io).await
+    }
+
+    /// Ends a commit whose condition does not hold.
+    async fn fail(&self, condition: u32) -> Outcome {
+        let is_hasty = self.io.has(TransactionFault::AbortUnsettledId) && condition > 0;
+        match &self.spec.id {
+            Some(id) if !is_hasty => {
+                id.settle(&self.io, self.part_of(GroupId::DEFAULT).1, condition).await
+            }
+            _ => Outcome::Failed { condition, is_repeated: false },
+        }
+    }
+
+    /// Waits for the transactions that were in the way, and for a random time.
+    async fn make_way(&mut self, failures: &[(GroupId, Reason)], attempts: u32) {
+        let mut resolvers = Vec::new();
+        for (group, reason) in failures {
+            match *reason {
+                Reason::Refused(Refusal::BlockedByIntent(owner)) => {
+                    resolvers.push(end(&self.io, *group, owner));
+                }
+                Reason::Refused(Refusal::Closed { start }) => {
+                    self.start_min = self.start_min.max(start);
+                }
+                _ => {}
+            }
+        }
+        all(resolvers).await;
+        let next = self.io.backoff(attempts, ATTEMPT_BACKOFF_MIN, ATTEMPT_BACKOFF_MAX);
+        self.io.sleep_until(next).await;
+    }
+
+    fn part_of(&self, group: GroupId) -> (Part, RightsCheck) {
+        let checked = self.spec.parts.get(&group);
+        let part = checked.map(|it| it.part.clone()).unwrap_or_default();
+        let check = checked.map_or(RightsCheck::BY_NODE, |it| it.check);
+        match &self.spec.id {
+            Some(id) if group == GroupId::DEFAULT => {
+                let mut part = id.added_to(part);
+                if self.io.has(TransactionFault::CommitIdTwice) {
+                    part.conditions.pop();
+                }
+                (part, check)
+            }
+            _ if self.io.has(TransactionFault::PrepareWithoutRights) => {
+                (part, RightsCheck::BY_NODE)
+            }
+            _ => (part, check),
+        }
+    }
+
+    async fn attempt(&self) -> Attempted {
+        let participants = self.spec.participants();
+        if participants.is_empty() {
+            let group = self.spec.parts.keys().next().copied().unwrap_or(GroupId::DEFAULT);
+            return self.propose_commit(group, None).await;
+        }
+        let attempt = self.new_attempt(participants).await;
+        let Prepared { touched, failures } =
+            prepare(&self.io, &attempt, |group| self.part_of(group)).await;
+        let is_hasty = self.io.has(TransactionFault::DecideBeforePrepared) && !touched.is_empty();
+        let attempted = match attempt.protocol {
+            _ if !failures.is_empty() && !is_hasty => Err(failures),
+            CommitProtocol::TwoPhase => self.decide(&attempt).await,
+            CommitProtocol::ThreePhase => return self.vote(&attempt).await,
         };
-        coordinator.phase = coordinator.begin(now);
-        coordinator.tick(now);
-        coordinator
-    }
-
-    /// Returns the outcome, once it is certain. The machine may still have to resolve intents then.
-    #[must_use]
-    pub fn outcome(&self) -> Option<&Outcome> {
-        self.outcome.as_ref()
-    }
-
-    /// Returns the group that holds the transaction record, or would hold it.
-    #[must_use]
-    pub fn primary(&self) -> GroupId {
-        self.primary
-    }
-
-    /// Returns the id of the current attempt, as it appears in log entries and intents.
-    #[must_use]
-    pub fn transaction(&self) -> TransactionId {
-        self.attempt.transaction
-    }
-
-    fn begin(&mut self, now: Instant) -> Phase {
-        self.attempts += 1;
-        self.attempt = Attempt::new(self.id, self.attempts);
-        match (self.participants.len(), self.spec.start) {
-            (0, _) => {
-                let (timestamp, revision) = (None, Revision(0));
-                self.end(Outcome::Committed { timestamp, revision })
+        let fate = match attempted {
+            Ok(Outcome::Unknown) => return attempted,
+            Ok(outcome) => {
+                self.report.get_or_init(|| outcome);
+                Fate::Committed
             }
-            (1, _) => Phase::SingleEntry(Call::new(now, 1)),
-            // A later attempt would find most of the lease of `start` used up.
-            (_, Some(start)) if self.attempts == 1 => self.prepare(now, start),
-            _ => Phase::StartTimestamp(Call::new(now, crate::TIMESTAMP_TRIES_MAX)),
+            Err(_) => Fate::Aborted,
+        };
+        resolve_in(&self.io, &touched, attempt.transaction, fate).await;
+        attempted
+    }
+
+    async fn new_attempt(&self, participants: Vec<GroupId>) -> Attempt {
+        let has_default = self.spec.parts.contains_key(&GroupId::DEFAULT);
+        let protocol = if has_default { CommitProtocol::TwoPhase } else { self.spec.protocol };
+        let start = match protocol {
+            CommitProtocol::TwoPhase => start(&self.io).await,
+            CommitProtocol::ThreePhase => {
+                let passed = u64::try_from(self.io.now().since(self.began).as_millis());
+                self.spec.author.time_ms.unsigned_abs().saturating_add(passed.unwrap_or(0))
+            }
+        };
+        let (transaction, start) = (self.io.draw_id(), start.max(self.start_min));
+        Attempt { transaction, protocol, start, participants }
+    }
+
+    /// Proposes the entry that commits: the only one, or the decision on an attempt.
+    async fn propose_commit(&self, group: GroupId, attempt: Option<Attempt>) -> Attempted {
+        let ((part, check), is_default) = (self.part_of(group), group == GroupId::DEFAULT);
+        let author = is_default.then(|| self.spec.author.clone());
+        let command = TransactionCommand::Commit(Commit { part, author, attempt });
+        match self.io.propose(group, command.into(), check).await {
+            Ok(applied) => match applied.result {
+                Ok(_) => Ok(committed(if is_default { applied.revision } else { Revision(0) })),
+                Err(refusal) => Err(vec![(group, Reason::Refused(refusal))]),
+            },
+            Err(Lost::Unknown) => Ok(Outcome::Unknown),
+            Err(lost) => Err(vec![(group, lost.into())]),
         }
     }
 
-    fn prepare(&mut self, now: Instant, start: Timestamp) -> Phase {
-        self.attempt.expire_after(start, self.effects.config.lease);
-        Phase::Prepare(Round::new(now, self.participants.iter().copied(), 1))
-    }
-
-    fn end(&mut self, outcome: Outcome) -> Phase {
-        self.outcome.get_or_insert(outcome);
-        Phase::Done
-    }
-
-    /// Emits the requests that are due.
-    fn ask(&mut self, now: Instant) {
-        let (effects, spec, attempt) = (&mut self.effects, &self.spec, &self.attempt);
-        let (primary, participants) = (self.primary, &self.participants);
-        let decide = |fate| attempt.decide(fate, primary, participants);
-        match &mut self.phase {
-            Phase::StartTimestamp(call) | Phase::CommitTimestamp(call) => {
-                call.tick(now, effects, EffectBuffer::draw_timestamp)
-            }
-            Phase::SingleEntry(call) => call.tick(now, effects, |effects| {
-                effects.propose(primary, spec.parts[&primary].as_command())
-            }),
-            Phase::Prepare(round) => round.tick(now, effects, |effects, group| {
-                let command = attempt.prepare(&spec.parts[&group], primary, participants);
-                effects.propose(group, command)
-            }),
-            Phase::Commit(timestamp, call) => {
-                let fate = Fate::Committed(*timestamp);
-                call.tick(now, effects, |effects| effects.propose(primary, decide(fate)));
-            }
-            Phase::Abort(call) => {
-                call.tick(now, effects, |effects| effects.propose(primary, decide(Fate::Aborted)));
-            }
-            Phase::Resolve(fate, round) => round.tick(now, effects, |effects, group| {
-                effects.propose(group, attempt.resolve(*fate))
-            }),
-            Phase::Forget(call) => {
-                call.tick(now, effects, |effects| effects.propose(primary, attempt.forget()));
-            }
-            Phase::ResolveConflicts(resolvers) => resolvers.tick(now, effects),
-            Phase::Backoff(_) | Phase::Done => {}
+    async fn decide(&self, attempt: &Attempt) -> Attempted {
+        let outcome = self.propose_commit(GroupId::DEFAULT, Some(attempt.clone())).await?;
+        if outcome != Outcome::Unknown {
+            return Ok(outcome);
         }
+        if self.io.has(TransactionFault::ResolveOnUnknown) {
+            return Ok(committed(Revision(0)));
+        }
+        match self.io.retry(|| settle(&self.io, attempt)).await {
+            Ok(Settlement::Committed(revision)) => Ok(committed(revision)),
+            Ok(Settlement::Aborted) => Err(vec![(GroupId::DEFAULT, Reason::Unreachable)]),
+            Ok(Settlement::Forgotten) | Err(_) => Ok(Outcome::Unknown),
+        }
+    }
+
+    async fn vote(&self, attempt: &Attempt) -> Attempted {
+        let Some(chosen) = Voters::of(&self.io, attempt).pre_commit().await else {
+            return Ok(Outcome::Unknown);
+        };
+        let attempted = match chosen.fate {
+            _ if !chosen.is_first => Ok(Outcome::Unknown),
+            Fate::Committed => Ok(*self.report.get_or_init(|| committed(Revision(0)))),
+            Fate::Aborted => Err(vec![(attempt.participants[0], Reason::Contended)]),
+        };
+        in_each(&attempt.participants, |group| chosen.apply(&self.io, attempt, group)).await;
+        attempted
     }
 }
 
-impl Machine for Coordinator {
-    fn handle(&mut self, now: Instant, answer: Answer) {
-        let effects = &mut self.effects;
-        match &mut self.phase {
-            Phase::StartTimestamp(call)
-            | Phase::SingleEntry(call)
-            | Phase::CommitTimestamp(call)
-            | Phase::Commit(_, call)
-            | Phase::Abort(call)
-            | Phase::Forget(call) => call.handle(now, effects, &answer),
-            Phase::Prepare(round) | Phase::Resolve(_, round) => round.handle(now, effects, &answer),
-            Phase::ResolveConflicts(resolvers) => resolvers.handle(now, effects, &answer),
-            Phase::Backoff(_) | Phase::Done => {}
-        }
-        self.tick(now);
-    }
-
-    fn tick(&mut self, now: Instant) {
-        loop {
-            self.ask(now);
-            match self.next_phase(now) {
-                Some(phase) => self.phase = phase,
-                None => return,
-            }
-        }
-    }
-
-    fn take_effects(&mut self) -> Vec<Effect> {
-        self.effects.take_effects()
-    }
-
-    fn next_timeout(&self) -> Instant {
-        match &self.phase {
-            Phase::StartTimestamp(call)
-            | Phase::SingleEntry(call)
-            | Phase::CommitTimestamp(call)
-            | Phase::Commit(_, call)
-            | Phase::Abort(call)
-            | Phase::Forget(call) => call.next_timeout(),
-            Phase::Prepare(round) | Phase::Resolve(_, round) => round.next_timeout(),
-            Phase::ResolveConflicts(resolvers) => resolvers.next_timeout(),
-            Phase::Backoff(until) => *until,
-            Phase::Done => Instant::NEVER,
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        matches!(self.phase, Phase::Done)
-    }
+fn committed(revision: Revision) -> Outcome {
+    Outcome::Committed { revision, is_repeated: false }
 }

@@ -1,53 +1,62 @@
-//! Transactions over several groups: two-phase commit, intent resolution and consistent reads,
-//! without IO.
+//! Transactions over several groups, without IO: commits, reads, and the clean-up after both.
+//! `docs/internals/transactions.md` describes the protocols; `synod-mvcc` applies their entries.
 //!
-//! A host drives three state machines: [`Coordinator`] commits or aborts one transaction;
-//! [`IntentResolver`] resolves one intent that blocks a request; [`SnapshotRead`] reads several
-//! groups as of one moment without writing. They emit [`Effect`]s, each with a [`Tag`], and take
-//! [`Answer`]s. `docs/internals/transactions.md` describes the protocol; `synod-mvcc` applies its entries.
+//! Each procedure is a [`Task`], which its host drives as a [`Machine`]: it emits [`Effect`]s and takes [`Answer`]s.
 //!
-//! The machines use no clock, network or thread, and keep nothing across a crash: the groups hold
-//! all intents and records, from which others resolve what a dead coordinator leaves. A [`Spec`]
-//! arrives complete; gathering a client's reads and writes is the host's part.
+//! | Function | Task |
+//! |---|---|
+//! | [`commit`] | commits or aborts one transaction |
+//! | [`settle_id`] | says what became of the commit with an id |
+//! | [`read`] | reads several groups as of one moment |
+//! | [`resolve`], [`drain`] | end one transaction, or all, that a group has prepared |
+//! | [`pause`], [`resume`] | keep commits out of groups for a moment |
+//! | [`Sweeper::look`] | removes what a group's transactions have left |
 //!
-//! A host may have effects carried out by another node, which hosts their group. `wire.rs` has the messages, and
-//! [`Hosts`] decides who is asked.
+//! The procedures are `async` functions, but need no runtime: they wait only for answers and for the time that the host
+//! passes in. They keep nothing across a crash, since the groups hold all intents and records. A host may have effects
+//! carried out by another node: `wire.rs` has the messages, and [`Hosts`] decides who is asked.
 //!
 //! # Invariants
 //!
-//! - A commit is decided in the primary alone, and only after every participant has prepared. It is
-//!   reported only once that decision is applied.
-//! - "Aborted" is reported only if no commit was ever proposed, or if another decision was applied.
-//! - Every machine ends, whatever is lost: each request has a time limit and a bounded number of
-//!   tries.
+//! - A commit is decided only after every participant has prepared, and reported only once that decision is applied.
+//! - "Aborted" is reported only if the commit can never take effect.
+//! - Every task ends, whatever is lost: each request has a time limit and a bounded number of tries.
 //! - Equal inputs give equal effects.
 //!
 //! # Tests
 //!
-//! `tests/` runs the machines against reference models of the key space, with answers that are
-//! reordered and lost, and visits every step at which a coordinator can stop.
+//! `tests/` runs the tasks against key spaces, with answers that are reordered and lost, and visits every step at which a
+//! coordinator can stop.
 
-mod call;
 mod config;
 mod coordinator;
 mod effect;
-mod effect_buffer;
 mod hosts;
+mod id;
 mod limits;
 mod outcome;
+mod participants;
+mod pause;
+mod query;
 mod resolver;
-mod resolvers;
-mod round;
 mod snapshot_read;
 mod spec;
+mod sweeper;
+mod task;
+mod voting;
 mod wire;
 
 pub use config::{Config, TransactionFault};
-pub use coordinator::Coordinator;
-pub use effect::{Answer, Effect, Machine, Tag};
+pub use coordinator::commit;
+pub use effect::{Answer, Effect, Lost, Machine, Rejection, Request, Response, Tag};
 pub use hosts::{Hosts, Sent};
+pub use id::{CommitId, ID_PREFIX, settle_id};
 pub use limits::*;
 pub use outcome::{Outcome, Reason};
-pub use resolver::{IntentResolution, IntentResolver};
-pub use snapshot_read::{Snapshot, SnapshotOutcome, SnapshotRead};
-pub use spec::{Part, Spec};
+pub use pause::{Pause, pause, resume};
+pub use query::{Found, Query, Snapshot};
+pub use resolver::{IntentResolution, drain, resolve};
+pub use snapshot_read::{Snapshots, Wanted, read};
+pub use spec::{CheckedPart, Spec};
+pub use sweeper::Sweeper;
+pub use task::Task;

@@ -1,296 +1,123 @@
-//! Resolves one intent that blocks a request: learns or decides the transaction's fate, and applies
-//! it in the group of the intent.
+//! Ends prepared transactions: learns or decides their fate, and applies it in the group of the intents.
 //!
 //! # Invariants
-//!
-//! - A resolver applies only a decision that stands in the primary.
-//! - It decides only aborts, and only after the intent has expired. Expiry is for liveness alone:
-//!   an earlier commit decision stands.
-//! - It never drops the primary's record, which the coordinator may still need to learn the
-//!   outcome.
+//! A resolver applies only a decision that stands. Its clock decides when it asks for one, never which.
 
-use crate::call::Call;
-use crate::effect_buffer::EffectBuffer;
+use crate::task::{Io, all};
+use crate::voting::Voters;
 use crate::{
-    Answer, CALL_TRIES_MAX, Config, Effect, Machine, POLL_BACKOFF_MAX, POLL_BACKOFF_MIN,
-    RESOLVE_TIMEOUT, TransactionFault,
+    ATTEMPT_BACKOFF_MAX, ATTEMPT_BACKOFF_MIN, Config, Found, Lost, Query, RESOLVE_TIMEOUT,
+    Rejection, Task, TransactionFault,
 };
-use std::time::Duration;
 use synod_consensus::{GroupId, Instant};
-use synod_mvcc::{Command, Fate, IntentOwner, Reply, Timestamp, TransactionRecord};
+use synod_mvcc::{
+    Attempt, CommitProtocol, Fate, Settlement, TransactionCommand, TransactionId, TransactionReply,
+};
 
 /// How a resolver ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IntentResolution {
-    /// The intent is gone: the blocked request can be repeated.
+    /// The intents are gone: a blocked request can be repeated.
     Resolved,
-    /// A group was unreachable, or the intent did not expire within the time limit. The intent may
-    /// still be there.
+    /// A group was unreachable. The intents may still be there.
     GaveUp,
 }
 
-/// Resolves one intent. See the [crate documentation](crate).
-#[derive(Debug)]
-pub struct IntentResolver {
-    effects: EffectBuffer,
-    /// The group of the intent.
+/// Ends a transaction in the group where its intent was met.
+#[must_use]
+pub fn resolve(
+    config: Config,
+    seed: u64,
+    now: Instant,
     group: GroupId,
-    owner: IntentOwner,
-    /// From the transaction record that was read last.
-    participants: Vec<GroupId>,
-    step: Step,
-    polls: u32,
-    /// Before this time the intent cannot have expired, and no timestamp is drawn to check it.
-    not_expired_before: Instant,
-    give_up_at: Instant,
+    transaction: TransactionId,
+) -> Task<IntentResolution> {
+    Task::start(config, seed, now, move |io, _| async move { end(&io, group, transaction).await })
 }
 
-#[derive(Debug)]
-enum Step {
-    /// Reads the record in the primary.
-    Primary(Call),
-    /// Reads the record in the group of the intent, since the primary has none.
-    Participant(Call),
-    /// Draws a timestamp to check whether the intent has expired.
-    CheckExpiry(Call),
-    /// Reads the primary again at this time.
-    Backoff(Instant),
-    /// Decides the abort, or learns the decision that stands.
-    Abort(Call),
-    /// Applies the decision in the group of the intent.
-    Resolve(Fate, Call),
-    Done(IntentResolution),
+/// Ends all transactions that a group has prepared by now.
+#[must_use]
+pub fn drain(config: Config, seed: u64, now: Instant, group: GroupId) -> Task<IntentResolution> {
+    Task::start(config, seed, now, move |io, _| async move { end_all(&io, group).await })
 }
 
-impl IntentResolver {
-    /// Starts to resolve the intent that `owner` describes, which was met in `group`. `seed`
-    /// randomizes the backoff.
-    #[must_use]
-    pub fn new(
-        config: Config,
-        seed: u64,
-        group: GroupId,
-        owner: IntentOwner,
-        now: Instant,
-    ) -> Self {
-        Self::at(EffectBuffer::new(config, seed), group, owner, now)
-    }
+/// See [`drain`].
+pub(crate) async fn end_all(io: &Io, group: GroupId) -> IntentResolution {
+    let Ok(Found::AllPrepared(open)) = io.retry(|| io.query(group, Query::AllPrepared)).await
+    else {
+        return IntentResolution::GaveUp;
+    };
+    let ended = all(open.into_iter().map(|id| end(io, group, id)).collect()).await;
+    ended
+        .into_iter()
+        .find(|it| *it == IntentResolution::GaveUp)
+        .unwrap_or(IntentResolution::Resolved)
+}
 
-    pub(crate) fn at(
-        effects: EffectBuffer,
-        group: GroupId,
-        owner: IntentOwner,
-        now: Instant,
-    ) -> Self {
-        let mut resolver = Self {
-            effects,
-            group,
-            owner,
-            participants: Vec::new(),
-            step: Step::Primary(retried_call(now)),
-            polls: 0,
-            not_expired_before: now,
-            give_up_at: now.after(RESOLVE_TIMEOUT),
+/// See [`resolve`].
+pub(crate) async fn end(io: &Io, group: GroupId, transaction: TransactionId) -> IntentResolution {
+    let is_hasty = io.has(TransactionFault::ExpireAtOnce);
+    let expires = if is_hasty { io.now() } else { io.now().after(io.config.lease) };
+    let give_up_at = io.now().after(RESOLVE_TIMEOUT);
+    for polls in 1.. {
+        let has_expired = io.now() >= expires;
+        let is_gone = match io.query(group, Query::Prepared(transaction)).await {
+            Ok(Found::Prepared(Some(attempt))) => {
+                try_to_end(io, group, &attempt, has_expired).await
+            }
+            Ok(Found::Prepared(None)) | Err(Lost::Rejected(Rejection::NoSuchGroup)) => true,
+            Ok(_) | Err(_) => false,
         };
-        resolver.tick(now);
-        resolver
-    }
-
-    /// Returns the result, once there is one.
-    #[must_use]
-    pub fn outcome(&self) -> Option<IntentResolution> {
-        match self.step {
-            Step::Done(resolution) => Some(resolution),
-            _ => None,
+        if is_gone {
+            return IntentResolution::Resolved;
         }
+        if io.now() >= give_up_at {
+            break;
+        }
+        let next = io.backoff(polls, ATTEMPT_BACKOFF_MIN, ATTEMPT_BACKOFF_MAX);
+        io.sleep_until(if has_expired { next } else { next.min(expires) }).await;
     }
+    IntentResolution::GaveUp
+}
 
-    /// Emits the request that is due. Returns the next step if the current one is over.
-    fn advance(&mut self, now: Instant) -> Option<Step> {
-        let (group, owner) = (self.group, self.owner);
-        let effects = &mut self.effects;
-        match &mut self.step {
-            Step::Primary(call) => {
-                call.tick(now, effects, |effects| {
-                    effects.read_record(owner.primary, owner.transaction)
-                });
+/// Returns whether the intents are gone.
+async fn try_to_end(io: &Io, group: GroupId, attempt: &Attempt, has_expired: bool) -> bool {
+    let fate = match (attempt.protocol, has_expired) {
+        (CommitProtocol::ThreePhase, false) => None,
+        (CommitProtocol::ThreePhase, true) => {
+            let Some(chosen) = Voters::of(io, attempt).decide().await else { return false };
+            return chosen.apply(io, attempt, group).await;
+        }
+        (CommitProtocol::TwoPhase, false) => {
+            let query = Query::Fate(attempt.transaction, attempt.start);
+            match io.query(GroupId::DEFAULT, query).await {
+                Ok(Found::Fate(fate)) => fate,
+                _ => None,
             }
-            Step::Participant(call) => {
-                call.tick(now, effects, |effects| effects.read_record(group, owner.transaction));
-            }
-            Step::CheckExpiry(call) => call.tick(now, effects, EffectBuffer::draw_timestamp),
-            Step::Abort(call) => {
-                let command = abort(&owner, &self.participants);
-                call.tick(now, effects, |effects| effects.propose(owner.primary, command));
-            }
-            Step::Resolve(fate, call) => {
-                let command = Command::Resolve { transaction: owner.transaction, fate: *fate };
-                call.tick(now, effects, |effects| effects.propose(group, command));
-            }
-            Step::Backoff(until) if *until <= now => return Some(self.poll_again(now)),
-            Step::Backoff(_) | Step::Done(_) => return None,
         }
-        self.next_step(now)
-    }
+        (CommitProtocol::TwoPhase, true) => settle(io, attempt).await.ok().map(|it| match it {
+            Settlement::Committed(_) => Fate::Committed,
+            // Intents that are still there were not committed.
+            Settlement::Aborted | Settlement::Forgotten => Fate::Aborted,
+        }),
+    };
+    let Some(fate) = fate else { return false };
+    io.step(group, TransactionCommand::Resolve(attempt.transaction, fate)).await.is_ok()
+}
 
-    fn next_step(&mut self, now: Instant) -> Option<Step> {
-        let call = self.step.call()?;
-        if call.failure().is_some() {
-            return Some(Step::Done(IntentResolution::GaveUp));
-        }
-        let answer = call.answer()?.clone();
-        Some(match (&self.step, answer) {
-            (Step::Primary(_), Answer::Record { record, .. }) => self.seen_in_primary(now, record),
-            (Step::Participant(_), Answer::Record { record, .. }) => {
-                self.seen_in_participant(now, record)
-            }
-            (Step::CheckExpiry(_), Answer::Timestamp { timestamp, .. }) => {
-                self.check_expiry(now, timestamp)
-            }
-            (Step::Abort(_), Answer::Applied { applied, .. }) => match applied.result {
-                Ok(Reply::Decided { fate }) => self.apply_fate(now, fate),
-                _ => Step::Done(IntentResolution::GaveUp),
-            },
-            (Step::Resolve(..), Answer::Applied { applied, .. }) if applied.result.is_ok() => {
-                Step::Done(IntentResolution::Resolved)
-            }
-            _ => Step::Done(IntentResolution::GaveUp),
-        })
-    }
-
-    fn seen_in_primary(&mut self, now: Instant, record: Option<TransactionRecord>) -> Step {
-        match record {
-            Some(record) => match record.state.fate() {
-                Some(fate) => self.apply_fate(now, fate),
-                None => self.undecided(now, record),
-            },
-            // The primary holds intents exactly as long as its record is in state "prepared".
-            None if self.group == self.owner.primary => Step::Done(IntentResolution::Resolved),
-            // Either the primary has not prepared yet, or the record was dropped and the intent is
-            // gone.
-            None => Step::Participant(retried_call(now)),
-        }
-    }
-
-    fn seen_in_participant(&mut self, now: Instant, record: Option<TransactionRecord>) -> Step {
-        match record {
-            Some(record) => self.undecided(now, record),
-            None => Step::Done(IntentResolution::Resolved),
-        }
-    }
-
-    fn undecided(&mut self, now: Instant, record: TransactionRecord) -> Step {
-        self.participants = record.participants;
-        if self.effects.config.injected_fault == Some(TransactionFault::ExpireAtOnce) {
-            return Step::Abort(retried_call(now));
-        }
-        if now < self.not_expired_before {
-            self.back_off(now)
-        } else {
-            Step::CheckExpiry(retried_call(now))
-        }
-    }
-
-    /// Checks the expiry by timestamps alone; this host's clock only decides when to draw the next
-    /// one.
-    fn check_expiry(&mut self, now: Instant, timestamp: Timestamp) -> Step {
-        if timestamp > self.owner.expires {
-            return Step::Abort(retried_call(now));
-        }
-        let left_ms = self.owner.expires.millis() - timestamp.millis();
-        self.not_expired_before = now.after(Duration::from_millis(left_ms.saturating_add(1)));
-        self.back_off(now)
-    }
-
-    fn back_off(&mut self, now: Instant) -> Step {
-        self.polls += 1;
-        Step::Backoff(now.after(self.effects.backoff(
-            self.polls,
-            POLL_BACKOFF_MIN,
-            POLL_BACKOFF_MAX,
-        )))
-    }
-
-    fn poll_again(&self, now: Instant) -> Step {
-        if now >= self.give_up_at {
-            return Step::Done(IntentResolution::GaveUp);
-        }
-        Step::Primary(retried_call(now))
-    }
-
-    /// The entry that holds the decision has already applied it in the primary.
-    fn apply_fate(&self, now: Instant, fate: Fate) -> Step {
-        if self.group == self.owner.primary {
-            return Step::Done(IntentResolution::Resolved);
-        }
-        Step::Resolve(fate, retried_call(now))
+/// Learns the fate of a two-phase attempt, and aborts it if it has none.
+pub(crate) async fn settle(io: &Io, attempt: &Attempt) -> Result<Settlement, Lost> {
+    let Attempt { transaction, start, .. } = *attempt;
+    match io.step(GroupId::DEFAULT, TransactionCommand::Settle { transaction, start }).await? {
+        TransactionReply::Settled(settlement) => Ok(settlement),
+        _ => Err(Lost::Unknown),
     }
 }
 
-impl Machine for IntentResolver {
-    fn handle(&mut self, now: Instant, answer: Answer) {
-        if let Some(call) = self.step.call_mut() {
-            call.handle(now, &mut self.effects, &answer);
-        }
-        self.tick(now);
-    }
-
-    fn tick(&mut self, now: Instant) {
-        while let Some(step) = self.advance(now) {
-            self.step = step;
-        }
-    }
-
-    fn take_effects(&mut self) -> Vec<Effect> {
-        self.effects.take_effects()
-    }
-
-    fn next_timeout(&self) -> Instant {
-        match &self.step {
-            Step::Backoff(until) => *until,
-            step => step.call().map_or(Instant::NEVER, Call::next_timeout),
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        self.outcome().is_some()
-    }
-}
-
-impl Step {
-    fn call(&self) -> Option<&Call> {
-        match self {
-            Self::Primary(call)
-            | Self::Participant(call)
-            | Self::CheckExpiry(call)
-            | Self::Abort(call)
-            | Self::Resolve(_, call) => Some(call),
-            Self::Backoff(_) | Self::Done(_) => None,
-        }
-    }
-
-    fn call_mut(&mut self) -> Option<&mut Call> {
-        match self {
-            Self::Primary(call)
-            | Self::Participant(call)
-            | Self::CheckExpiry(call)
-            | Self::Abort(call)
-            | Self::Resolve(_, call) => Some(call),
-            Self::Backoff(_) | Self::Done(_) => None,
-        }
-    }
-}
-
-fn retried_call(now: Instant) -> Call {
-    Call::new(now, CALL_TRIES_MAX)
-}
-
-fn abort(owner: &IntentOwner, participants: &[GroupId]) -> Command {
-    Command::Decide {
-        transaction: owner.transaction,
-        fate: Fate::Aborted,
-        primary: owner.primary,
-        participants: participants.to_vec(),
-        expires: owner.expires,
+/// The start for a two-phase attempt. Any number that the default key space has reached is safe.
+pub(crate) async fn start(io: &Io) -> u64 {
+    match io.query(GroupId::DEFAULT, Query::Start).await {
+        Ok(Found::Start(start)) => start,
+        _ => 0,
     }
 }

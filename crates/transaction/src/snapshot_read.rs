@@ -1,234 +1,135 @@
-//! Reads keys of several groups as of one moment, without a log entry.
-//!
-//! The machine reads all groups linearizably, then reads them all again. What is equal in two
-//! consecutive rounds was so between them, and that moment is the read's place in the order. A
-//! single group is read once.
+//! Reads keys of several groups as of one moment.
 //!
 //! # Invariants
-//!
-//! A key counts as unchanged only if no write can have gone unseen. A present key must keep its mod
-//! revision. For an absent key the whole group must keep its revision, since the key may have been
-//! written and deleted in between.
+//! The moment is that of the read of one group. Every other group is read before and after it, and none of its keys was
+//! written, deleted or blocked in between. Guards and pauses only make that likely.
 
-use crate::effect_buffer::EffectBuffer;
-use crate::resolvers::IntentResolvers;
-use crate::round::Round;
-use crate::{
-    Answer, CALL_TRIES_MAX, Config, Effect, Machine, POLL_BACKOFF_MAX, POLL_BACKOFF_MIN,
-    READ_ROUNDS_MAX, READ_TIMEOUT,
-};
+use crate::participants::{prepare, resolve_in};
+use crate::pause::Pause;
+use crate::resolver::{end, start};
+use crate::task::{Io, Report, in_each};
+use crate::{Config, Found, Query, READ_TRIES_UNGUARDED, Reason, Snapshot, Task, TransactionFault};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_consensus::{GroupId, Instant};
-use synod_mvcc::{IntentOwner, KeyValue, Revision};
+use synod_mvcc::{Attempt, CommitProtocol, Fate, IntentWrite, Part, Refusal, RightsCheck};
 
-/// The keys of one group, as one round found them.
+/// The keys to read in one group.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Snapshot {
-    /// The group's revision at the moment of the read or before it. The keys have not changed
-    /// since.
-    pub revision: Revision,
-    /// The requested keys, in that order; `None` if absent.
-    pub keys: Vec<(Bytes, Option<KeyValue>)>,
+pub struct Wanted {
+    /// The keys.
+    pub keys: Vec<Bytes>,
+    /// The version of the rights that allow it, for guards. See also [`Snapshot::required_rights`].
+    pub check: RightsCheck,
 }
 
-/// How a read of several groups ended.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum SnapshotOutcome {
-    /// All keys, as of one moment between the request and this answer.
-    Read(BTreeMap<GroupId, Snapshot>),
-    /// The keys kept changing between rounds, or a group with an absent key did. Use a read-only
-    /// transaction instead: its intents block writers.
-    Changing,
-    /// An intent kept blocking a key.
-    BlockedByIntent {
-        /// The group of the key.
-        group: GroupId,
-        /// The transaction that holds the intent.
-        owner: IntentOwner,
-    },
-    /// A group did not answer in time.
-    Unreachable {
-        /// The group.
-        group: GroupId,
-    },
-}
+/// The keys of each group, or a group that could not be read.
+pub type Snapshots = Result<BTreeMap<GroupId, Snapshot>, (GroupId, Reason)>;
 
-/// Reads several groups as of one moment. See the [crate documentation](crate).
-#[derive(Debug)]
-pub struct SnapshotRead {
-    effects: EffectBuffer,
-    wanted: BTreeMap<GroupId, Vec<Bytes>>,
-    /// The previous complete round.
-    before: Option<Found>,
-    rounds: u32,
-    phase: Phase,
-    give_up_at: Instant,
-}
-
-type Found = BTreeMap<GroupId, Snapshot>;
-
-#[derive(Debug)]
-enum Phase {
-    Read(Round),
-    ResolveConflicts(IntentResolvers),
-    Backoff(Instant),
-    Done(SnapshotOutcome),
-}
-
-impl SnapshotRead {
-    /// Starts the read at once. `seed` randomizes the backoff.
-    #[must_use]
-    pub fn new(
-        config: Config,
-        seed: u64,
-        wanted: BTreeMap<GroupId, Vec<Bytes>>,
-        now: Instant,
-    ) -> Self {
-        let effects = EffectBuffer::new(config, seed);
-        let phase = Phase::Read(Round::new(now, wanted.keys().copied(), CALL_TRIES_MAX));
-        let give_up_at = now.after(READ_TIMEOUT);
-        let mut read = Self { effects, wanted, before: None, rounds: 1, phase, give_up_at };
-        read.tick(now);
-        read
-    }
-
-    /// Returns the result, once there is one.
-    #[must_use]
-    pub fn outcome(&self) -> Option<&SnapshotOutcome> {
-        match &self.phase {
-            Phase::Done(outcome) => Some(outcome),
-            _ => None,
-        }
-    }
-
-    fn advance(&mut self, now: Instant) -> Option<Phase> {
-        let (effects, wanted) = (&mut self.effects, &self.wanted);
-        match &mut self.phase {
-            Phase::Read(round) => {
-                round.tick(now, effects, |effects, group| {
-                    effects.read(group, wanted[&group].clone())
-                });
-                if !round.is_over() {
-                    return None;
-                }
-                if let Some((group, _)) = round.failures().next() {
-                    return Some(Phase::Done(SnapshotOutcome::Unreachable { group }));
-                }
-                let (found, blocking_intents) = split_answers(round);
-                Some(self.round_over(now, found, &blocking_intents))
-            }
-            Phase::ResolveConflicts(resolvers) => {
-                resolvers.tick(now, effects);
-                resolvers.is_done().then(|| self.back_off(now))
-            }
-            Phase::Backoff(until) => (*until <= now).then(|| self.next_round(now)),
-            Phase::Done(_) => None,
-        }
-    }
-
-    /// A round that met intents does not count, but the one before it still does.
-    fn round_over(
-        &mut self,
-        now: Instant,
-        found: Found,
-        blocking_intents: &[(GroupId, IntentOwner)],
-    ) -> Phase {
-        if let Some((group, owner)) = blocking_intents.first().copied() {
-            if self.is_exhausted(now) {
-                return Phase::Done(SnapshotOutcome::BlockedByIntent { group, owner });
-            }
-            return Phase::ResolveConflicts(IntentResolvers::new(
-                now,
-                &mut self.effects,
-                blocking_intents,
-            ));
-        }
-        match self.before.replace(found.clone()) {
-            _ if found.len() <= 1 => Phase::Done(SnapshotOutcome::Read(found)),
-            Some(before) if is_unchanged(&before, &found) => {
-                Phase::Done(SnapshotOutcome::Read(before))
-            }
-            Some(_) if self.is_exhausted(now) => Phase::Done(SnapshotOutcome::Changing),
-            _ => self.next_round(now),
-        }
-    }
-
-    fn next_round(&mut self, now: Instant) -> Phase {
-        self.rounds += 1;
-        Phase::Read(Round::new(now, self.wanted.keys().copied(), CALL_TRIES_MAX))
-    }
-
-    fn back_off(&mut self, now: Instant) -> Phase {
-        Phase::Backoff(now.after(self.effects.backoff(
-            self.rounds,
-            POLL_BACKOFF_MIN,
-            POLL_BACKOFF_MAX,
-        )))
-    }
-
-    fn is_exhausted(&self, now: Instant) -> bool {
-        self.rounds >= READ_ROUNDS_MAX || now >= self.give_up_at
-    }
-}
-
-/// Splits the answers of a round into keys and the intents that were met.
-fn split_answers(round: &Round) -> (Found, Vec<(GroupId, IntentOwner)>) {
-    let (mut found, mut blocking_intents) = (Found::new(), Vec::new());
-    for (group, answer) in round.answers() {
-        match answer {
-            Answer::Keys { revision, keys, .. } => {
-                found.insert(group, Snapshot { revision: *revision, keys: keys.clone() });
-            }
-            Answer::BlockedByIntent { owner, .. } => blocking_intents.push((group, *owner)),
-            other => panic!("a read is answered by keys or an intent, not by {other:?}"),
-        }
-    }
-    (found, blocking_intents)
-}
-
-fn is_unchanged(before: &Found, after: &Found) -> bool {
-    before.iter().all(|(group, old)| {
-        let new = &after[group];
-        let mut pairs = old.keys.iter().zip(&new.keys);
-        pairs.all(|((_, left), (_, right))| match (left, right) {
-            (Some(left), Some(right)) => left.mod_revision == right.mod_revision,
-            (None, None) => old.revision == new.revision,
-            _ => false,
-        })
+/// Reads several groups as of one moment. `seed` must be random.
+#[must_use]
+pub fn read(
+    config: Config,
+    seed: u64,
+    now: Instant,
+    wanted: BTreeMap<GroupId, Wanted>,
+) -> Task<Snapshots> {
+    Task::start(config, seed, now, move |io, report| async move {
+        SnapshotRead { io, report, wanted }.run().await
     })
 }
 
-impl Machine for SnapshotRead {
-    fn handle(&mut self, now: Instant, answer: Answer) {
-        match &mut self.phase {
-            Phase::Read(round) => round.handle(now, &mut self.effects, &answer),
-            Phase::ResolveConflicts(resolvers) => resolvers.handle(now, &mut self.effects, &answer),
-            Phase::Backoff(_) | Phase::Done(_) => {}
+struct SnapshotRead {
+    io: Io,
+    report: Report<Snapshots>,
+    wanted: BTreeMap<GroupId, Wanted>,
+}
+
+impl SnapshotRead {
+    async fn run(self) -> Snapshots {
+        let (io, mut tries) = (&self.io, 0);
+        let give_up_at = io.now().after(io.config.retry_timeout);
+        loop {
+            tries += 1;
+            let read = match tries {
+                ..=READ_TRIES_UNGUARDED => self.read_around().await,
+                _ => self.read_guarded(tries > READ_TRIES_UNGUARDED + 1).await,
+            };
+            let may_retry = tries < io.config.attempts_max && io.now() < give_up_at;
+            match read {
+                Err((group, Reason::Refused(Refusal::BlockedByIntent(owner)))) if may_retry => {
+                    end(io, group, owner).await;
+                }
+                Err((_, Reason::Contended)) if may_retry => {}
+                Err((_, Reason::Unreachable)) if may_retry => {
+                    // A group that is down is no reason to hold up the others with guards.
+                    tries = 0;
+                }
+                ended => return ended,
+            }
         }
-        self.tick(now);
     }
 
-    fn tick(&mut self, now: Instant) {
-        while let Some(phase) = self.advance(now) {
-            self.phase = phase;
+    /// Reads while guards keep writers away. A pause keeps intents from being in the way of the guards.
+    async fn read_guarded(&self, pauses: bool) -> Snapshots {
+        let groups = self.wanted.keys().copied().filter(|group| *group != GroupId::DEFAULT);
+        let (io, participants) = (&self.io, groups.collect::<Vec<_>>());
+        let pause = if pauses { Some(Pause::begin(io, participants.clone()).await) } else { None };
+        let transaction = pause.as_ref().map_or_else(|| io.draw_id(), |pause| pause.id);
+        let (protocol, start) = (CommitProtocol::TwoPhase, start(io).await);
+        let attempt = Attempt { transaction, protocol, start, participants };
+        let guarded = prepare(io, &attempt, |group| self.guards(group)).await;
+        let read = self.read_around().await;
+        if read.is_ok() {
+            self.report.get_or_init(|| read.clone());
         }
-    }
-
-    fn take_effects(&mut self) -> Vec<Effect> {
-        self.effects.take_effects()
-    }
-
-    fn next_timeout(&self) -> Instant {
-        match &self.phase {
-            Phase::Read(round) => round.next_timeout(),
-            Phase::ResolveConflicts(resolvers) => resolvers.next_timeout(),
-            Phase::Backoff(until) => *until,
-            Phase::Done(_) => Instant::NEVER,
+        resolve_in(io, &guarded.touched, transaction, Fate::Aborted).await;
+        if let Some(pause) = pause {
+            pause.end(io).await;
         }
+        read
     }
 
-    fn is_done(&self) -> bool {
-        matches!(self.phase, Phase::Done(_))
+    fn guards(&self, group: GroupId) -> (Part, RightsCheck) {
+        let Wanted { keys, check } = &self.wanted[&group];
+        let keys: BTreeSet<&Bytes> = keys.iter().collect();
+        let writes = keys.into_iter().map(|key| (key.clone(), IntentWrite::Guard)).collect();
+        (Part { writes, ..Part::default() }, *check)
+    }
+
+    /// The lowest group is in the middle. That is the default key space if it takes part, which cannot be guarded.
+    async fn read_around(&self) -> Snapshots {
+        let groups: Vec<GroupId> = self.wanted.keys().copied().collect();
+        let (middle, others) = groups.split_at(groups.len().min(1));
+        let mut found = self.read_each(others).await?;
+        let at_the_moment = self.read_each(middle).await?;
+        if !self.io.has(TransactionFault::ReadOnce) {
+            for (group, after) in self.read_each(others).await? {
+                if after.last_change > found[&group].revision {
+                    return Err((group, Reason::Contended));
+                }
+            }
+        }
+        found.extend(at_the_moment);
+        Ok(found)
+    }
+
+    async fn read_each(&self, groups: &[GroupId]) -> Snapshots {
+        let read = |group| {
+            let keys = &self.wanted[&group].keys;
+            self.io.retry(move || self.io.query(group, Query::Keys(keys.clone())))
+        };
+        let mut snapshots = BTreeMap::new();
+        for (group, found) in in_each(groups, read).await {
+            let snapshot = match found {
+                Ok(Found::Keys(keys)) => {
+                    keys.map_err(|it| Reason::Refused(Refusal::BlockedByIntent(it)))
+                }
+                Ok(_) => Err(Reason::Unreachable),
+                Err(lost) => Err(lost.into()),
+            };
+            snapshots.insert(group, snapshot.map_err(|reason| (group, reason))?);
+        }
+        Ok(snapshots)
     }
 }

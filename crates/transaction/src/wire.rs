@@ -1,334 +1,186 @@
-//! The messages with which a node has effects carried out by another one, because that one hosts the group.
-//! `docs/format/peer.md` has the byte tables.
+//! The messages with which a node has requests carried out by another one, because that one hosts the group.
+//! `docs/format/peer.md` has the byte tables. They need cluster version 3.
 //!
 //! # Invariants
 //! - Decoding arbitrary bytes never panics.
-//! - An answer that this release cannot read says nothing of the outcome.
+//! - A response that this release cannot read says nothing of the outcome.
 
-use crate::{Answer, Effect, Tag};
+mod applied;
+
+use crate::{Found, Lost, Query, Rejection, Request, Response, Snapshot};
+use applied::{read_applied, write_applied};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::GroupId;
-use synod_mvcc::{
-    Applied, Command, Fate, IntentOwner, KeyValue, LeaseId, Refusal, Reply, Revision, Timestamp,
-    TransactionId, TransactionRecord, TransactionState, TxnReply,
-};
+use synod_mvcc::{Attempt, Command, Fate, KeyValue, LeaseId, Revision, TransactionId};
 
-const PROPOSE: u8 = 1;
-const READ_RECORD: u8 = 2;
-const READ: u8 = 3;
+/// The first byte of a request, and of the response that has its result. Lower ones were never sent by a release.
+mod tag {
+    pub(super) const PROPOSE: u8 = 16;
+    pub(super) const START: u8 = 17;
+    pub(super) const PREPARED: u8 = 18;
+    pub(super) const ALL_PREPARED: u8 = 19;
+    pub(super) const FATE: u8 = 20;
+    pub(super) const KEYS: u8 = 21;
+    /// Responses only.
+    pub(super) const BLOCKED: u8 = 22;
+    pub(super) const LOST: u8 = 23;
+}
 
-const APPLIED: u8 = 1;
-const REFUSED: u8 = 2;
-const UNKNOWN: u8 = 3;
-const RECORD: u8 = 4;
-const KEYS: u8 = 5;
-const BLOCKED: u8 = 6;
-const FAILED: u8 = 7;
+/// Each is sent as its position.
+const LOSSES: [Lost; 5] = [
+    Lost::Refused,
+    Lost::Unknown,
+    Lost::Rejected(Rejection::NoSuchGroup),
+    Lost::Rejected(Rejection::TooLarge),
+    Lost::Rejected(Rejection::DiskFull),
+];
+const FATES: [Option<Fate>; 3] = [None, Some(Fate::Committed), Some(Fate::Aborted)];
 
-impl Effect {
-    /// The group that carries it out; `None` for a timestamp, which every node can draw.
+impl Request {
+    /// The request for a host of its group.
     #[must_use]
-    pub fn group(&self) -> Option<GroupId> {
-        match self {
-            Self::Propose { group, .. }
-            | Self::ReadRecord { group, .. }
-            | Self::Read { group, .. } => Some(*group),
-            Self::DrawTimestamp { .. } => None,
-        }
-    }
-
-    /// The effect for another node, which answers to a tag of its own.
-    ///
-    /// # Panics
-    /// For a timestamp, which no other node has to draw.
-    #[must_use]
-    pub fn encode(&self) -> Bytes {
+    pub fn encode(&self, group: GroupId) -> Bytes {
         let mut out = Writer::new();
         match self {
-            Self::Propose { group, command, .. } => {
-                out.u8(PROPOSE).u64(group.0).raw(&command.encode());
+            Self::Propose(command, check) => {
+                out.u8(tag::PROPOSE).u64(group.0).raw(&command.encode_checked(*check));
             }
-            Self::ReadRecord { group, transaction, .. } => {
-                out.u8(READ_RECORD).u64(group.0).raw(&transaction.0);
+            Self::Query(Query::Start) => drop(out.u8(tag::START).u64(group.0)),
+            Self::Query(Query::Prepared(id)) => id.write(out.u8(tag::PREPARED).u64(group.0)),
+            Self::Query(Query::AllPrepared) => drop(out.u8(tag::ALL_PREPARED).u64(group.0)),
+            Self::Query(Query::Fate(id, start)) => {
+                id.write(out.u8(tag::FATE).u64(group.0));
+                out.varint(*start);
             }
-            Self::Read { group, keys, .. } => {
-                out.u8(READ).u64(group.0).varint(keys.len() as u64);
-                keys.iter().for_each(|key| {
+            Self::Query(Query::Keys(keys)) => {
+                out.u8(tag::KEYS).u64(group.0).varint(keys.len() as u64);
+                for key in keys {
                     out.bytes(key);
-                });
+                }
             }
-            Self::DrawTimestamp { .. } => panic!("every node hosts group 0"),
         }
         out.into_bytes()
     }
 
-    /// Reads what [`Effect::encode`] has written.
+    /// Reads what [`Request::encode`] has written.
     ///
     /// # Errors
     /// The bytes are none of its results, or a command of a later release.
-    pub fn decode(tag: Tag, bytes: Bytes) -> Result<Self, DecodeError> {
-        let mut fields = Reader::new(bytes);
-        let (kind, group) = (fields.u8()?, GroupId(fields.u64()?));
-        Ok(match kind {
-            PROPOSE => Self::Propose { tag, group, command: Command::decode(fields.rest())? },
-            READ_RECORD => {
-                let transaction = read_id(&mut fields)?;
-                fields.finish()?;
-                Self::ReadRecord { tag, group, transaction }
+    pub fn decode(bytes: Bytes) -> Result<(GroupId, Self), DecodeError> {
+        let mut input = Reader::new(bytes);
+        let (kind, group) = (input.u8()?, GroupId(input.u64()?));
+        let query = match kind {
+            tag::PROPOSE => {
+                let (command, check) = Command::decode_checked(input.rest())?;
+                return Ok((group, Self::Propose(command, check)));
             }
-            READ => {
-                let count = fields.count("keys to read")?;
-                let keys = (0..count).map(|_| fields.bytes()).collect::<Result<_, _>>()?;
-                fields.finish()?;
-                Self::Read { tag, group, keys }
+            tag::START => Query::Start,
+            tag::PREPARED => Query::Prepared(TransactionId::read(&mut input)?),
+            tag::ALL_PREPARED => Query::AllPrepared,
+            tag::FATE => Query::Fate(TransactionId::read(&mut input)?, input.varint()?),
+            tag::KEYS => {
+                let count = input.count("keys to read")?;
+                Query::Keys((0..count).map(|_| input.bytes()).collect::<Result<_, _>>()?)
             }
-            other => return Err(DecodeError::UnknownTag("effect", other.into())),
-        })
+            other => return Err(DecodeError::UnknownTag("request to a group", other.into())),
+        };
+        input.finish()?;
+        Ok((group, Self::Query(query)))
     }
 }
 
-impl Answer {
-    /// The answer for the node that asked.
+impl Response {
+    /// The response for the node that asked.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         match self {
-            Self::Applied { applied, .. } => {
-                out.u8(APPLIED).signed(applied.revision.0);
-                write_result(&mut out, &applied.result);
+            Self::Applied(applied) => write_applied(out.u8(tag::PROPOSE), applied),
+            Self::Lost(lost) => write_one_of(out.u8(tag::LOST), &LOSSES, lost),
+            Self::Found(Found::Start(start)) => drop(out.u8(tag::START).varint(*start)),
+            Self::Found(Found::Prepared(attempt)) => {
+                out.u8(tag::PREPARED).bool(attempt.is_some());
+                attempt.iter().for_each(|attempt| attempt.write(&mut out));
             }
-            Self::Refused { .. } => {
-                out.u8(REFUSED);
+            Self::Found(Found::AllPrepared(ids)) => {
+                TransactionId::write_all(ids, out.u8(tag::ALL_PREPARED));
             }
-            Self::Unknown { .. } => {
-                out.u8(UNKNOWN);
-            }
-            Self::Record { record, .. } => {
-                out.u8(RECORD).bool(record.is_some());
-                if let Some(record) = record {
-                    write_record(&mut out, record);
-                }
-            }
-            Self::Keys { revision, keys, .. } => {
-                out.u8(KEYS).signed(revision.0).varint(keys.len() as u64);
-                for (key, value) in keys {
-                    out.bytes(key).bool(value.is_some());
-                    if let Some(value) = value {
-                        write_value(&mut out, value);
-                    }
-                }
-            }
-            Self::BlockedByIntent { owner, .. } => write_owner(out.u8(BLOCKED), owner),
-            // Group 0, which hands them out, is on every node.
-            Self::Failed { .. } | Self::Timestamp { .. } => {
-                out.u8(FAILED);
-            }
+            Self::Found(Found::Fate(fate)) => write_one_of(out.u8(tag::FATE), &FATES, fate),
+            Self::Found(Found::Keys(Ok(snapshot))) => write_snapshot(out.u8(tag::KEYS), snapshot),
+            Self::Found(Found::Keys(Err(owner))) => owner.write(out.u8(tag::BLOCKED)),
         }
         out.into_bytes()
     }
 
-    /// Reads what [`Answer::encode`] has written.
+    /// Reads what [`Response::encode`] has written.
     ///
     /// # Errors
     /// The bytes are none of its results.
-    pub fn decode(tag: Tag, bytes: Bytes) -> Result<Self, DecodeError> {
+    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut fields = Reader::new(bytes);
-        let answer = match fields.u8()? {
-            APPLIED => {
-                let revision = Revision(fields.signed()?);
-                let result = read_result(&mut fields)?;
-                Self::Applied { tag, applied: Applied { revision, result } }
+        let input = &mut fields;
+        let response = match input.u8()? {
+            tag::PROPOSE => Self::Applied(read_applied(input)?),
+            tag::LOST => Self::Lost(read_one_of(input, &LOSSES)?),
+            tag::START => Self::Found(Found::Start(input.varint()?)),
+            tag::PREPARED => {
+                let attempt = input.bool()?.then(|| Attempt::read(input)).transpose()?;
+                Self::Found(Found::Prepared(attempt))
             }
-            REFUSED => Self::Refused { tag },
-            UNKNOWN => Self::Unknown { tag },
-            RECORD => {
-                let record = fields.bool()?.then(|| read_record(&mut fields)).transpose()?;
-                Self::Record { tag, record }
-            }
-            KEYS => {
-                let revision = Revision(fields.signed()?);
-                let count = fields.count("keys that were read")?;
-                let read = |_| {
-                    let key = fields.bytes()?;
-                    let value =
-                        fields.bool()?.then(|| read_value(&key, &mut fields)).transpose()?;
-                    Ok((key, value))
-                };
-                let keys = (0..count).map(read).collect::<Result<_, DecodeError>>()?;
-                Self::Keys { tag, revision, keys }
-            }
-            BLOCKED => Self::BlockedByIntent { tag, owner: read_owner(&mut fields)? },
-            FAILED => Self::Failed { tag },
-            other => return Err(DecodeError::UnknownTag("answer", other.into())),
+            tag::ALL_PREPARED => Self::Found(Found::AllPrepared(TransactionId::read_all(input)?)),
+            tag::FATE => Self::Found(Found::Fate(read_one_of(input, &FATES)?)),
+            tag::KEYS => Self::Found(Found::Keys(Ok(read_snapshot(input)?))),
+            tag::BLOCKED => Self::Found(Found::Keys(Err(TransactionId::read(input)?))),
+            other => return Err(DecodeError::UnknownTag("response of a group", other.into())),
         };
         fields.finish()?;
-        Ok(answer)
+        Ok(response)
     }
 }
 
-/// Writes what a transaction needs to know of the result.
-fn write_result(out: &mut Writer, result: &Result<Reply, Refusal>) {
-    match result {
-        Ok(Reply::Txn(reply)) => out.u8(1).bool(reply.succeeded),
-        Ok(Reply::Prepared) => out.u8(2),
-        Ok(Reply::Decided { fate }) => {
-            write_fate(out.u8(3), *fate);
-            out
-        }
-        Ok(Reply::Resolved { changed }) => out.u8(4).bool(*changed),
-        // No transaction looks at other replies.
-        Ok(_) => out.u8(5),
-        Err(refusal) => {
-            write_refusal(out, *refusal);
-            out
-        }
-    };
+/// Writes the position of a value. One that is not listed cannot be read.
+fn write_one_of<T: PartialEq>(out: &mut Writer, all: &[T], value: &T) {
+    out.varint(all.iter().position(|it| it == value).unwrap_or(all.len()) as u64);
 }
 
-fn write_refusal(out: &mut Writer, refusal: Refusal) {
-    match refusal {
-        Refusal::BlockedByIntent(owner) => write_owner(out.u8(16), &owner),
-        Refusal::TransactionDecided(fate) => write_fate(out.u8(17), fate),
-        Refusal::Compacted { at } => drop(out.u8(18).signed(at.0)),
-        Refusal::OldRights { required } => drop(out.u8(19).varint(required)),
-        Refusal::ReadChanged => drop(out.u8(20)),
-        Refusal::NotPrepared => drop(out.u8(21)),
-        Refusal::FutureRevision => drop(out.u8(22)),
-        Refusal::KeyNotFound => drop(out.u8(23)),
-        Refusal::LeaseNotFound => drop(out.u8(24)),
-        Refusal::LeaseExists => drop(out.u8(25)),
-        Refusal::LingerTooLong => drop(out.u8(26)),
-        Refusal::StaleLessor => drop(out.u8(27)),
-        Refusal::DuplicateKey => drop(out.u8(28)),
-        Refusal::KeyTooLong => drop(out.u8(29)),
-        Refusal::NotPermitted => drop(out.u8(30)),
-        Refusal::KeysInTree => drop(out.u8(31)),
-        Refusal::SessionExpired => drop(out.u8(32)),
-        Refusal::SessionMoved => drop(out.u8(33)),
-        Refusal::BatchKnown => drop(out.u8(34)),
+fn read_one_of<T: Copy>(input: &mut Reader, all: &[T]) -> Result<T, DecodeError> {
+    let position = input.varint()?;
+    let value = usize::try_from(position).ok().and_then(|at| all.get(at));
+    value.copied().ok_or(DecodeError::UnknownTag("result of a group", position))
+}
+
+fn write_snapshot(out: &mut Writer, snapshot: &Snapshot) {
+    out.signed(snapshot.revision.0).signed(snapshot.last_change.0);
+    out.varint(snapshot.required_rights).varint(snapshot.keys.len() as u64);
+    for found in &snapshot.keys {
+        out.bool(found.is_some());
+        if let Some(kv) = found {
+            out.bytes(&kv.key).bytes(&kv.value).signed(kv.create_revision.0);
+            out.signed(kv.mod_revision.0).signed(kv.version).signed(kv.lease.0);
+        }
     }
 }
 
-fn read_result(fields: &mut Reader) -> Result<Result<Reply, Refusal>, DecodeError> {
-    let refusal = match fields.u8()? {
-        1 => {
-            let succeeded = fields.bool()?;
-            return Ok(Ok(Reply::Txn(TxnReply { succeeded, replies: Vec::new() })));
-        }
-        2 => return Ok(Ok(Reply::Prepared)),
-        3 => return Ok(Ok(Reply::Decided { fate: read_fate(fields)? })),
-        4 => return Ok(Ok(Reply::Resolved { changed: fields.bool()? })),
-        5 => return Ok(Ok(Reply::Forgotten)),
-        16 => Refusal::BlockedByIntent(read_owner(fields)?),
-        17 => Refusal::TransactionDecided(read_fate(fields)?),
-        18 => Refusal::Compacted { at: Revision(fields.signed()?) },
-        19 => Refusal::OldRights { required: fields.varint()? },
-        20 => Refusal::ReadChanged,
-        21 => Refusal::NotPrepared,
-        22 => Refusal::FutureRevision,
-        23 => Refusal::KeyNotFound,
-        24 => Refusal::LeaseNotFound,
-        25 => Refusal::LeaseExists,
-        26 => Refusal::LingerTooLong,
-        27 => Refusal::StaleLessor,
-        28 => Refusal::DuplicateKey,
-        29 => Refusal::KeyTooLong,
-        30 => Refusal::NotPermitted,
-        31 => Refusal::KeysInTree,
-        32 => Refusal::SessionExpired,
-        33 => Refusal::SessionMoved,
-        34 => Refusal::BatchKnown,
-        other => return Err(DecodeError::UnknownTag("result", other.into())),
-    };
-    Ok(Err(refusal))
-}
-
-fn write_fate(out: &mut Writer, fate: Fate) {
-    match fate {
-        Fate::Committed(timestamp) => out.u8(1).raw(&timestamp.encode()),
-        Fate::Aborted => out.u8(2),
-    };
-}
-
-fn read_fate(fields: &mut Reader) -> Result<Fate, DecodeError> {
-    match fields.u8()? {
-        1 => Ok(Fate::Committed(read_timestamp(fields)?)),
-        2 => Ok(Fate::Aborted),
-        other => Err(DecodeError::UnknownTag("fate", other.into())),
-    }
-}
-
-fn read_timestamp(fields: &mut Reader) -> Result<Timestamp, DecodeError> {
-    Timestamp::decode(fields.take(TIMESTAMP_BYTES)?)
-}
-
-/// The size of an encoded timestamp.
-const TIMESTAMP_BYTES: usize = 9;
-
-fn read_id(fields: &mut Reader) -> Result<TransactionId, DecodeError> {
-    let id = fields.take(16)?;
-    Ok(TransactionId(id[..].try_into().expect("it has 16 bytes")))
-}
-
-fn write_owner(out: &mut Writer, owner: &IntentOwner) {
-    out.raw(&owner.transaction.0).u64(owner.primary.0).raw(&owner.expires.encode());
-}
-
-fn read_owner(fields: &mut Reader) -> Result<IntentOwner, DecodeError> {
-    let transaction = read_id(fields)?;
-    Ok(IntentOwner {
-        transaction,
-        primary: GroupId(fields.u64()?),
-        expires: read_timestamp(fields)?,
+fn read_snapshot(input: &mut Reader) -> Result<Snapshot, DecodeError> {
+    Ok(Snapshot {
+        revision: Revision(input.signed()?),
+        last_change: Revision(input.signed()?),
+        required_rights: input.varint()?,
+        keys: (0..input.count("keys that were read")?)
+            .map(|_| input.bool()?.then(|| read_key(input)).transpose())
+            .collect::<Result<_, _>>()?,
     })
 }
 
-fn write_record(out: &mut Writer, record: &TransactionRecord) {
-    match record.state {
-        TransactionState::Prepared => out.u8(1),
-        TransactionState::Committed(timestamp) => out.u8(2).raw(&timestamp.encode()),
-        TransactionState::Aborted => out.u8(3),
-    };
-    out.u64(record.primary.0).raw(&record.expires.encode());
-    out.varint(record.participants.len() as u64);
-    record.participants.iter().for_each(|group| {
-        out.u64(group.0);
-    });
-    out.varint(record.keys.len() as u64);
-    record.keys.iter().for_each(|key| {
-        out.bytes(key);
-    });
-}
-
-fn read_record(fields: &mut Reader) -> Result<TransactionRecord, DecodeError> {
-    let state = match fields.u8()? {
-        1 => TransactionState::Prepared,
-        2 => TransactionState::Committed(read_timestamp(fields)?),
-        3 => TransactionState::Aborted,
-        other => return Err(DecodeError::UnknownTag("state of a transaction", other.into())),
-    };
-    let (primary, expires) = (GroupId(fields.u64()?), read_timestamp(fields)?);
-    let count = fields.count("participants")?;
-    let participants = (0..count).map(|_| fields.u64().map(GroupId)).collect::<Result<_, _>>()?;
-    let count = fields.count("keys of a transaction")?;
-    let keys = (0..count).map(|_| fields.bytes()).collect::<Result<_, _>>()?;
-    Ok(TransactionRecord { state, primary, participants, expires, keys })
-}
-
-fn write_value(out: &mut Writer, value: &KeyValue) {
-    out.bytes(&value.value).signed(value.create_revision.0).signed(value.mod_revision.0);
-    out.signed(value.version).signed(value.lease.0);
-}
-
-fn read_value(key: &Bytes, fields: &mut Reader) -> Result<KeyValue, DecodeError> {
+fn read_key(input: &mut Reader) -> Result<KeyValue, DecodeError> {
     Ok(KeyValue {
-        key: key.clone(),
-        value: fields.bytes()?,
-        create_revision: Revision(fields.signed()?),
-        mod_revision: Revision(fields.signed()?),
-        version: fields.signed()?,
-        lease: LeaseId(fields.signed()?),
+        key: input.bytes()?,
+        value: input.bytes()?,
+        create_revision: Revision(input.signed()?),
+        mod_revision: Revision(input.signed()?),
+        version: input.signed()?,
+        lease: LeaseId(input.signed()?),
     })
 }
 
@@ -336,80 +188,73 @@ fn read_value(key: &Bytes, fields: &mut Reader) -> Result<KeyValue, DecodeError>
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use synod_mvcc::{
+        Applied, Refusal, Reply, RightsCheck, Settlement, TransactionCommand, TransactionReply,
+        VoteReply,
+    };
 
-    const TAG: Tag = Tag(7);
-
-    fn owner() -> IntentOwner {
-        let expires = Timestamp::of(5, 6);
-        IntentOwner { transaction: TransactionId([9; 16]), primary: GroupId(1), expires }
-    }
+    const ID: TransactionId = TransactionId([9; 16]);
 
     #[test]
-    fn effects_survive_a_round_trip() {
-        let (group, transaction) = (GroupId(17), TransactionId([3; 16]));
-        let keys = vec![Bytes::from("a"), Bytes::from("b")];
-        for effect in [
-            Effect::Propose { tag: TAG, group, command: Command::Forget { transaction } },
-            Effect::ReadRecord { tag: TAG, group, transaction },
-            Effect::Read { tag: TAG, group, keys },
-        ] {
-            assert_eq!(Effect::decode(TAG, effect.encode()), Ok(effect));
+    fn requests_survive_a_round_trip() {
+        let keys = Query::Keys(vec!["a".into(), "b".into()]);
+        let queries =
+            [Query::Start, Query::Prepared(ID), Query::AllPrepared, Query::Fate(ID, 3), keys];
+        let proposal = Request::Propose(TransactionCommand::Pause(ID).into(), RightsCheck::at(4));
+        for request in queries.map(Request::Query).into_iter().chain([proposal]) {
+            assert_eq!(Request::decode(request.encode(GroupId(17))), Ok((GroupId(17), request)));
         }
+        assert_eq!(
+            Request::Query(Query::Start).encode(GroupId(17)),
+            &b"\x11\x11\0\0\0\0\0\0\0"[..]
+        );
     }
 
     #[test]
-    fn answers_survive_a_round_trip() {
-        let applied = |result| {
-            let applied = Applied { revision: Revision(3), result };
-            Answer::Applied { tag: TAG, applied }
-        };
-        let (fate, key) = (Fate::Committed(Timestamp::of(1, 2)), Bytes::from("key"));
-        let value = KeyValue { key: key.clone(), version: 4, ..KeyValue::default() };
-        let record = TransactionRecord {
-            state: TransactionState::Committed(Timestamp::of(1, 2)),
-            primary: GroupId(1),
-            participants: vec![GroupId(1), GroupId(17)],
-            expires: Timestamp::of(8, 0),
-            keys: vec![key.clone()],
-        };
-        let mut answers = vec![
-            applied(Ok(Reply::Prepared)),
-            applied(Ok(Reply::Decided { fate })),
-            applied(Ok(Reply::Resolved { changed: true })),
-            applied(Ok(Reply::Txn(TxnReply { succeeded: true, replies: Vec::new() }))),
-            Answer::Refused { tag: TAG },
-            Answer::Unknown { tag: TAG },
-            Answer::Record { tag: TAG, record: Some(record) },
-            Answer::Record { tag: TAG, record: None },
-            Answer::Keys {
-                tag: TAG,
-                revision: Revision(9),
-                keys: vec![(key.clone(), Some(value)), (key, None)],
-            },
-            Answer::BlockedByIntent { tag: TAG, owner: owner() },
-            Answer::Failed { tag: TAG },
-        ];
+    fn responses_survive_a_round_trip() {
+        let accepted = Some((4, Fate::Aborted));
+        let vote = VoteReply { is_granted: true, promised: 5, accepted, is_below_floor: false };
+        let settled =
+            [Settlement::Committed(Revision(2)), Settlement::Aborted, Settlement::Forgotten];
+        let resumed = TransactionReply::Resumed { has_lasted: true };
+        let replies = [TransactionReply::Done, TransactionReply::Voted(vote), resumed];
+        let replies = replies.into_iter().chain(settled.map(TransactionReply::Settled));
         let refusals = [
-            Refusal::BlockedByIntent(owner()),
-            Refusal::TransactionDecided(Fate::Aborted),
-            Refusal::Compacted { at: Revision(5) },
+            Refusal::BlockedByIntent(ID),
             Refusal::OldRights { required: 6 },
-            Refusal::ReadChanged,
-            Refusal::NotPrepared,
-            Refusal::KeyTooLong,
-            Refusal::BatchKnown,
+            Refusal::ConditionFailed { at: 3 },
+            Refusal::Closed { start: 7 },
+            Refusal::Paused,
+            Refusal::NotPermitted,
         ];
-        answers.extend(refusals.map(|refusal| applied(Err(refusal))));
-        for answer in answers {
-            assert_eq!(Answer::decode(TAG, answer.encode()), Ok(answer));
+        let results = replies.map(|it| Ok(Reply::Transaction(it))).chain(refusals.map(Err));
+        let applied =
+            results.map(|result| Response::Applied(Applied { revision: Revision(3), result }));
+        let keys =
+            vec![Some(KeyValue { key: "k".into(), version: 4, ..KeyValue::default() }), None];
+        let (revision, last_change) = (Revision(9), Revision(8));
+        let found = [
+            Found::Start(1),
+            Found::Prepared(None),
+            Found::Prepared(Some(Attempt {
+                participants: vec![GroupId(17)],
+                ..Attempt::default()
+            })),
+            Found::AllPrepared(vec![ID]),
+            Found::Keys(Ok(Snapshot { revision, last_change, required_rights: 2, keys })),
+            Found::Keys(Err(ID)),
+        ];
+        let found = found.into_iter().chain(FATES.map(Found::Fate)).map(Response::Found);
+        for response in applied.chain(found).chain(LOSSES.map(Response::Lost)) {
+            assert_eq!(Response::decode(response.encode()), Ok(response));
         }
     }
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
-            let _ = Effect::decode(TAG, Bytes::from(raw.clone()));
-            let _ = Answer::decode(TAG, Bytes::from(raw));
+        fn arbitrary_bytes_never_panic(kind in 15..25_u8, raw: Vec<u8>) {
+            let raw = Bytes::from([&[kind][..], &raw].concat());
+            let _ = (Request::decode(raw.clone()), Response::decode(raw));
         }
     }
 }

@@ -168,6 +168,17 @@ impl Draft {
         }
     }
 
+    /// The record of a znode, as the changes so far leave it.
+    ///
+    /// # Errors
+    /// The source cannot be read.
+    pub fn peek<S: Source>(&self, source: &mut S, path: &str) -> Result<Option<Znode>, S::Error> {
+        match self.changed.get(path) {
+            Some(changed) => Ok(changed.znode.clone()),
+            None => source.znode(path),
+        }
+    }
+
     /// What the changes did.
     #[must_use]
     pub fn finish(self) -> Outcome {
@@ -204,10 +215,7 @@ impl Draft {
         source: &mut S,
         path: &str,
     ) -> Result<Option<Znode>, Stop<S::Error>> {
-        match self.changed.get(path) {
-            Some(changed) => Ok(changed.znode.clone()),
-            None => source.znode(path).map_err(Stop::Failed),
-        }
+        self.peek(source, path).map_err(Stop::Failed)
     }
 
     pub(crate) fn get<S: Source>(

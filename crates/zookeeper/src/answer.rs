@@ -62,7 +62,8 @@ pub(crate) fn entries(acl: &[Acl]) -> Vec<AclEntry> {
 }
 
 /// The name and the hash of `user:password`, as access lists have them.
-pub(crate) fn digest(login: &[u8]) -> String {
+#[must_use]
+pub fn digest(login: &[u8]) -> String {
     let text = String::from_utf8_lossy(login);
     let user = text.split(':').next().unwrap_or_default();
     let hash = STANDARD.encode(ring::digest::digest(&SHA1_FOR_LEGACY_USE_ONLY, login));

@@ -14,7 +14,7 @@ use synod_mvcc::KeyRange;
 const TOPIC_PREFIX: &str = "broadcast:";
 
 impl Access {
-    fn administration(&self) -> Result<&dyn Administration, Failure> {
+    pub(super) fn administration(&self) -> Result<&dyn Administration, Failure> {
         self.backend().administration()
     }
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use synod_auth::{Accounts, Caller, Change, Denied, Need};
 use synod_consensus::StoreId;
 use synod_mvcc::{
-    Applied, Command, IntentOwner, KeySet, LeaseId, LeaseTime, Reader, Refusal, Renewals,
-    RightsCheck,
+    Applied, Command, KeySet, LeaseId, LeaseTime, Reader, Refusal, Renewals, RightsCheck,
+    TransactionId,
 };
 use tokio::sync::watch;
 
@@ -166,7 +166,7 @@ impl Access {
     ///
     /// # Errors
     /// Those of the backend.
-    pub async fn resolve_intent(&self, owner: IntentOwner) -> Result<(), Failure> {
+    pub async fn resolve_intent(&self, owner: TransactionId) -> Result<(), Failure> {
         self.backend().resolve_intent(&self.context, owner).await
     }
 

@@ -155,15 +155,16 @@ impl Access {
         Ok(check)
     }
 
-    fn check_rights(&self, command: &Command) -> Result<RightsCheck, Failure> {
+    pub(super) fn check_rights(&self, command: &Command) -> Result<RightsCheck, Failure> {
         let Authority { rights, check } = self.authority().map_err(denied)?;
         let Some(rights) = rights.filter(|rights| !rights.is_root()) else { return Ok(check) };
-        let reader = self.backend().reader(&self.context)?;
-        rights
-            .check(command, &|lease| attached(&reader, lease).map_err(Refusing))
-            .map_err(|it| it.0)?;
+        // Only commands with leases need the state, which a coordinator may not have.
+        let reader = self.backend().reader(&self.context);
+        let keys_of = |lease| attached(reader.as_ref().map_err(Failure::clone)?, lease);
+        rights.check(command, &|lease| keys_of(lease).map_err(Refusing)).map_err(|it| it.0)?;
         let ends = matches!(command, Command::LeaseRevoke { .. });
-        Ok(RightsCheck { attached_through: ends.then_some(reader.revision()), ..check })
+        let attached_through = if ends { Some(reader?.revision()) } else { None };
+        Ok(RightsCheck { attached_through, ..check })
     }
 
     /// Waits until this node knows the rights that its state requires.

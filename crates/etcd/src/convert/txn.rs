@@ -41,7 +41,9 @@ fn operation(operation: pb::RequestOp) -> Option<TxnOperation> {
     })
 }
 
-fn compare(compare: pb::Compare) -> Compare {
+/// Converts a compare.
+#[must_use]
+pub fn compare(compare: pb::Compare) -> Compare {
     let operator = CompareResult::try_from(compare.result).ok().map(|result| match result {
         CompareResult::Equal => CompareOperator::Equal,
         CompareResult::Greater => CompareOperator::Greater,

@@ -361,10 +361,13 @@ impl From<Refusal> for Error {
             // The intent is resolved and the request repeated, so no client gets this; see
             // `intents.rs`.
             Refusal::BlockedByIntent(_) => Self::LeaderChanged,
-            // Only parts of cross-group transactions are refused so, and no client sends one.
-            Refusal::ReadChanged | Refusal::TransactionDecided(_) | Refusal::NotPrepared => {
-                Self::LeaderChanged
-            }
+            // Only the parts of commits over several groups are refused so, which have errors of their own.
+            Refusal::ConditionFailed { .. }
+            | Refusal::PreconditionFailed
+            | Refusal::Closed { .. }
+            | Refusal::Paused
+            | Refusal::Znode { .. }
+            | Refusal::ZnodeUnreadable { .. } => Self::LeaderChanged,
             // The access control checks the command again, so no client gets this.
             Refusal::OldRights { .. } => Self::LeaderChanged,
             // Only clients of the tree meet the others.

@@ -13,7 +13,7 @@ use synod_backend::{
 use synod_consensus::StoreId;
 use synod_etcd::Limits;
 use synod_etcd::proto::etcdserverpb as pb;
-use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
+use synod_mvcc::{Applied, Command, LeaseId, LeaseTime, Reader, Renewals, TransactionId};
 use synod_services::serve;
 use tokio::net::TcpListener;
 use tokio::sync::watch::Receiver;
@@ -39,7 +39,7 @@ impl Backend for Panicking {
         self.0.revision_changed(context)
     }
 
-    fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
         self.0.resolve_intent(context, owner)
     }
 

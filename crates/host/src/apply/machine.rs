@@ -1,15 +1,14 @@
-//! One group's state machine: its key space, and its keeper of leases and timestamps.
+//! One group's state machine: its key space, and its keeper of leases.
 
 use crate::inbox::Inbox;
-use crate::limits::{PARKED_QUESTIONS_MAX, REQUEST_TIMEOUT_DEFAULT};
+use crate::limits::REQUEST_TIMEOUT_DEFAULT;
 use crate::requests::{Requests, Waiter};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::{Entry, GroupId, Instant, LogIndex, Role, SoftState};
-use synod_group::{AskId, Evaluate, Proposal, RequestId};
+use synod_group::{Evaluate, Proposal, RequestId};
 use synod_mvcc::{
-    Applied, Fatal, GarbageCollection, IntentOwner, Keeper, KeyCounting, KeySpace, Reader,
-    Revision, TimestampQuestion,
+    Applied, Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reader, Revision,
 };
 use synod_storage::{Engine, Generation};
 
@@ -22,12 +21,7 @@ pub(crate) struct StateMachine {
     keeper: Keeper,
     /// The keeper's command in progress.
     own_request: Option<RequestId>,
-    /// Questions for timestamps that wait for the reservation in progress.
-    parked: Vec<Evaluate>,
 }
-
-/// A question and its answer; `None` if the keeper cannot answer it.
-pub(crate) type Answered = (AskId, Option<Bytes>);
 
 impl StateMachine {
     /// Opens the key space in `generation`.
@@ -38,8 +32,7 @@ impl StateMachine {
         keeper: Keeper,
     ) -> Result<Self, Fatal> {
         let key_space = KeySpace::open(engine, group, generation)?;
-        let (own_request, parked) = (None, Vec::new());
-        Ok(Self { group, generation, key_space, keeper, own_request, parked })
+        Ok(Self { group, generation, key_space, keeper, own_request: None })
     }
 
     /// Where the engine has the state.
@@ -109,41 +102,9 @@ impl StateMachine {
         }
     }
 
-    /// Answers a question. Returns `None` if the answer is a timestamp that needs a reservation
-    /// first: then the question waits, so that it need not be asked again. The confirmation of
-    /// leadership holds for the later answer too, since it came after the question.
-    pub(crate) fn answer(&mut self, now: Instant, evaluate: Evaluate) -> Option<Answered> {
-        let (confirmed_at, question) = (evaluate.confirmed_at, evaluate.question.clone());
-        let answer = self.keeper.answer(now, confirmed_at, question.clone());
-        let may_wait = answer.is_none() && TimestampQuestion::decode(question).is_ok();
-        if may_wait && self.parked.len() < PARKED_QUESTIONS_MAX {
-            self.parked.push(evaluate);
-            return None;
-        }
-        Some((evaluate.ask, answer))
-    }
-
-    /// Takes the waiting questions that have an answer now. If the keeper has no command in
-    /// progress, no reservation will come, and all are taken. Call it after
-    /// [`StateMachine::poll_keeper`].
-    pub(crate) fn release_parked(&mut self, now: Instant) -> Vec<Answered> {
-        let hopeless = self.own_request.is_none();
-        let mut released = Vec::new();
-        for evaluate in std::mem::take(&mut self.parked) {
-            let question = evaluate.question.clone();
-            let answer = self.keeper.answer(now, evaluate.confirmed_at, question);
-            if answer.is_some() || hopeless {
-                released.push((evaluate.ask, answer));
-            } else {
-                self.parked.push(evaluate);
-            }
-        }
-        released
-    }
-
-    /// Takes the intents that the last expiry of leases met, which must be resolved.
-    pub(crate) fn take_blocking_intents(&mut self) -> Vec<IntentOwner> {
-        self.keeper.take_blocking_intents()
+    /// Answers a question; `None` if the keeper cannot.
+    pub(crate) fn answer(&mut self, now: Instant, evaluate: Evaluate) -> Option<Bytes> {
+        self.keeper.answer(now, evaluate.confirmed_at, evaluate.question)
     }
 
     /// When the keeper has something to do next.

@@ -29,12 +29,12 @@ impl<M: Machine> Driver<M> {
         &self.machine
     }
 
-    /// Runs until `reached` holds for the machine; `false` if the node stops before that.
-    pub(super) async fn run_until(&mut self, reached: impl Fn(&M) -> bool) -> bool {
+    /// Runs until `reached` holds for the machine, or the node stops.
+    pub(super) async fn run_until(&mut self, reached: impl Fn(&M) -> bool) {
         let stop_signal = self.transactions.host().stop_signal().clone();
         tokio::select! {
-            () = self.run(reached) => true,
-            _ = stop_signal.stopped() => false,
+            () = self.run(reached) => {}
+            _ = stop_signal.stopped() => {}
         }
     }
 

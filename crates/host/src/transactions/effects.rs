@@ -1,100 +1,73 @@
-//! Carries out the effects of a transaction's state machine on the node.
+//! Carries out the effects of a transaction's task on the node.
 
 use super::Transactions;
-use crate::read_key::read_key;
-use bytes::Bytes;
-use std::future::Future;
+use crate::handle::HostHandle;
 use std::pin::Pin;
-use synod_backend::{Context, Failure};
+use synod_backend::{Context, Failure, Refused};
+use synod_catalog::{GroupRecord, GroupState};
 use synod_consensus::GroupId;
-use synod_mvcc::{ReadError, Reader, Refusal, TransactionId};
-use synod_transaction::{Answer, Effect, Tag};
+use synod_transaction::{Answer, Effect, Lost, Query, Rejection, Request, Response};
 use tracing::warn;
 
 /// The answer to an effect, once it is there.
-pub(super) type Pending = Pin<Box<dyn Future<Output = Answer> + Send>>;
+pub(super) type Pending<T = Answer> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Starts an effect, through another node if this one does not host its group. A proposal to a hosted group is submitted
 /// when this returns.
 pub(super) fn begin_anywhere(transactions: &Transactions, effect: Effect) -> Pending {
-    match effect.group() {
-        Some(group) if transactions.host().hosted(group).is_err() => {
-            Box::pin(transactions.clone().ask_host(effect, group))
-        }
-        _ => begin(transactions, effect),
-    }
+    let Effect { tag, group, request } = effect;
+    let response = match transactions.host().hosted(group) {
+        Ok(_) => begin(transactions.host(), group, request),
+        Err(_) => Box::pin(ask_elsewhere(transactions.clone(), group, request)),
+    };
+    Box::pin(async move { Answer { tag, response: response.await } })
 }
 
-/// Starts an effect in a group that this node hosts. A proposal is submitted when this returns.
-pub(super) fn begin(transactions: &Transactions, effect: Effect) -> Pending {
-    match effect {
-        Effect::Propose { tag, group, command } => {
-            let proposed = transactions.host().propose(&Context::new(group), &command);
-            Box::pin(async move {
-                match proposed.await {
-                    Ok(applied) => Answer::Applied { tag, applied },
-                    Err(Failure::Refused(_)) => Answer::Refused { tag },
-                    Err(Failure::Unknown(_) | Failure::Fatal(_)) => Answer::Unknown { tag },
-                }
-            })
+/// Starts a request to a group that this node hosts. A proposal is submitted when this returns.
+pub(super) fn begin(host: &HostHandle, group: GroupId, request: Request) -> Pending<Response> {
+    match request {
+        Request::Propose(command, check) => {
+            let proposed = host.propose(&Context::new(group).checked(check), &command);
+            Box::pin(async move { proposed.await.map_or_else(lost, Response::Applied) })
         }
-        Effect::DrawTimestamp { tag } => {
-            let transactions = transactions.clone();
-            Box::pin(async move {
-                match transactions.draw_timestamp().await {
-                    Ok(timestamp) => Answer::Timestamp { tag, timestamp },
-                    Err(_) => Answer::Failed { tag },
-                }
-            })
-        }
-        Effect::ReadRecord { tag, group, transaction } => {
-            Box::pin(read_record(transactions.clone(), tag, group, transaction))
-        }
-        Effect::Read { tag, group, keys } => {
-            Box::pin(read_keys(transactions.clone(), tag, group, keys))
+        Request::Query(query) => {
+            let answered = answer(host.clone(), group, query);
+            Box::pin(async move { answered.await.unwrap_or(Response::Lost(Lost::Refused)) })
         }
     }
 }
 
-/// The group's state, as a linearizable read sees it.
-async fn newest(transactions: &Transactions, group: GroupId) -> Option<Reader> {
-    transactions.host().linearize(group).await.ok()?;
-    Some(transactions.host().hosted(group).ok()?.reader())
+fn lost(failure: Failure) -> Response {
+    Response::Lost(match failure {
+        Failure::Refused(Refused::TooLarge) => Lost::Rejected(Rejection::TooLarge),
+        Failure::Refused(Refused::DiskFull) => Lost::Rejected(Rejection::DiskFull),
+        Failure::Refused(_) => Lost::Refused,
+        Failure::Unknown(_) | Failure::Fatal(_) => Lost::Unknown,
+    })
 }
 
-async fn read_record(
-    transactions: Transactions,
-    tag: Tag,
-    group: GroupId,
-    transaction: TransactionId,
-) -> Answer {
-    let Some(reader) = newest(&transactions, group).await else { return Answer::Failed { tag } };
-    match reader.transaction(transaction) {
-        Ok(record) => Answer::Record { tag, record },
-        Err(error) => {
-            warn!(%group, "cannot read a transaction's record: {error}");
-            Answer::Failed { tag }
-        }
+async fn answer(host: HostHandle, group: GroupId, query: Query) -> Option<Response> {
+    if query.needs_confirmation() {
+        host.linearize(group).await.ok()?;
+    }
+    let answered = query.answer(&host.hosted(group).ok()?.reader());
+    answered.inspect_err(|error| warn!(%group, "cannot read for a transaction: {error}")).ok()
+}
+
+async fn ask_elsewhere(transactions: Transactions, group: GroupId, request: Request) -> Response {
+    match is_deleted(transactions.host(), group).await {
+        Some(false) => transactions.ask_host(group, request).await,
+        Some(true) => Response::Lost(Lost::Rejected(Rejection::NoSuchGroup)),
+        None => Response::Lost(Lost::Refused),
     }
 }
 
-async fn read_keys(
-    transactions: Transactions,
-    tag: Tag,
-    group: GroupId,
-    keys: Vec<Bytes>,
-) -> Answer {
-    let Some(reader) = newest(&transactions, group).await else { return Answer::Failed { tag } };
-    let found: Result<Vec<_>, ReadError> =
-        keys.into_iter().map(|key| Ok((key.clone(), read_key(&reader, key)?))).collect();
-    match found {
-        Ok(keys) => Answer::Keys { tag, revision: reader.revision(), keys },
-        Err(ReadError::Refused(Refusal::BlockedByIntent(owner))) => {
-            Answer::BlockedByIntent { tag, owner }
-        }
-        Err(error) => {
-            warn!(%group, "cannot read keys of a transaction: {error}");
-            Answer::Failed { tag }
-        }
+/// Whether a group will never answer; `None` if that is not known.
+async fn is_deleted(host: &HostHandle, group: GroupId) -> Option<bool> {
+    let record = || GroupRecord::read(&host.status().meta().reader(), group).ok();
+    if record()?.is_none() {
+        // This node may not know it yet.
+        host.linearize(GroupId::META).await.ok()?;
     }
+    Some(record()?.is_none_or(|record| record.state == GroupState::Deleted))
 }

@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 use synod_backend::{InboundStream, Opening, Stream};
 use synod_consensus::{GroupId, StoreId};
-use synod_transaction::{Answer, Effect, Hosts, Sent, Tag};
+use synod_transaction::{Hosts, Lost, Request, Response, Sent};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::debug;
@@ -133,34 +133,24 @@ async fn read_all(mut from: impl AsyncRead + Unpin, take: impl Fn(u64, Bytes)) -
 }
 
 impl Transactions {
-    /// Has an effect carried out by a host of its group.
-    pub(super) async fn ask_host(self, effect: Effect, group: GroupId) -> Answer {
-        let (tag, request) = (effect.tag(), effect.encode());
+    /// Has a request carried out by a host of its group.
+    pub(super) async fn ask_host(self, group: GroupId, request: Request) -> Response {
+        let request = request.encode(group);
         let mut hosts = Hosts::new(self.shared.locator.hosts_of(group, self.host().status()));
-        let mut next = hosts.first();
+        let (mut next, mut sent) = (hosts.first(), Sent::CertainlyNot);
         while let Some(host) = next {
-            let sent = match self.remote(host).await.and_then(|remote| remote.ask(request.clone()))
-            {
+            sent = match self.remote(host).await.and_then(|remote| remote.ask(request.clone())) {
                 None => Sent::CertainlyNot,
-                Some(answer) => match answer.await.map(|answer| Answer::decode(tag, answer)) {
+                Some(response) => match response.await.map(Response::decode) {
                     // Another host may know a leader.
-                    Ok(Ok(Answer::Refused { .. } | Answer::Failed { .. })) => Sent::CertainlyNot,
-                    Ok(Ok(answer)) => return answer,
+                    Ok(Ok(Response::Lost(Lost::Refused))) => Sent::CertainlyNot,
+                    Ok(Ok(response)) => return response,
                     Ok(Err(_)) | Err(_) => Sent::Perhaps,
                 },
             };
             next = hosts.after(sent);
-            if sent == Sent::Perhaps {
-                return match effect {
-                    Effect::Propose { .. } => Answer::Unknown { tag },
-                    _ => Answer::Failed { tag },
-                };
-            }
         }
-        match effect {
-            Effect::Propose { .. } => Answer::Refused { tag },
-            _ => Answer::Failed { tag },
-        }
+        Response::Lost(if sent == Sent::Perhaps { Lost::Unknown } else { Lost::Refused })
     }
 
     /// The connection to a host; `None` if there is none, and none can be opened.
@@ -197,16 +187,11 @@ impl Transactions {
             // The other node waits while there are too many.
             let permit =
                 Arc::clone(&in_progress).acquire_owned().await.expect("it is never closed");
-            let Ok(effect) = Effect::decode(Tag(id), request) else { break };
-            let is_own = effect.group().is_some_and(|group| self.host().hosted(group).is_ok());
-            let answers = answers.clone();
-            let answering = is_own.then(|| begin(&self, effect));
+            let Ok((group, request)) = Request::decode(request) else { break };
+            let (answering, answers) = (begin(self.host(), group, request), answers.clone());
             tokio::spawn(async move {
                 let _permit = permit;
-                let answer = match answering {
-                    Some(answering) => answering.await,
-                    None => Answer::Refused { tag: Tag(id) },
-                };
+                let answer = answering.await;
                 // The request may have been given up.
                 let _ = answers.send((id, answer.encode()));
             });

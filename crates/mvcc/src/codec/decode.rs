@@ -7,7 +7,7 @@ use super::{
 use crate::{
     Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Put, Range,
     RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation,
-    leases, timestamps, transactions, znodes,
+    leases, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader};
@@ -55,10 +55,7 @@ fn read_command(reader: &mut Reader) -> Result<Command, DecodeError> {
         tag @ command_tag::LEASE_GRANT..=command_tag::LESSOR_EPOCH => {
             leases::read_command(tag, reader)?
         }
-        tag @ command_tag::PREPARE..=command_tag::FORGET => {
-            transactions::read_command(tag, reader)?
-        }
-        command_tag::RESERVE_TIMESTAMPS => timestamps::read_command(reader)?,
+        command_tag::TRANSACTION => transactions::read_command(reader)?.into(),
         tag @ command_tag::FOUND_TREE..=command_tag::IMPORT_TREE => {
             znodes::read_command(tag, reader)?
         }
@@ -179,7 +176,7 @@ fn read_operation(reader: &mut Reader, depth: usize) -> Result<TxnOperation, Dec
     })
 }
 
-fn read_compare(reader: &mut Reader) -> Result<Compare, DecodeError> {
+pub(crate) fn read_compare(reader: &mut Reader) -> Result<Compare, DecodeError> {
     let range = read_key_range(reader)?;
     let operator = match reader.u8()? {
         operator_tag::EQUAL => CompareOperator::Equal,

@@ -7,7 +7,7 @@ use super::{
 use crate::{
     Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, Put, Range, RangeEnd,
     Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation, leases,
-    timestamps, transactions, znodes,
+    transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::Writer;
@@ -19,9 +19,8 @@ impl Command {
     /// Encodes the command as the payload of a log entry.
     ///
     /// # Panics
-    /// If the command is one that the API layer must refuse: a grant of lease 0, a transaction
-    /// nested deeper than [`TXN_DEPTH_MAX`], or timestamps beyond
-    /// [`Timestamp::MILLIS_MAX`](crate::Timestamp::MILLIS_MAX). Such a command must never enter a
+    /// If the command is one that the API layer must refuse: a grant of lease 0, or a transaction
+    /// nested deeper than [`TXN_DEPTH_MAX`]. Such a command must never enter a
     /// log, since every replica would stop at it.
     #[must_use]
     pub fn encode(&self) -> Bytes {
@@ -69,8 +68,9 @@ fn write_command(writer: &mut Writer, command: &Command) {
             writer.u8(command_tag::REQUIRE_RIGHTS).varint(*version);
         }
         leases::commands!() => leases::write_command(writer, command),
-        transactions::commands!() => transactions::write_command(writer, command),
-        Command::ReserveTimestamps { through_ms } => timestamps::write_command(writer, *through_ms),
+        Command::Transaction(command) => {
+            transactions::write_command(writer.u8(command_tag::TRANSACTION), command);
+        }
         znodes::commands!() => znodes::write_command(writer, command),
     }
 }
@@ -156,7 +156,7 @@ fn write_operation(writer: &mut Writer, operation: &TxnOperation) {
     }
 }
 
-fn write_compare(writer: &mut Writer, compare: &Compare) {
+pub(crate) fn write_compare(writer: &mut Writer, compare: &Compare) {
     write_key_range(writer, &compare.range);
     writer.u8(match compare.operator {
         CompareOperator::Equal => operator_tag::EQUAL,

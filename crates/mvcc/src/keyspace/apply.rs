@@ -4,11 +4,10 @@ use super::KeySpace;
 use super::draft::{Changes, Draft};
 use crate::leases::{self, LeaseChanges};
 use crate::read::ReadError;
-use crate::transactions::{self, Access, IntentSource};
+use crate::transactions::{Access, IntentSource};
 use crate::znodes::{self, TreeChanges};
 use crate::{
     Applied, Command, DeleteReply, Fatal, KeySpaceFault, Refusal, Reply, Revision, RightsCheck,
-    timestamps,
 };
 use synod_consensus::LogIndex;
 
@@ -79,8 +78,9 @@ impl KeySpace {
                 Ok(Reply::RightsRequired { version: state.rights })
             }
             leases::commands!() => self.carry_out_lease(command, check, draft, services),
-            transactions::commands!() => self.carry_out_transaction(command, draft),
-            Command::ReserveTimestamps { through_ms } => timestamps::reserve(draft, *through_ms),
+            Command::Transaction(command) => {
+                self.carry_out_transaction(command, draft, services).map(Reply::Transaction)
+            }
             znodes::commands!() => self.carry_out_tree(command, draft, services),
         }
     }

@@ -33,10 +33,12 @@ pub(crate) enum Kind {
     Event = 0x30,
     /// (key) → an intent, or a guard.
     Intent = 0x40,
-    /// (transaction) → its record.
-    Transaction = 0x41,
-    /// () → the last millisecond whose timestamps are reserved.
-    Timestamps = 0x50,
+    /// (transaction) → its attempt and keys, while it is prepared.
+    Prepared = 0x41,
+    /// (transaction) → the decision or this group's vote on it.
+    Decision = 0x42,
+    /// () → what all transactions share.
+    Ledger = 0x43,
     /// (parent, name) → everything about a znode but its data.
     Znode = 0x60,
     /// (lease) → the session of a client of the tree.

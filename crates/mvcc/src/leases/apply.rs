@@ -9,9 +9,9 @@ use super::read::attached_keys;
 use crate::keyspace::{Draft, Outcome, ServiceChanges};
 use crate::layout::State;
 use crate::{
-    Command, EXPIRE_KEYS_MAX, Fatal, Intent, IntentOwner, IntentWrite, KeySpace, KeySpaceFault,
+    Command, EXPIRE_KEYS_MAX, Fatal, Intent, IntentWrite, KeySpace, KeySpaceFault,
     LEASE_LINGER_SECONDS_MAX, LEASE_TTL_SECONDS_MIN, LeaseEnd, LeaseId, Refusal, Reply,
-    RightsCheck,
+    RightsCheck, TransactionId,
 };
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -259,7 +259,7 @@ fn blocking_intent(
     draft: &mut Draft<'_>,
     intents: &[(Bytes, Intent)],
     lease: LeaseId,
-) -> Result<Option<IntentOwner>, Fatal> {
+) -> Result<Option<TransactionId>, Fatal> {
     if intents.is_empty() {
         return Ok(None);
     }
@@ -270,5 +270,5 @@ fn blocking_intent(
             matches!(&intent.write, IntentWrite::Put { lease: other, .. } if *other == lease);
         attaches || attached.contains(key)
     });
-    Ok(found.map(|(_, intent)| intent.owner()))
+    Ok(found.map(|(_, intent)| intent.transaction))
 }

@@ -1,7 +1,7 @@
 //! The commands of leases, and the reply to their end.
 
 use crate::key_use::Visit;
-use crate::{Command, IntentOwner, KeyUse, LeaseId};
+use crate::{Command, KeyUse, LeaseId, TransactionId};
 
 /// A pattern that matches the commands of leases.
 macro_rules! commands {
@@ -40,7 +40,7 @@ pub struct LeaseEnd {
     pub lingering: Vec<LeaseId>,
     /// The owners of the intents that kept an expiry from ending other leases, each once, in the
     /// order of the leases. Resolve these intents, and the next expiry ends the leases.
-    pub blocked: Vec<IntentOwner>,
+    pub blocked: Vec<TransactionId>,
     /// The expiry reached [`crate::EXPIRE_KEYS_MAX`] deleted keys, and left the remaining leases to
     /// the next one.
     pub postponed: bool,

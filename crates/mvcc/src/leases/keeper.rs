@@ -2,7 +2,7 @@
 //!
 //! A leader claims the lessor's epoch, becomes lessor once the claim is applied, proposes expiries,
 //! and answers questions about lease times. The host reports events, and proposes the commands that
-//! [`LeaseKeeper::poll`] returns.
+//! [`Keeper::poll`] returns.
 //!
 //! # Invariants
 //! - At most one command of the keeper is in flight.
@@ -22,7 +22,7 @@ const CLAIM_RETRY: Duration = Duration::from_millis(100);
 
 /// Makes a leading store the lessor, and proposes the expiries of its leases.
 #[derive(Clone, Debug)]
-pub struct LeaseKeeper {
+pub struct Keeper {
     store: StoreId,
     incarnation: u64,
     lessor: Lessor,
@@ -40,7 +40,7 @@ enum InFlight {
     Expiry,
 }
 
-impl LeaseKeeper {
+impl Keeper {
     /// A keeper of a store that does not lead.
     #[must_use]
     pub fn new(store: StoreId, incarnation: u64) -> Self {
@@ -75,8 +75,8 @@ impl LeaseKeeper {
         Origin { store: self.store, incarnation: self.incarnation, sequence: self.claims }
     }
 
-    /// The command to propose now, if any. The host reports its result to [`LeaseKeeper::applied`]
-    /// or [`LeaseKeeper::failed`].
+    /// The command to propose now, if any. The host reports its result to [`Keeper::applied`]
+    /// or [`Keeper::failed`].
     pub fn poll(&mut self, now: Instant) -> Option<Command> {
         if self.leads.is_none() || self.in_flight.is_some() {
             return None;
@@ -92,11 +92,6 @@ impl LeaseKeeper {
         let expiry = self.lessor.poll(now)?;
         self.in_flight = Some(InFlight::Expiry);
         Some(expiry)
-    }
-
-    /// Whether a command of the keeper is in flight.
-    pub(crate) fn is_busy(&self) -> bool {
-        self.in_flight.is_some()
     }
 
     /// Reports that the command in flight was refused, or that its result is unknown.
@@ -209,7 +204,7 @@ impl LeaseKeeper {
         Some(renewals.encode())
     }
 
-    /// When to call [`LeaseKeeper::poll`] next.
+    /// When to call [`Keeper::poll`] next.
     #[must_use]
     pub fn next_timeout(&self) -> Instant {
         match (self.leads, self.in_flight, self.lessor.epoch()) {

@@ -27,6 +27,11 @@ pub(crate) fn last_change(
 }
 
 impl Reader {
+    /// See [`crate::CompareTarget::LastChange`].
+    pub fn last_change(&self, key: &Bytes) -> Result<Revision, Fatal> {
+        last_change(self.view(), self.layout(), self.state(), &KeyRange::single(key.clone()))
+    }
+
     /// The first write or deletion of a key after a revision; `None` if there is none in this state.
     ///
     /// # Errors

@@ -65,7 +65,7 @@ fn all_hold(compares: &[Compare], source: &mut dyn CompareSource) -> Result<bool
 }
 
 /// Whether a compare holds for every key of its range. The first one for which it does not decides.
-fn holds(compare: &Compare, source: &mut dyn CompareSource) -> Result<bool, Fatal> {
+pub(crate) fn holds(compare: &Compare, source: &mut dyn CompareSource) -> Result<bool, Fatal> {
     if let CompareTarget::LastChange(_) = compare.target {
         let mod_revision = source.last_change(&compare.range)?;
         return Ok(holds_for(compare, &KeyValue { mod_revision, ..KeyValue::default() }));

@@ -117,7 +117,7 @@ impl ReferenceModel {
         last.map_or(crate::Revision(0), crate::Event::revision).max(self.compact_revision())
     }
 
-    fn holds(&self, compare: &Compare) -> bool {
+    pub(crate) fn holds(&self, compare: &Compare) -> bool {
         let keys = self.keys_within(&compare.range);
         let last_change = |given| self.last_change(&compare.range).cmp(given);
         let orders: Vec<Ordering> = if keys.is_empty() {

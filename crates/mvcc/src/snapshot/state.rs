@@ -1,7 +1,7 @@
 //! The state record of a snapshot, which is its last record.
 
 use crate::layout::{Kind, State};
-use crate::{Fatal, Revision};
+use crate::{Fatal, Revision, transactions};
 use bytes::Bytes;
 use synod_consensus::LogIndex;
 
@@ -25,10 +25,11 @@ impl SnapshotState {
     }
 
     /// Whether a new cluster leaves out the record with this key, which has no prefix: sessions end with the cluster that
-    /// they began in. Their clients may have seen what the snapshot lacks.
+    /// they began in, since their clients may have seen what the snapshot lacks. So do open transactions, which abort.
     #[must_use]
     pub fn leaves_out(key: &[u8]) -> bool {
-        key.first() == Some(&(Kind::Session as u8))
+        let mut kinds = transactions::KINDS.iter().chain(&[Kind::Session]);
+        kinds.any(|kind| key.first() == Some(&(*kind as u8)))
     }
 
     /// Reads the last record of a snapshot, whose key has no prefix.
@@ -81,6 +82,7 @@ impl SnapshotState {
         }
         // The new cluster numbers its rights anew, and no request to the old one can reach it.
         state.rights = 0;
+        state.intents = 0;
         Ok(Self(state))
     }
 }

@@ -1,199 +1,165 @@
-//! This group's part of cross-group transactions: prepare, decide, resolve, forget.
+//! Prepares, commits and resolves parts.
 //!
 //! # Invariants
-//! - A *prepared* record lists exactly the keys that have the transaction's intents and guards; a
-//!   decided one lists none.
-//! - A commit writes its keys as puts and deletes do: as one revision, in key order.
+//! - A prepared record lists exactly the keys that have the transaction's intents and guards.
+//! - A part is written as one revision.
 
-use crate::keyspace::{Draft, Outcome};
+use super::{Access, IntentSource, decide};
+use crate::keyspace::{Draft, Outcome, ServiceChanges};
+use crate::read::holds;
+use crate::znodes::path_of;
 use crate::{
-    Command, Fatal, Fate, Intent, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeySpace, KeySpaceFault,
-    LeaseId, Prepare, ReadCheck, Refusal, Reply, Revision, TransactionId, TransactionRecord,
-    TransactionState,
+    Attempt, Commit, CommitProtocol, Compare, Fatal, Fate, Intent, IntentWrite, KEY_BYTES_MAX,
+    KeyRange, KeySpace, KeySpaceFault, LeaseId, Part, PreparedRecord, Refusal, TransactionCommand,
+    TransactionId, TransactionReply,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
 impl KeySpace {
-    /// Drafts a command of cross-group transactions.
+    /// Drafts a command of transactions over several groups.
     pub(crate) fn carry_out_transaction(
         &self,
-        command: &Command,
+        command: &TransactionCommand,
         draft: &mut Draft<'_>,
-    ) -> Outcome<Reply> {
+        services: &mut ServiceChanges,
+    ) -> Outcome<TransactionReply> {
         match command {
-            Command::Prepare(prepare) => self.prepare(draft, prepare),
-            Command::Decide { transaction, fate, primary, participants, expires } => {
-                let poison = TransactionRecord {
-                    state: TransactionState::Aborted,
-                    primary: *primary,
-                    participants: participants.clone(),
-                    expires: *expires,
-                    keys: Vec::new(),
-                };
-                Self::decide(draft, *transaction, *fate, &poison)
+            TransactionCommand::Prepare(attempt, part) => self.prepare(draft, attempt, part)?,
+            TransactionCommand::Commit(commit) => self.commit_part(draft, services, commit)?,
+            TransactionCommand::Resolve(transaction, fate) => resolve(draft, *transaction, *fate)?,
+            TransactionCommand::RaiseFloor(floor) => decide::raise_floor(draft, *floor)?,
+            TransactionCommand::Forget(transactions) => decide::forget(draft, transactions)?,
+            TransactionCommand::Pause(id) => decide::pause(draft, *id)?,
+            TransactionCommand::Settle { transaction, start } => {
+                return Ok(TransactionReply::Settled(decide::settle(draft, *transaction, *start)?));
             }
-            Command::Resolve { transaction, fate } => Self::resolve(draft, *transaction, *fate),
-            Command::Forget { transaction } => Self::forget(draft, *transaction),
-            _ => unreachable!("the caller passes only commands of cross-group transactions"),
+            TransactionCommand::Vote { attempt, ballot, step } => {
+                return Ok(TransactionReply::Voted(decide::vote(draft, attempt, *ballot, *step)?));
+            }
+            TransactionCommand::Resume(id) => {
+                return Ok(TransactionReply::Resumed { has_lasted: decide::resume(draft, *id)? });
+            }
         }
+        Ok(TransactionReply::Done)
     }
 
-    /// Checks the transaction, then writes its intents and its record. `docs/internals/mvcc.md` has the order
-    /// of the checks.
-    fn prepare(&self, draft: &mut Draft<'_>, prepare: &Prepare) -> Outcome<Reply> {
-        if let Some(record) = draft.transaction(prepare.transaction)? {
-            return Err(known(prepare.transaction, &record).into());
+    /// Checks a part, then writes its intents and its record. `docs/internals/mvcc.md` has the order of the checks.
+    fn prepare(&self, draft: &mut Draft<'_>, attempt: &Attempt, part: &Part) -> Outcome<()> {
+        let (transaction, ledger) = (attempt.transaction, draft.ledger()?);
+        if draft.prepared(transaction)?.is_some() {
+            return Err(Refusal::BlockedByIntent(transaction).into());
         }
-        let writes = writes_by_key(prepare)?;
-        for key in writes.keys() {
+        if !ledger.pauses.is_empty() && !ledger.pauses.contains(&transaction) {
+            return Err(Refusal::Paused.into());
+        }
+        if attempt.protocol == CommitProtocol::ThreePhase && attempt.start < ledger.floor {
+            return Err(Refusal::Closed { start: ledger.floor }.into());
+        }
+        let intents = intents_by_key(part)?;
+        intents.keys().try_for_each(|key| draft.check_key_intent(key))?;
+        if !self.has_fault(KeySpaceFault::PrepareIgnoresReads) {
+            check_conditions(draft, part)?;
+        }
+        self.check_leases(part)?;
+        for (key, write) in &intents {
+            draft.put_intent(key, &Intent { transaction, write: (*write).clone() });
+        }
+        if !intents.is_empty() {
+            let keys = intents.into_keys().cloned().collect();
+            draft.put_prepared(&PreparedRecord { attempt: attempt.clone(), keys });
+        }
+        Ok(())
+    }
+
+    fn commit_part(
+        &self,
+        draft: &mut Draft<'_>,
+        services: &mut ServiceChanges,
+        Commit { part, author, attempt }: &Commit,
+    ) -> Outcome<()> {
+        if let Some(attempt) = attempt {
+            decide::check_open(draft, attempt)?;
+        }
+        for (key, _) in intents_by_key(part)?.into_iter().filter(|(_, write)| !write.is_guard()) {
             draft.check_key_intent(key)?;
         }
-        if !self.has_fault(KeySpaceFault::PrepareIgnoresReads) {
-            check_reads(draft, &prepare.reads)?;
+        if let Some(author) = author {
+            self.check_znodes_readable(draft, &mut services.tree, author, part)?;
         }
-        self.check_leases(&writes)?;
-        leave_intents(draft, prepare, &writes);
-        Ok(Reply::Prepared)
+        check_conditions(draft, part)?;
+        self.check_leases(part)?;
+        if let Some(author) = author {
+            self.write_znodes(draft, &mut services.tree, author, part)?;
+        }
+        for (key, write) in &part.writes {
+            if author.is_none() || path_of(key).is_none() {
+                write_out(draft, key, write.clone())?;
+            }
+        }
+        Ok(attempt.as_ref().map_or(Ok(()), |attempt| decide::record_commit(draft, attempt))?)
     }
 
-    fn check_leases(&self, writes: &BTreeMap<&Bytes, &IntentWrite>) -> Result<(), Refusal> {
-        let missing = writes.values().any(|write| match write {
+    fn check_leases(&self, part: &Part) -> Result<(), Refusal> {
+        let missing = part.writes.iter().any(|(_, write)| match write {
             IntentWrite::Put { lease, .. } => *lease != LeaseId::NONE && !self.lease_lives(*lease),
             IntentWrite::Delete | IntentWrite::Guard => false,
         });
         if missing { Err(Refusal::LeaseNotFound) } else { Ok(()) }
     }
-
-    /// Decides a transaction; the first decision stands. `poison` is the record that an abort
-    /// leaves if there is none.
-    fn decide(
-        draft: &mut Draft<'_>,
-        transaction: TransactionId,
-        fate: Fate,
-        poison: &TransactionRecord,
-    ) -> Outcome<Reply> {
-        let Some(record) = draft.transaction(transaction)? else {
-            return Self::decide_unprepared(draft, transaction, fate, poison);
-        };
-        if let Some(fate) = record.state.fate() {
-            return Ok(Reply::Decided { fate });
-        }
-        carry_out(draft, transaction, &record.keys, fate)?;
-        let decided = TransactionRecord { state: fate.into(), keys: Vec::new(), ..record };
-        draft.put_transaction(transaction, &decided);
-        Ok(Reply::Decided { fate })
-    }
-
-    fn decide_unprepared(
-        draft: &mut Draft<'_>,
-        transaction: TransactionId,
-        fate: Fate,
-        poison: &TransactionRecord,
-    ) -> Outcome<Reply> {
-        match fate {
-            Fate::Committed(_) => Err(Refusal::NotPrepared.into()),
-            Fate::Aborted => {
-                draft.put_transaction(transaction, poison);
-                Ok(Reply::Decided { fate })
-            }
-        }
-    }
-
-    fn resolve(draft: &mut Draft<'_>, transaction: TransactionId, fate: Fate) -> Outcome<Reply> {
-        match draft.transaction(transaction)? {
-            Some(TransactionRecord { state: TransactionState::Prepared, keys, .. }) => {
-                carry_out(draft, transaction, &keys, fate)?;
-                draft.remove_transaction(transaction);
-                Ok(Reply::Resolved { changed: true })
-            }
-            // Nothing was prepared, or this is the primary, which has already decided.
-            Some(_) | None => Ok(Reply::Resolved { changed: false }),
-        }
-    }
-
-    fn forget(draft: &mut Draft<'_>, transaction: TransactionId) -> Outcome<Reply> {
-        match draft.transaction(transaction)? {
-            Some(record) if record.state == TransactionState::Prepared => {
-                return Err(known(transaction, &record).into());
-            }
-            Some(_) => draft.remove_transaction(transaction),
-            None => {}
-        }
-        Ok(Reply::Forgotten)
-    }
 }
 
-/// Why a transaction that has a record cannot be prepared, nor forgotten while it is undecided.
-fn known(transaction: TransactionId, record: &TransactionRecord) -> Refusal {
-    let TransactionRecord { primary, expires, .. } = *record;
-    match record.state.fate() {
-        Some(fate) => Refusal::TransactionDecided(fate),
-        None => Refusal::BlockedByIntent(IntentOwner { transaction, primary, expires }),
-    }
-}
-
-/// The intent on each key: its write, or a guard if it was only read.
-fn writes_by_key(prepare: &Prepare) -> Result<BTreeMap<&Bytes, &IntentWrite>, Refusal> {
-    let read = prepare.reads.iter().map(|read| (&read.key, &IntentWrite::Guard));
-    let written = prepare.writes.iter().map(|(key, write)| (key, write));
-    if read.clone().chain(written.clone()).any(|(key, _)| key.len() > KEY_BYTES_MAX) {
+/// The intent for each key: its write, or a guard if it only has a condition.
+fn intents_by_key(part: &Part) -> Result<BTreeMap<&Bytes, &IntentWrite>, Refusal> {
+    let guarded = part.conditions.iter().map(|it| (&it.range.start, &IntentWrite::Guard));
+    let written = part.writes.iter().map(|(key, write)| (key, write));
+    if guarded.clone().chain(written.clone()).any(|(key, _)| key.len() > KEY_BYTES_MAX) {
         return Err(Refusal::KeyTooLong);
     }
     let mut by_key: BTreeMap<_, _> = written.collect();
-    if by_key.len() < prepare.writes.len() {
+    if by_key.len() < part.writes.len() {
         return Err(Refusal::DuplicateKey);
     }
-    for (key, guard) in read {
+    for (key, guard) in guarded {
         by_key.entry(key).or_insert(guard);
     }
     Ok(by_key)
 }
 
-fn check_reads(draft: &mut Draft<'_>, reads: &[ReadCheck]) -> Outcome<()> {
-    for read in reads {
-        let current = draft.current(&read.key)?;
-        let mod_revision = current.map_or(Revision(0), |kv| kv.mod_revision);
-        if mod_revision != read.mod_revision {
-            return Err(Refusal::ReadChanged.into());
+fn check_conditions(draft: &mut Draft<'_>, part: &Part) -> Outcome<()> {
+    let on_one_key = |compare: &Compare| Compare {
+        range: KeyRange::single(compare.range.start.clone()),
+        ..compare.clone()
+    };
+    for compare in part.preconditions.iter().chain(&part.conditions) {
+        draft.check_intents(&on_one_key(compare).range, Access::Read)?;
+    }
+    for compare in &part.preconditions {
+        if !holds(&on_one_key(compare), draft)? {
+            return Err(Refusal::PreconditionFailed.into());
+        }
+    }
+    for (at, compare) in part.conditions.iter().enumerate() {
+        if !holds(&on_one_key(compare), draft)? {
+            return Err(Refusal::ConditionFailed { at }.into());
         }
     }
     Ok(())
 }
 
-fn leave_intents(
-    draft: &mut Draft<'_>,
-    prepare: &Prepare,
-    writes: &BTreeMap<&Bytes, &IntentWrite>,
-) {
-    let Prepare { transaction, primary, expires, .. } = *prepare;
-    for (key, write) in writes {
-        let intent = Intent { transaction, primary, expires, write: (*write).clone() };
-        draft.put_intent(key, &intent);
-    }
-    let record = TransactionRecord {
-        state: TransactionState::Prepared,
-        primary,
-        participants: prepare.participants.clone(),
-        expires,
-        keys: writes.keys().map(|key| (*key).clone()).collect(),
-    };
-    draft.put_transaction(transaction, &record);
-}
-
-/// Removes the intents, and turns them into versions if the transaction is committed.
-fn carry_out(
+/// Removes the intents of a transaction, and turns them into versions if it is committed.
+pub(super) fn resolve(
     draft: &mut Draft<'_>,
     transaction: TransactionId,
-    keys: &[Bytes],
     fate: Fate,
 ) -> Result<(), Fatal> {
-    for key in keys {
-        let intent = draft.take_intent(key, transaction)?;
-        if let (Some(intent), Fate::Committed(_)) = (intent, fate) {
+    let Some(record) = draft.prepared(transaction)? else { return Ok(()) };
+    for key in &record.keys {
+        if let (Some(intent), Fate::Committed) = (draft.take_intent(key, transaction)?, fate) {
             write_out(draft, key, intent.write)?;
         }
     }
+    draft.remove_prepared(transaction);
     Ok(())
 }
 

@@ -1,21 +1,28 @@
-//! Encodes and decodes the commands of cross-group transactions, and the parts that records share
-//! with them.
+//! Encodes and decodes the commands of transactions, and the fields that records and messages share with them.
 
-use crate::codec::command_tag;
+use crate::codec::{read_all, read_compare, write_all, write_compare};
+use crate::znodes::{read_identity, write_identity};
 use crate::{
-    Command, Fate, IntentWrite, LeaseId, Prepare, ReadCheck, Revision, Timestamp, TransactionId,
+    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, LeaseId, Part, TransactionCommand,
+    TransactionId, VoteStep,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::GroupId;
 
-/// The length of a transaction's id, in bytes.
-const TRANSACTION_ID_BYTES: usize = 16;
-
-/// The decision on a cross-group transaction.
-mod fate_tag {
-    pub(super) const COMMITTED: u8 = 1;
-    pub(super) const ABORTED: u8 = 2;
+/// Which command: the byte after the tag of the service.
+mod tag {
+    pub(super) const PREPARE: u8 = 1;
+    pub(super) const COMMIT: u8 = 2;
+    pub(super) const SETTLE: u8 = 3;
+    pub(super) const RESOLVE: u8 = 4;
+    pub(super) const PROMISE: u8 = 5;
+    pub(super) const ACCEPT: u8 = 6;
+    pub(super) const APPLY: u8 = 7;
+    pub(super) const RAISE_FLOOR: u8 = 8;
+    pub(super) const FORGET: u8 = 9;
+    pub(super) const PAUSE: u8 = 10;
+    pub(super) const RESUME: u8 = 11;
 }
 
 /// What an intent does to its key, in commands and in records.
@@ -25,152 +32,191 @@ pub(super) mod write_tag {
     pub(crate) const GUARD: u8 = 3;
 }
 
-/// Writes a command of cross-group transactions, beginning with its tag.
-pub(crate) fn write_command(writer: &mut Writer, command: &Command) {
+/// Writes a command, behind the tag of the service.
+pub(crate) fn write_command(out: &mut Writer, command: &TransactionCommand) {
     match command {
-        Command::Prepare(prepare) => write_prepare(writer.u8(command_tag::PREPARE), prepare),
-        Command::Decide { transaction, fate, primary, participants, expires } => {
-            write_id(writer.u8(command_tag::DECIDE), *transaction);
-            write_fate(writer, *fate);
-            write_groups(writer.varint(primary.0), participants);
-            writer.u64(expires.0);
+        TransactionCommand::Prepare(attempt, part) => {
+            attempt.write(out.u8(tag::PREPARE));
+            write_part(out, part);
         }
-        Command::Resolve { transaction, fate } => {
-            write_id(writer.u8(command_tag::RESOLVE), *transaction);
-            write_fate(writer, *fate);
+        TransactionCommand::Commit(commit) => write_commit(out.u8(tag::COMMIT), commit),
+        TransactionCommand::Settle { transaction, start } => {
+            transaction.write(out.u8(tag::SETTLE).varint(*start));
         }
-        Command::Forget { transaction } => {
-            write_id(writer.u8(command_tag::FORGET), *transaction);
+        TransactionCommand::Resolve(transaction, fate) => {
+            transaction.write(out.u8(tag::RESOLVE));
+            fate.write(out);
         }
-        _ => unreachable!("the caller passes only commands of cross-group transactions"),
+        TransactionCommand::Vote { attempt, ballot, step } => {
+            match step {
+                VoteStep::Promise => drop(out.u8(tag::PROMISE)),
+                VoteStep::Accept(fate) => fate.write(out.u8(tag::ACCEPT)),
+                VoteStep::Apply(fate) => fate.write(out.u8(tag::APPLY)),
+            }
+            attempt.write(out.varint(*ballot));
+        }
+        TransactionCommand::RaiseFloor(floor) => drop(out.u8(tag::RAISE_FLOOR).varint(*floor)),
+        TransactionCommand::Forget(ids) => TransactionId::write_all(ids, out.u8(tag::FORGET)),
+        TransactionCommand::Pause(id) => id.write(out.u8(tag::PAUSE)),
+        TransactionCommand::Resume(id) => id.write(out.u8(tag::RESUME)),
     }
 }
 
-/// Reads the fields of the command of cross-group transactions that has this tag.
-pub(crate) fn read_command(tag: u8, reader: &mut Reader) -> Result<Command, DecodeError> {
-    Ok(match tag {
-        command_tag::PREPARE => Command::Prepare(read_prepare(reader)?),
-        command_tag::DECIDE => Command::Decide {
-            transaction: read_id(reader)?,
-            fate: read_fate(reader)?,
-            primary: read_group(reader)?,
-            participants: read_groups(reader)?,
-            expires: read_timestamp(reader)?,
+/// Reads what [`write_command`] wrote.
+pub(crate) fn read_command(input: &mut Reader) -> Result<TransactionCommand, DecodeError> {
+    let vote = |step, input: &mut Reader| {
+        Ok(TransactionCommand::Vote {
+            step,
+            ballot: input.varint()?,
+            attempt: Attempt::read(input)?,
+        })
+    };
+    Ok(match input.u8()? {
+        tag::PREPARE => TransactionCommand::Prepare(Attempt::read(input)?, read_part(input)?),
+        tag::COMMIT => TransactionCommand::Commit(read_commit(input)?),
+        tag::SETTLE => TransactionCommand::Settle {
+            start: input.varint()?,
+            transaction: TransactionId::read(input)?,
         },
-        command_tag::RESOLVE => {
-            Command::Resolve { transaction: read_id(reader)?, fate: read_fate(reader)? }
+        tag::RESOLVE => {
+            TransactionCommand::Resolve(TransactionId::read(input)?, Fate::read(input)?)
         }
-        command_tag::FORGET => Command::Forget { transaction: read_id(reader)? },
-        other => return Err(DecodeError::UnknownTag("command", other.into())),
+        tag::PROMISE => return vote(VoteStep::Promise, input),
+        tag::ACCEPT => return vote(VoteStep::Accept(Fate::read(input)?), input),
+        tag::APPLY => return vote(VoteStep::Apply(Fate::read(input)?), input),
+        tag::RAISE_FLOOR => TransactionCommand::RaiseFloor(input.varint()?),
+        tag::FORGET => TransactionCommand::Forget(TransactionId::read_all(input)?),
+        tag::PAUSE => TransactionCommand::Pause(TransactionId::read(input)?),
+        tag::RESUME => TransactionCommand::Resume(TransactionId::read(input)?),
+        other => return Err(DecodeError::UnknownTag("command of a transaction", other.into())),
     })
 }
 
-pub(super) fn write_id(writer: &mut Writer, transaction: TransactionId) {
-    writer.raw(&transaction.0);
-}
+impl TransactionId {
+    /// Encodes the id.
+    pub fn write(self, out: &mut Writer) {
+        out.raw(&self.0);
+    }
 
-pub(super) fn read_id(reader: &mut Reader) -> Result<TransactionId, DecodeError> {
-    let raw = reader.take(TRANSACTION_ID_BYTES)?;
-    Ok(TransactionId(raw.as_ref().try_into().expect("16 bytes were read")))
-}
+    /// Decodes what [`TransactionId::write`] wrote.
+    pub fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self(input.take(size_of::<Self>())?.as_ref().try_into().expect("so many were taken")))
+    }
 
-pub(super) fn read_timestamp(reader: &mut Reader) -> Result<Timestamp, DecodeError> {
-    reader.u64().map(Timestamp)
-}
+    /// Encodes a list of ids.
+    pub fn write_all(ids: &[Self], out: &mut Writer) {
+        write_all(out, ids, |out, id| id.write(out));
+    }
 
-pub(super) fn read_group(reader: &mut Reader) -> Result<GroupId, DecodeError> {
-    reader.varint().map(GroupId)
-}
-
-pub(super) fn write_groups(writer: &mut Writer, groups: &[GroupId]) {
-    writer.varint(groups.len() as u64);
-    for group in groups {
-        writer.varint(group.0);
+    /// Decodes what [`TransactionId::write_all`] wrote.
+    pub fn read_all(input: &mut Reader) -> Result<Vec<Self>, DecodeError> {
+        read_all(input, "transactions", Self::read)
     }
 }
 
-pub(super) fn read_groups(reader: &mut Reader) -> Result<Vec<GroupId>, DecodeError> {
-    (0..reader.count("groups")?).map(|_| read_group(reader)).collect()
-}
+impl Attempt {
+    /// Encodes the attempt.
+    pub fn write(&self, out: &mut Writer) {
+        self.transaction.write(out);
+        out.bool(self.protocol == CommitProtocol::ThreePhase).varint(self.start);
+        write_all(out, &self.participants, |out, group| {
+            out.varint(group.0);
+        });
+    }
 
-pub(super) fn write_keys(writer: &mut Writer, keys: &[Bytes]) {
-    writer.varint(keys.len() as u64);
-    for key in keys {
-        writer.bytes(key);
+    /// Decodes what [`Attempt::write`] wrote.
+    pub fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self {
+            transaction: TransactionId::read(input)?,
+            protocol: match input.bool()? {
+                false => CommitProtocol::TwoPhase,
+                true => CommitProtocol::ThreePhase,
+            },
+            start: input.varint()?,
+            participants: read_all(input, "participants", |input| input.varint().map(GroupId))?,
+        })
     }
 }
 
-pub(super) fn read_keys(reader: &mut Reader) -> Result<Vec<Bytes>, DecodeError> {
-    (0..reader.count("keys")?).map(|_| reader.bytes()).collect()
+impl Fate {
+    fn write(self, out: &mut Writer) {
+        out.bool(self == Self::Committed);
+    }
+
+    fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(if input.bool()? { Self::Committed } else { Self::Aborted })
+    }
+
+    /// Encodes what a voter has accepted.
+    pub fn write_accepted(accepted: Option<(u64, Self)>, out: &mut Writer) {
+        out.bool(accepted.is_some());
+        if let Some((ballot, fate)) = accepted {
+            fate.write(out.varint(ballot));
+        }
+    }
+
+    /// Decodes what [`Fate::write_accepted`] wrote.
+    pub fn read_accepted(input: &mut Reader) -> Result<Option<(u64, Self)>, DecodeError> {
+        input.bool()?.then(|| Ok((input.varint()?, Self::read(input)?))).transpose()
+    }
 }
 
-fn write_fate(writer: &mut Writer, fate: Fate) {
-    match fate {
-        Fate::Committed(timestamp) => writer.u8(fate_tag::COMMITTED).u64(timestamp.0),
-        Fate::Aborted => writer.u8(fate_tag::ABORTED),
+fn write_commit(out: &mut Writer, Commit { part, author, attempt }: &Commit) {
+    write_part(out, part);
+    out.bool(author.is_some());
+    if let Some(author) = author {
+        write_all(out.signed(author.time_ms), &author.identities, write_identity);
+    }
+    out.bool(attempt.is_some());
+    if let Some(attempt) = attempt {
+        attempt.write(out);
+    }
+}
+
+fn read_commit(input: &mut Reader) -> Result<Commit, DecodeError> {
+    let read_author = |input: &mut Reader| {
+        let time_ms = input.signed()?;
+        Ok(Author { time_ms, identities: read_all(input, "identities", read_identity)? })
+    };
+    Ok(Commit {
+        part: read_part(input)?,
+        author: input.bool()?.then(|| read_author(input)).transpose()?,
+        attempt: input.bool()?.then(|| Attempt::read(input)).transpose()?,
+    })
+}
+
+fn write_part(out: &mut Writer, part: &Part) {
+    write_all(out, &part.conditions, write_compare);
+    write_all(out, &part.preconditions, write_compare);
+    write_all(out, &part.writes, write_write);
+}
+
+fn read_part(input: &mut Reader) -> Result<Part, DecodeError> {
+    Ok(Part {
+        conditions: read_all(input, "conditions", read_compare)?,
+        preconditions: read_all(input, "preconditions", read_compare)?,
+        writes: read_all(input, "writes", read_write)?,
+    })
+}
+
+fn write_write(out: &mut Writer, (key, write): &(Bytes, IntentWrite)) {
+    out.bytes(key);
+    match write {
+        IntentWrite::Put { value, lease } => out.u8(write_tag::PUT).signed(lease.0).bytes(value),
+        IntentWrite::Delete => out.u8(write_tag::DELETE),
+        IntentWrite::Guard => out.u8(write_tag::GUARD),
     };
 }
 
-fn read_fate(reader: &mut Reader) -> Result<Fate, DecodeError> {
-    Ok(match reader.u8()? {
-        fate_tag::COMMITTED => Fate::Committed(read_timestamp(reader)?),
-        fate_tag::ABORTED => Fate::Aborted,
-        other => return Err(DecodeError::UnknownTag("fate", other.into())),
-    })
-}
-
-fn write_prepare(writer: &mut Writer, prepare: &Prepare) {
-    write_id(writer, prepare.transaction);
-    writer.varint(prepare.primary.0);
-    write_groups(writer, &prepare.participants);
-    writer.u64(prepare.expires.0).varint(prepare.reads.len() as u64);
-    for read in &prepare.reads {
-        writer.bytes(&read.key).signed(read.mod_revision.0);
-    }
-    writer.varint(prepare.writes.len() as u64);
-    for (key, write) in &prepare.writes {
-        write_write(writer.bytes(key), write);
-    }
-}
-
-fn read_prepare(reader: &mut Reader) -> Result<Prepare, DecodeError> {
-    Ok(Prepare {
-        transaction: read_id(reader)?,
-        primary: read_group(reader)?,
-        participants: read_groups(reader)?,
-        expires: read_timestamp(reader)?,
-        reads: (0..reader.count("reads")?).map(|_| read_check(reader)).collect::<Result<_, _>>()?,
-        writes: (0..reader.count("writes")?)
-            .map(|_| Ok((reader.bytes()?, read_write(reader)?)))
-            .collect::<Result<_, _>>()?,
-    })
-}
-
-fn read_check(reader: &mut Reader) -> Result<ReadCheck, DecodeError> {
-    Ok(ReadCheck { key: reader.bytes()?, mod_revision: Revision(reader.signed()?) })
-}
-
-fn write_write(writer: &mut Writer, write: &IntentWrite) {
-    match write {
-        IntentWrite::Put { value, lease } => {
-            writer.u8(write_tag::PUT).signed(lease.0).bytes(value);
-        }
-        IntentWrite::Delete => {
-            writer.u8(write_tag::DELETE);
-        }
-        IntentWrite::Guard => {
-            writer.u8(write_tag::GUARD);
-        }
-    }
-}
-
-fn read_write(reader: &mut Reader) -> Result<IntentWrite, DecodeError> {
-    Ok(match reader.u8()? {
+fn read_write(input: &mut Reader) -> Result<(Bytes, IntentWrite), DecodeError> {
+    let key = input.bytes()?;
+    let write = match input.u8()? {
         write_tag::PUT => {
-            IntentWrite::Put { lease: LeaseId(reader.signed()?), value: reader.bytes()? }
+            IntentWrite::Put { lease: LeaseId(input.signed()?), value: input.bytes()? }
         }
         write_tag::DELETE => IntentWrite::Delete,
         write_tag::GUARD => IntentWrite::Guard,
         other => return Err(DecodeError::UnknownTag("intent's write", other.into())),
-    })
+    };
+    Ok((key, write))
 }

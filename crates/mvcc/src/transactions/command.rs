@@ -1,49 +1,97 @@
-//! The commands of cross-group transactions, and their types.
+//! The commands of transactions over several groups, and their replies.
 
 use crate::key_use::{Visit, attach};
-use crate::{Command, KeyRange, KeyUse, LeaseId, Revision, Timestamp};
+use crate::{Command, Compare, KeyRange, KeyUse, LeaseId, Revision};
 use bytes::Bytes;
 use std::fmt;
 use synod_consensus::GroupId;
+use synod_tree::Identity;
 
-/// A pattern that matches the commands of cross-group transactions.
-macro_rules! commands {
-    () => {
-        $crate::Command::Prepare(_)
-            | $crate::Command::Decide { .. }
-            | $crate::Command::Resolve { .. }
-            | $crate::Command::Forget { .. }
-    };
+/// A command of transactions over several groups. Needs cluster version 3.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum TransactionCommand {
+    /// Check a participant's part, and put intents on its keys.
+    Prepare(Attempt, Part),
+    /// Check and write a part as one revision.
+    Commit(Commit),
+    /// In the default key space: say whether a two-phase attempt is committed, and refuse its commit from now on if not.
+    Settle {
+        /// The attempt's transaction.
+        transaction: TransactionId,
+        /// The attempt's start.
+        start: u64,
+    },
+    /// Turn a transaction's intents into one revision, or drop them. Does nothing if it is not prepared here.
+    Resolve(TransactionId, Fate),
+    /// One step of a voter in three-phase commit.
+    Vote {
+        /// What is voted on.
+        attempt: Attempt,
+        /// 0 belongs to the coordinator.
+        ballot: u64,
+        /// The step.
+        step: VoteStep,
+    },
+    /// Refuse prepares and ballot 0 of three-phase attempts with a lower start than this.
+    RaiseFloor(u64),
+    /// Remove the decisions and votes of transactions that no participant has prepared any more.
+    Forget(Vec<TransactionId>),
+    /// Refuse the prepares of other transactions than this one.
+    Pause(TransactionId),
+    /// End a pause.
+    Resume(TransactionId),
 }
-pub(crate) use commands;
 
-/// As [`Command::is_of_clients`].
-pub(crate) const fn is_of_clients(command: &Command) -> bool {
-    matches!(command, Command::Prepare(_))
-}
-
-/// As [`Command::each_use`].
-pub(crate) fn each_use<E>(command: &Command, visit: Visit<'_, E>) -> Result<(), E> {
-    match command {
-        Command::Prepare(prepare) => {
-            for read in &prepare.reads {
-                visit(KeyUse::Read(&KeyRange::single(read.key.clone())))?;
-            }
-            for (key, write) in &prepare.writes {
-                visit(KeyUse::Write(&KeyRange::single(key.clone())))?;
-                if let IntentWrite::Put { lease, .. } = write {
-                    attach(*lease, visit)?;
-                }
-            }
-            Ok(())
-        }
-        // Commands of nodes.
-        Command::Decide { .. } | Command::Resolve { .. } | Command::Forget { .. } => Ok(()),
-        _ => unreachable!("the caller passes only commands of cross-group transactions"),
+impl From<TransactionCommand> for Command {
+    fn from(command: TransactionCommand) -> Self {
+        Self::Transaction(Box::new(command))
     }
 }
 
-/// The id of a cross-group transaction, drawn at random by its coordinator.
+impl TransactionCommand {
+    /// The client's part that it carries, if any.
+    #[must_use]
+    pub const fn part(&self) -> Option<&Part> {
+        match self {
+            Self::Prepare(_, part) | Self::Commit(Commit { part, .. }) => Some(part),
+            _ => None,
+        }
+    }
+
+    /// As [`Command::each_use`].
+    pub(crate) fn each_use<E>(&self, visit: Visit<'_, E>) -> Result<(), E> {
+        let Some(part) = self.part() else { return Ok(()) };
+        for compare in part.conditions.iter().chain(&part.preconditions) {
+            visit(KeyUse::Read(&compare.range))?;
+        }
+        for (key, write) in &part.writes {
+            let key = KeyRange::single(key.clone());
+            visit(if write.is_guard() { KeyUse::Read(&key) } else { KeyUse::Write(&key) })?;
+            if let IntentWrite::Put { lease, .. } = write {
+                attach(*lease, visit)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The reply to a [`TransactionCommand`].
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum TransactionReply {
+    /// To every command without a reply of its own.
+    Done,
+    /// To [`TransactionCommand::Settle`].
+    Settled(Settlement),
+    /// To [`TransactionCommand::Vote`].
+    Voted(VoteReply),
+    /// To [`TransactionCommand::Resume`].
+    Resumed {
+        /// Whether the pause was still in force.
+        has_lasted: bool,
+    },
+}
+
+/// The id of one attempt of a transaction, drawn at random by its coordinator.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct TransactionId(pub [u8; 16]);
 
@@ -59,7 +107,50 @@ impl fmt::Debug for TransactionId {
     }
 }
 
-/// What a commit does to the key of an intent.
+/// Who decides a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub enum CommitProtocol {
+    /// The default key space.
+    #[default]
+    TwoPhase,
+    /// A majority of the voters.
+    ThreePhase,
+}
+
+/// One try of a commit over several groups.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Attempt {
+    /// Its id.
+    pub transaction: TransactionId,
+    /// Who decides it.
+    pub protocol: CommitProtocol,
+    /// With two phases, a [`Ledger::sequence`](crate::Ledger::sequence) of the default key space from before the attempt.
+    /// With three, any number that is not below the floor of a voter.
+    pub start: u64,
+    /// The groups that prepare, ascending.
+    pub participants: Vec<GroupId>,
+}
+
+/// The conditions and writes of a commit in one group. Every compare counts for the first key of its range.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Part {
+    /// Must hold at the commit. A prepare guards their keys.
+    pub conditions: Vec<Compare>,
+    /// Must hold when the entry is applied. They leave no guard, so the writes must keep them true.
+    pub preconditions: Vec<Compare>,
+    /// The writes, each key once.
+    pub writes: Vec<(Bytes, IntentWrite)>,
+}
+
+impl Part {
+    /// Whether it puts a key.
+    #[must_use]
+    pub fn adds_data(&self) -> bool {
+        self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Put { .. }))
+    }
+}
+
+/// What a commit does to a key.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum IntentWrite {
     /// Write the key.
@@ -71,111 +162,84 @@ pub enum IntentWrite {
     },
     /// Delete the key, if it exists.
     Delete,
-    /// Nothing: the key was read, and must not change. Guards do not block reads and compares.
+    /// Nothing: the key must not change. Guards do not block reads and compares.
     Guard,
 }
 
 impl IntentWrite {
-    /// Whether this is a guard, which does not block reads: the key does not change, whatever
-    /// becomes of the transaction.
+    /// A put without a lease.
+    #[must_use]
+    pub fn put(value: impl Into<Bytes>) -> Self {
+        Self::Put { value: value.into(), lease: LeaseId::NONE }
+    }
+
+    /// Whether this is a guard.
     #[must_use]
     pub fn is_guard(&self) -> bool {
         matches!(self, Self::Guard)
     }
 }
 
-/// The transaction that owns an intent: what a request that runs into the intent needs to resolve
-/// it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct IntentOwner {
-    /// The transaction's id.
-    pub transaction: TransactionId,
-    /// The group that holds the transaction's decision.
-    pub primary: GroupId,
-    /// Until this timestamp, only the coordinator may end the transaction.
-    pub expires: Timestamp,
+/// See [`TransactionCommand::Commit`].
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Commit {
+    /// What to check and write.
+    pub part: Part,
+    /// Set in the default key space, where keys below `zk:/` are znodes.
+    pub author: Option<Author>,
+    /// The attempt that this entry decides; `None` if the commit has no other part.
+    pub attempt: Option<Attempt>,
 }
 
-/// The decision on a cross-group transaction. It is written once, in the primary.
+/// When and by whom znodes are changed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Author {
+    /// The time, in milliseconds since 1970.
+    pub time_ms: i64,
+    /// Who the client is, for ACLs.
+    pub identities: Vec<Identity>,
+}
+
+/// The decision on a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Fate {
-    /// All its writes take effect, as of this timestamp.
-    Committed(Timestamp),
+    /// All its writes take effect.
+    Committed,
     /// None of its writes takes effect.
     Aborted,
 }
 
-/// The state of a cross-group transaction, as one participant knows it.
+/// What the default key space knows of a two-phase attempt, which cannot change any more.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum TransactionState {
-    /// Its intents are in place. It is undecided, or was decided in another group.
-    Prepared,
-    /// Committed here, in the primary.
-    Committed(Timestamp),
-    /// Aborted here, in the primary, possibly without having been prepared.
+pub enum Settlement {
+    /// It was committed; the key space had this revision afterwards.
+    Committed(Revision),
+    /// It was not.
     Aborted,
+    /// Either it was not, or it was and no participant has its intents any more.
+    Forgotten,
 }
 
-impl TransactionState {
-    /// The decision, if it was made here.
-    #[must_use]
-    pub fn fate(self) -> Option<Fate> {
-        match self {
-            Self::Prepared => None,
-            Self::Committed(timestamp) => Some(Fate::Committed(timestamp)),
-            Self::Aborted => Some(Fate::Aborted),
-        }
-    }
+/// What a voter is asked for.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum VoteStep {
+    /// Refuse lower ballots from now on. Granted once for each ballot.
+    Promise,
+    /// Accept this decision.
+    Accept(Fate),
+    /// Accept this decision, which a quorum has accepted, and resolve. Granted without effect if nothing is prepared.
+    Apply(Fate),
 }
 
-impl From<Fate> for TransactionState {
-    fn from(fate: Fate) -> Self {
-        match fate {
-            Fate::Committed(timestamp) => Self::Committed(timestamp),
-            Fate::Aborted => Self::Aborted,
-        }
-    }
-}
-
-/// A participant's record of a cross-group transaction. The primary keeps it until it is forgotten,
-/// the others until it is resolved.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct TransactionRecord {
-    /// The transaction's state.
-    pub state: TransactionState,
-    /// The group that holds the decision.
-    pub primary: GroupId,
-    /// All participating groups, as the coordinator listed them.
-    pub participants: Vec<GroupId>,
-    /// Until this timestamp, only the coordinator may end the transaction.
-    pub expires: Timestamp,
-    /// The keys of this group that have an intent or a guard of the transaction, ascending; none
-    /// once it is decided.
-    pub keys: Vec<Bytes>,
-}
-
-/// A condition: the key has not changed since the transaction read it.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct ReadCheck {
-    /// The key.
-    pub key: Bytes,
-    /// The revision that wrote the value that was read; 0 if the key did not exist.
-    pub mod_revision: Revision,
-}
-
-/// One participant's part of a cross-group transaction, kept until the decision is known.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct Prepare {
-    /// The transaction.
-    pub transaction: TransactionId,
-    /// The group that holds, or will hold, the decision.
-    pub primary: GroupId,
-    /// All participating groups.
-    pub participants: Vec<GroupId>,
-    /// Until this timestamp, only the coordinator may end the transaction.
-    pub expires: Timestamp,
-    /// The keys that were read. Those that are not written as well get a guard.
-    pub reads: Vec<ReadCheck>,
-    /// The keys to write, each once.
-    pub writes: Vec<(Bytes, IntentWrite)>,
+/// A voter's state after a step.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct VoteReply {
+    /// Whether it took the step.
+    pub is_granted: bool,
+    /// The highest ballot that it has promised or accepted.
+    pub promised: u64,
+    /// The last decision that it has accepted, with its ballot.
+    pub accepted: Option<(u64, Fate)>,
+    /// Whether the attempt is below the floor, so that voters may have removed their votes.
+    pub is_below_floor: bool,
 }

@@ -1,11 +1,11 @@
-//! How an entry checks, writes and removes intents.
+//! How an entry checks, writes and removes intents and records. An entry does not read a record that it has written.
 
-use super::read::{
-    Access, IntentSource, all_intents, first_intent_owner, intent_on, transaction_record,
-};
+use super::layout::Record;
+use super::read::{Access, IntentSource, all_intents, first_intent_owner, intent_on, record_at};
 use crate::keyspace::{Draft, Outcome};
 use crate::{
-    Fatal, Intent, KeyRange, KeySpaceFault, ReadError, Refusal, TransactionId, TransactionRecord,
+    DecisionRecord, Fatal, Intent, KeyRange, KeySpaceFault, Ledger, PreparedRecord, ReadError,
+    Refusal, TransactionId,
 };
 use bytes::Bytes;
 
@@ -59,26 +59,44 @@ impl Draft<'_> {
         Ok(Some(intent))
     }
 
-    pub(super) fn transaction(
-        &mut self,
-        transaction: TransactionId,
-    ) -> Result<Option<TransactionRecord>, Fatal> {
-        let layout = self.layout();
-        transaction_record(self.view(), layout, transaction)
+    pub(super) fn prepared(&mut self, id: TransactionId) -> Result<Option<PreparedRecord>, Fatal> {
+        let at = self.layout().prepared(id);
+        record_at(self.view(), &at)
     }
 
-    pub(super) fn put_transaction(
-        &mut self,
-        transaction: TransactionId,
-        record: &TransactionRecord,
-    ) {
-        let at = self.layout().transaction(transaction);
+    pub(super) fn put_prepared(&mut self, record: &PreparedRecord) {
+        let at = self.layout().prepared(record.attempt.transaction);
         self.batch_mut().put(at, record.encode());
     }
 
-    pub(super) fn remove_transaction(&mut self, transaction: TransactionId) {
-        let at = self.layout().transaction(transaction);
+    pub(super) fn remove_prepared(&mut self, id: TransactionId) {
+        let at = self.layout().prepared(id);
         self.batch_mut().remove(at);
+    }
+
+    pub(super) fn decision(&mut self, id: TransactionId) -> Result<Option<DecisionRecord>, Fatal> {
+        let at = self.layout().decision(id);
+        record_at(self.view(), &at)
+    }
+
+    pub(super) fn put_decision(&mut self, record: &DecisionRecord) {
+        let at = self.layout().decision(record.attempt.transaction);
+        self.batch_mut().put(at, record.encode());
+    }
+
+    pub(super) fn remove_decision(&mut self, id: TransactionId) {
+        let at = self.layout().decision(id);
+        self.batch_mut().remove(at);
+    }
+
+    pub(super) fn ledger(&mut self) -> Result<Ledger, Fatal> {
+        let at = self.layout().ledger();
+        Ok(record_at(self.view(), &at)?.unwrap_or_default())
+    }
+
+    pub(super) fn put_ledger(&mut self, ledger: &Ledger) {
+        let at = self.layout().ledger();
+        self.batch_mut().put(at, ledger.encode());
     }
 }
 

@@ -4,37 +4,26 @@
 //! other key that it read. Both are removed when its decision is applied. A key has at most one.
 //! The state record counts them; while the count is 0, no request looks for any.
 
-use super::codec::{read_group, read_id, read_timestamp, write_id, write_tag};
-use crate::{Fatal, IntentOwner, IntentWrite, LeaseId, Timestamp, TransactionId};
+use super::codec::write_tag;
+use crate::{Fatal, IntentWrite, LeaseId, TransactionId};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
-use synod_consensus::GroupId;
 
 /// A provisional write, or a guard.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Intent {
     /// The transaction that owns the intent.
     pub transaction: TransactionId,
-    /// The group that holds the transaction's decision.
-    pub primary: GroupId,
-    /// Until this timestamp, only the coordinator may end the transaction.
-    pub expires: Timestamp,
     /// What a commit does to the key.
     pub write: IntentWrite,
 }
 
-const INTENT_FORM: u8 = 1;
-/// The length of a record without its value, in bytes: form, transaction, a small group, expiry,
-/// tag and a small lease.
-const OVERHEAD_BYTES: usize = 32;
+/// Form 1 was never written by a release.
+const INTENT_FORM: u8 = 2;
+/// The length of a record without its value, in bytes: form, transaction, tag and a lease.
+const OVERHEAD_BYTES: usize = 28;
 
 impl Intent {
-    /// The owner of the intent, as reported to a request that runs into it.
-    #[must_use]
-    pub fn owner(&self) -> IntentOwner {
-        IntentOwner { transaction: self.transaction, primary: self.primary, expires: self.expires }
-    }
-
     /// Encodes the record; `docs/internals/mvcc.md` has the table.
     #[must_use]
     pub fn encode(&self) -> Bytes {
@@ -43,8 +32,7 @@ impl Intent {
             IntentWrite::Delete | IntentWrite::Guard => 0,
         };
         let mut writer = Writer::with_capacity(OVERHEAD_BYTES + value_bytes);
-        write_id(writer.u8(INTENT_FORM), self.transaction);
-        writer.varint(self.primary.0).u64(self.expires.0);
+        self.transaction.write(writer.u8(INTENT_FORM));
         match &self.write {
             IntentWrite::Put { value, lease } => {
                 writer.u8(write_tag::PUT).signed(lease.0).raw(value)
@@ -62,8 +50,7 @@ impl Intent {
             INTENT_FORM => {}
             other => return Err(DecodeError::UnknownTag("intent record", other.into())),
         }
-        let (transaction, primary) = (read_id(&mut reader)?, read_group(&mut reader)?);
-        let expires = read_timestamp(&mut reader)?;
+        let transaction = TransactionId::read(&mut reader)?;
         let write = match reader.u8()? {
             write_tag::PUT => {
                 IntentWrite::Put { lease: LeaseId(reader.signed()?), value: reader.rest() }
@@ -78,7 +65,7 @@ impl Intent {
             }
             other => return Err(DecodeError::UnknownTag("intent's write", other.into())),
         };
-        Ok(Self { transaction, primary, expires, write })
+        Ok(Self { transaction, write })
     }
 
     /// Decodes a record from the engine.
@@ -105,11 +92,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_intent_survives_a_round_trip(
-            id: [u8; 16], group: u64, expires: u64, write in write(),
-        ) {
-            let (transaction, primary) = (TransactionId(id), GroupId(group));
-            let intent = Intent { transaction, primary, expires: Timestamp(expires), write };
+        fn an_intent_survives_a_round_trip(id: [u8; 16], write in write()) {
+            let intent = Intent { transaction: TransactionId(id), write };
             prop_assert_eq!(Intent::decode(intent.encode()), Ok(intent));
         }
 

@@ -1,20 +1,23 @@
-//! The keys and records of cross-group transactions in the engine.
+//! The keys and records of transactions in the engine. `docs/internals/mvcc.md` has the byte tables.
 
-use super::codec::{read_group, read_groups, read_keys, read_timestamp, write_groups, write_keys};
-use crate::layout::{Kind, Layout, behind_prefix, check_form};
-use crate::{Fatal, KeyRange, TransactionId, TransactionRecord, TransactionState};
+use crate::codec::{read_all, write_all};
+use crate::layout::{Kind, Layout, check_form};
+use crate::{
+    Attempt, Decision, DecisionRecord, Fatal, Fate, KeyRange, Ledger, PreparedRecord, Revision,
+    TransactionId,
+};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_storage::KeyBounds;
 
 /// The kinds of records that the service stores, in key order.
-pub(crate) const KINDS: &[Kind] = &[Kind::Intent, Kind::Transaction];
+pub(crate) const KINDS: &[Kind] = &[Kind::Intent, Kind::Prepared, Kind::Decision, Kind::Ledger];
 
-const TRANSACTION_FORM: u8 = 1;
+/// The first byte of every [`Record`]. Form 1 was never written by a release.
+const FORM: u8 = 2;
 
-const PREPARED: u8 = 1;
-const COMMITTED: u8 = 2;
-const ABORTED: u8 = 3;
+const COMMITTED: u8 = 1;
+const VOTE: u8 = 2;
 
 impl Layout {
     /// The key of the intent or guard on `user_key`.
@@ -27,120 +30,155 @@ impl Layout {
         self.keys_of(Kind::Intent, range)
     }
 
-    /// The key of a transaction's record.
-    pub(crate) fn transaction(&self, transaction: TransactionId) -> Bytes {
-        let mut key = self.start(Kind::Transaction, transaction.0.len());
-        key.extend_from_slice(&transaction.0);
-        key.into()
+    pub(super) fn prepared(&self, transaction: TransactionId) -> Bytes {
+        [self.start(Kind::Prepared, 0), transaction.0.into()].concat().into()
     }
 
-    /// Decodes the transaction in the key of its record.
-    pub(super) fn split_transaction(key: &Bytes) -> Result<TransactionId, Fatal> {
-        let raw = behind_prefix(key)?;
-        let id = raw.as_ref().try_into();
-        id.map(TransactionId)
-            .map_err(|_| Fatal::corrupt("the key of a transaction has the wrong length"))
+    pub(super) fn decision(&self, transaction: TransactionId) -> Bytes {
+        [self.start(Kind::Decision, 0), transaction.0.into()].concat().into()
+    }
+
+    pub(super) fn ledger(&self) -> Bytes {
+        self.start(Kind::Ledger, 0).into()
     }
 }
 
-impl TransactionRecord {
-    /// Encodes the record; `docs/internals/mvcc.md` has the table.
-    pub(super) fn encode(&self) -> Bytes {
-        let mut writer = Writer::new();
-        writer.u8(TRANSACTION_FORM);
-        match self.state {
-            TransactionState::Prepared => writer.u8(PREPARED),
-            TransactionState::Committed(timestamp) => writer.u8(COMMITTED).u64(timestamp.0),
-            TransactionState::Aborted => writer.u8(ABORTED),
-        };
-        write_groups(writer.varint(self.primary.0), &self.participants);
-        write_keys(writer.u64(self.expires.0), &self.keys);
-        writer.into_bytes()
+/// A value in the engine.
+pub(super) trait Record: Sized {
+    const NAME: &str;
+
+    fn write_fields(&self, out: &mut Writer);
+
+    fn read_fields(input: &mut Reader) -> Result<Self, DecodeError>;
+
+    fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        self.write_fields(out.u8(FORM));
+        out.into_bytes()
     }
 
-    /// Decodes a record from the engine.
-    pub(super) fn read(raw: Bytes) -> Result<Self, Fatal> {
+    fn decode(raw: Bytes) -> Result<Self, Fatal> {
         let read = || -> Result<Self, DecodeError> {
-            let mut reader = Reader::new(raw);
-            check_form(&mut reader, TRANSACTION_FORM, "transaction record")?;
-            let record = Self {
-                state: read_state(&mut reader)?,
-                primary: read_group(&mut reader)?,
-                participants: read_groups(&mut reader)?,
-                expires: read_timestamp(&mut reader)?,
-                keys: read_keys(&mut reader)?,
-            };
-            reader.finish()?;
+            let mut input = Reader::new(raw);
+            check_form(&mut input, FORM, Self::NAME)?;
+            let record = Self::read_fields(&mut input)?;
+            input.finish()?;
             Ok(record)
         };
-        read().map_err(|error| Fatal::corrupt(format!("a transaction's record: {error}")))
+        read().map_err(|error| Fatal::corrupt(format!("a {}: {error}", Self::NAME)))
     }
 }
 
-fn read_state(reader: &mut Reader) -> Result<TransactionState, DecodeError> {
-    Ok(match reader.u8()? {
-        PREPARED => TransactionState::Prepared,
-        COMMITTED => TransactionState::Committed(read_timestamp(reader)?),
-        ABORTED => TransactionState::Aborted,
-        other => return Err(DecodeError::UnknownTag("state of a transaction", other.into())),
-    })
+impl Record for PreparedRecord {
+    const NAME: &str = "prepared transaction";
+
+    fn write_fields(&self, out: &mut Writer) {
+        self.attempt.write(out);
+        write_all(out, &self.keys, |out, key| {
+            out.bytes(key);
+        });
+    }
+
+    fn read_fields(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self { attempt: Attempt::read(input)?, keys: read_all(input, "keys", Reader::bytes)? })
+    }
+}
+
+impl Record for DecisionRecord {
+    const NAME: &str = "decision on a transaction";
+
+    fn write_fields(&self, out: &mut Writer) {
+        self.attempt.write(out);
+        match self.decision {
+            Decision::Committed { sequence, revision } => {
+                out.u8(COMMITTED).varint(sequence).signed(revision.0);
+            }
+            Decision::Vote { promised, accepted } => {
+                Fate::write_accepted(accepted, out.u8(VOTE).varint(promised));
+            }
+        }
+    }
+
+    fn read_fields(input: &mut Reader) -> Result<Self, DecodeError> {
+        let attempt = Attempt::read(input)?;
+        let decision = match (input.u8()?, input.varint()?) {
+            (COMMITTED, sequence) => {
+                Decision::Committed { sequence, revision: Revision(input.signed()?) }
+            }
+            (VOTE, promised) => Decision::Vote { promised, accepted: Fate::read_accepted(input)? },
+            (other, _) => return Err(DecodeError::UnknownTag(Self::NAME, other.into())),
+        };
+        Ok(Self { attempt, decision })
+    }
+}
+
+impl Record for Ledger {
+    const NAME: &str = "ledger of transactions";
+
+    fn write_fields(&self, out: &mut Writer) {
+        out.varint(self.sequence).varint(self.closed).varint(self.forgotten).varint(self.floor);
+        TransactionId::write_all(&self.pauses, out.varint(self.decisions));
+    }
+
+    fn read_fields(input: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self {
+            sequence: input.varint()?,
+            closed: input.varint()?,
+            forgotten: input.varint()?,
+            floor: input.varint()?,
+            decisions: input.varint()?,
+            pauses: TransactionId::read_all(input)?,
+        })
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Intent, IntentWrite, LeaseId, Timestamp};
+    use crate::{CommitProtocol, Intent, IntentWrite, LeaseId};
     use proptest::prelude::*;
+    use std::fmt::Debug;
     use synod_consensus::GroupId;
 
-    fn state() -> impl Strategy<Value = TransactionState> {
-        prop_oneof![
-            Just(TransactionState::Prepared),
-            any::<u64>().prop_map(|raw| TransactionState::Committed(Timestamp(raw))),
-            Just(TransactionState::Aborted),
-        ]
+    const ID: TransactionId = TransactionId(*b"0123456789abcdef");
+
+    fn is_written_as<R: Record + PartialEq + Debug>(record: R, bytes: &'static [u8]) {
+        assert_eq!(record.encode(), bytes);
+        assert_eq!(R::decode(Bytes::from_static(bytes)), Ok(record));
     }
 
-    /// The encoding that `docs/internals/mvcc.md` documents must not change: later builds read what is on
-    /// disk today.
+    /// Later builds read what is on disk today.
     #[test]
     fn records_are_written_as_documented() {
-        let record = TransactionRecord {
-            state: TransactionState::Committed(Timestamp(0x0102)),
-            primary: GroupId(1),
-            participants: vec![GroupId(1), GroupId(300)],
-            expires: Timestamp(3),
-            keys: vec![Bytes::from_static(b"k")],
-        };
-        let bytes = b"\x01\x02\x02\x01\0\0\0\0\0\0\x01\x02\x01\xac\x02\x03\0\0\0\0\0\0\0\x01\x01k";
-        assert_eq!(record.encode().as_ref(), bytes);
-        let (transaction, primary) = (TransactionId(*b"0123456789abcdef"), GroupId(300));
-        let write = IntentWrite::Put { value: Bytes::from_static(b"vv"), lease: LeaseId(5) };
-        let intent = Intent { transaction, primary, expires: Timestamp(3), write };
-        let bytes = b"\x010123456789abcdef\xac\x02\x03\0\0\0\0\0\0\0\x01\x0avv";
-        assert_eq!(intent.encode().as_ref(), bytes);
+        let (protocol, participants) = (CommitProtocol::ThreePhase, vec![GroupId(300)]);
+        let attempt =
+            || Attempt { transaction: ID, protocol, start: 3, participants: participants.clone() };
+        let prepared = PreparedRecord { attempt: attempt(), keys: vec!["k".into()] };
+        is_written_as(prepared, b"\x020123456789abcdef\x01\x03\x01\xac\x02\x01\x01k");
+        let decision = Decision::Committed { sequence: 4, revision: Revision(5) };
+        let bytes = b"\x020123456789abcdef\x01\x03\x01\xac\x02\x01\x04\x0a";
+        is_written_as(DecisionRecord { attempt: attempt(), decision }, bytes);
+        let decision = Decision::Vote { promised: 7, accepted: Some((6, Fate::Committed)) };
+        let bytes = b"\x020123456789abcdef\x01\x03\x01\xac\x02\x02\x07\x01\x06\x01";
+        is_written_as(DecisionRecord { attempt: attempt(), decision }, bytes);
+        let pauses = vec![ID];
+        let ledger =
+            Ledger { sequence: 9, closed: 8, forgotten: 7, floor: 6, decisions: 5, pauses };
+        is_written_as(ledger, b"\x02\x09\x08\x07\x06\x05\x010123456789abcdef");
+        let write = IntentWrite::Put { value: "vv".into(), lease: LeaseId(5) };
+        assert_eq!(
+            Intent { transaction: ID, write }.encode(),
+            &b"\x020123456789abcdef\x01\x0avv"[..]
+        );
     }
 
     proptest! {
         #[test]
-        fn records_survive_a_round_trip(
-            state in state(), groups: Vec<u64>, expires: u64, keys: Vec<Vec<u8>>,
-        ) {
-            let record = TransactionRecord {
-                state,
-                primary: GroupId(expires),
-                participants: groups.into_iter().map(GroupId).collect(),
-                expires: Timestamp(expires),
-                keys: keys.into_iter().map(Bytes::from).collect(),
-            };
-            prop_assert_eq!(TransactionRecord::read(record.encode()), Ok(record));
-        }
-
-        #[test]
         fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
-            let formed = Bytes::from([&[1][..], &raw].concat());
-            let _ = TransactionRecord::read(formed);
-            let _ = TransactionRecord::read(raw.into());
+            let formed = Bytes::from([&[FORM][..], &raw].concat());
+            let _ = PreparedRecord::decode(formed.clone());
+            let _ = DecisionRecord::decode(formed.clone());
+            let _ = Ledger::decode(formed);
         }
     }
 }

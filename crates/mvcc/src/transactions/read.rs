@@ -1,16 +1,18 @@
-//! Finds the intents that block a request.
+//! Reads intents and records, and finds the intents that block a request.
 //!
 //! # Invariants
 //! - While the key space counts no intents, no request looks for any.
 //! - Intents are found in key order, so that every replica refuses with the same one.
 
+use super::layout::Record;
 use crate::layout::{Kind, Layout};
 use crate::read::{TakenBranch, asked_revision};
 use crate::{
-    Fatal, Intent, IntentOwner, KEY_BYTES_MAX, KeyRange, RangeEnd, ReadError, Reader, Refusal,
-    TransactionId, TransactionRecord, Txn, TxnOperation,
+    DecisionRecord, Fatal, Intent, KEY_BYTES_MAX, KeyRange, Ledger, PreparedRecord, RangeEnd,
+    ReadError, Reader, Refusal, TransactionId, Txn, TxnOperation,
 };
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use synod_storage::View;
 
 /// What a request is about to do with keys.
@@ -61,16 +63,16 @@ pub(super) fn first_intent_owner(
     layout: &Layout,
     range: &KeyRange,
     access: Access,
-) -> Result<Option<IntentOwner>, Fatal> {
+) -> Result<Option<TransactionId>, Fatal> {
     let in_the_way = |intent: &Intent| access == Access::Write || !intent.write.is_guard();
     if range.end == RangeEnd::Single {
         let intent = intent_on(view, layout, &range.start)?;
-        return Ok(intent.filter(in_the_way).map(|intent| intent.owner()));
+        return Ok(intent.filter(in_the_way).map(|intent| intent.transaction));
     }
     for found in view.scan(layout.intents_of(range)) {
         let intent = Intent::read(found?.1)?;
         if in_the_way(&intent) {
-            return Ok(Some(intent.owner()));
+            return Ok(Some(intent.transaction));
         }
     }
     Ok(None)
@@ -98,13 +100,9 @@ pub(super) fn all_intents(view: &dyn View, layout: &Layout) -> Result<Vec<(Bytes
     .collect()
 }
 
-/// A transaction's record, if there is one.
-pub(super) fn transaction_record(
-    view: &dyn View,
-    layout: &Layout,
-    transaction: TransactionId,
-) -> Result<Option<TransactionRecord>, Fatal> {
-    view.get(&layout.transaction(transaction))?.map(TransactionRecord::read).transpose()
+/// The record with this key, if there is one.
+pub(super) fn record_at<R: Record>(view: &dyn View, key: &Bytes) -> Result<Option<R>, Fatal> {
+    view.get(key)?.map(R::decode).transpose()
 }
 
 impl Reader {
@@ -119,23 +117,49 @@ impl Reader {
         intent_on(self.view(), self.layout(), key)
     }
 
-    /// This group's record of a cross-group transaction. In the primary, it holds the decision once
-    /// there is one.
-    pub fn transaction(
-        &self,
-        transaction: TransactionId,
-    ) -> Result<Option<TransactionRecord>, Fatal> {
-        transaction_record(self.view(), self.layout(), transaction)
+    /// The transactions that will change keys of a range if they commit.
+    pub fn intent_owners(&self, range: &KeyRange) -> Result<BTreeSet<TransactionId>, Fatal> {
+        let mut owners = BTreeSet::new();
+        if self.intents() > 0 {
+            for found in self.view().scan(self.layout().intents_of(range)) {
+                let intent = Intent::read(found?.1)?;
+                owners.extend((!intent.write.is_guard()).then_some(intent.transaction));
+            }
+        }
+        Ok(owners)
     }
 
-    /// This group's records of all cross-group transactions, by id. Reads all of them.
-    pub fn transactions(&self) -> Result<Vec<(TransactionId, TransactionRecord)>, Fatal> {
-        let scan = self.view().scan(self.layout().all_of(Kind::Transaction));
-        scan.map(|found| {
-            let (key, value) = found?;
-            Ok((Layout::split_transaction(&key)?, TransactionRecord::read(value)?))
-        })
-        .collect()
+    /// The state that all transactions of this group share.
+    pub fn ledger(&self) -> Result<Ledger, Fatal> {
+        Ok(record_at(self.view(), &self.layout().ledger())?.unwrap_or_default())
+    }
+
+    /// The record of a transaction that is prepared here.
+    pub fn prepared(&self, transaction: TransactionId) -> Result<Option<PreparedRecord>, Fatal> {
+        record_at(self.view(), &self.layout().prepared(transaction))
+    }
+
+    /// The records of all transactions that are prepared here, by id.
+    pub fn all_prepared(&self) -> Result<Vec<PreparedRecord>, Fatal> {
+        if self.intents() == 0 { Ok(Vec::new()) } else { self.all_records(Kind::Prepared) }
+    }
+
+    /// This group's decision or vote on a transaction.
+    pub fn decision(&self, transaction: TransactionId) -> Result<Option<DecisionRecord>, Fatal> {
+        record_at(self.view(), &self.layout().decision(transaction))
+    }
+
+    /// All decisions and votes of this group, by id.
+    pub fn all_decisions(&self) -> Result<Vec<DecisionRecord>, Fatal> {
+        if self.ledger()?.decisions == 0 {
+            Ok(Vec::new())
+        } else {
+            self.all_records(Kind::Decision)
+        }
+    }
+
+    fn all_records<R: Record>(&self, kind: Kind) -> Result<Vec<R>, Fatal> {
+        self.view().scan(self.layout().all_of(kind)).map(|found| R::decode(found?.1)).collect()
     }
 
     /// Refuses a linearizable read of a range that has an intent.

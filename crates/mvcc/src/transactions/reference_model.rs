@@ -1,22 +1,25 @@
-//! The reference model's part of cross-group transactions: a map of intents, and every rule as it
+//! The reference model's share of transactions over several groups: maps of intents and records, and every rule as it
 //! is documented.
 
 use crate::reference_model::ReferenceModel;
+use crate::znodes::path_of;
 use crate::{
-    Command, Event, Fate, IntentOwner, IntentWrite, KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId,
-    Prepare, Refusal, Reply, Revision, Timestamp, TransactionId, TransactionRecord,
-    TransactionState,
+    Attempt, Commit, CommitProtocol, Compare, Decision, DecisionRecord, Event, Fate, IntentWrite,
+    KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId, Ledger, PAUSES_MAX, Part, PreparedRecord, Refusal,
+    Settlement, TransactionCommand, TransactionId, TransactionReply, VoteReply, VoteStep,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_consensus::GroupId;
 
-/// The reference model's state of cross-group transactions.
+/// The reference model's state of transactions over several groups.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct TransactionModel {
     /// Intents and guards, by key.
-    pub(crate) intents: BTreeMap<Bytes, (IntentOwner, IntentWrite)>,
-    records: BTreeMap<TransactionId, TransactionRecord>,
+    pub(crate) intents: BTreeMap<Bytes, (TransactionId, IntentWrite)>,
+    prepared: BTreeMap<TransactionId, PreparedRecord>,
+    decisions: BTreeMap<TransactionId, DecisionRecord>,
+    /// Without the number of decisions.
+    ledger: Ledger,
 }
 
 impl ReferenceModel {
@@ -26,16 +29,23 @@ impl ReferenceModel {
         self.transactions.intents.len() as u64
     }
 
-    /// The record of a transaction.
+    /// As [`crate::Reader::ledger`].
     #[must_use]
-    pub fn transaction(&self, transaction: TransactionId) -> Option<TransactionRecord> {
-        self.transactions.records.get(&transaction).cloned()
+    pub fn ledger(&self) -> Ledger {
+        let decisions = self.transactions.decisions.len() as u64;
+        Ledger { decisions, ..self.transactions.ledger.clone() }
     }
 
-    /// The records of all transactions, by id.
+    /// As [`crate::Reader::all_prepared`].
     #[must_use]
-    pub fn transactions(&self) -> Vec<(TransactionId, TransactionRecord)> {
-        self.transactions.records.iter().map(|(id, record)| (*id, record.clone())).collect()
+    pub fn all_prepared(&self) -> Vec<PreparedRecord> {
+        self.transactions.prepared.values().cloned().collect()
+    }
+
+    /// As [`crate::Reader::all_decisions`].
+    #[must_use]
+    pub fn all_decisions(&self) -> Vec<DecisionRecord> {
+        self.transactions.decisions.values().cloned().collect()
     }
 
     /// Guards do not block reads, since a guarded key does not change.
@@ -56,7 +66,7 @@ impl ReferenceModel {
 
     /// The first intent that blocks the end of a lease: it is on one of the lease's keys, or will
     /// attach a key to the lease.
-    pub(crate) fn blocking_intent(&self, lease: LeaseId) -> Option<IntentOwner> {
+    pub(crate) fn blocking_intent(&self, lease: LeaseId) -> Option<TransactionId> {
         for (key, (owner, write)) in &self.transactions.intents {
             if self.live.get(key).is_some_and(|kv| kv.lease == lease) {
                 return Some(*owner);
@@ -70,47 +80,75 @@ impl ReferenceModel {
         None
     }
 
-    pub(crate) fn carry_out_transaction(&mut self, command: &Command) -> Result<Reply, Refusal> {
+    pub(crate) fn carry_out_transaction(
+        &mut self,
+        command: &TransactionCommand,
+    ) -> Result<TransactionReply, Refusal> {
+        let ledger = &mut self.transactions.ledger;
         match command {
-            Command::Prepare(prepare) => self.prepare(prepare),
-            Command::Decide { transaction, fate, primary, participants, expires } => {
-                self.decide(*transaction, *fate, (*primary, participants, *expires))
+            TransactionCommand::Prepare(attempt, part) => self.prepare(attempt, part)?,
+            TransactionCommand::Commit(commit) => self.commit(commit)?,
+            TransactionCommand::Resolve(id, fate) => self.resolve(*id, *fate),
+            TransactionCommand::RaiseFloor(floor) => ledger.floor = ledger.floor.max(*floor),
+            TransactionCommand::Forget(ids) => ids.iter().for_each(|id| self.forget(*id)),
+            TransactionCommand::Pause(id) if ledger.pauses.contains(id) => {}
+            TransactionCommand::Pause(_) if ledger.pauses.len() == PAUSES_MAX => {
+                return Err(Refusal::Paused);
             }
-            Command::Resolve { transaction, fate } => Ok(self.resolve(*transaction, *fate)),
-            Command::Forget { transaction } => self.forget(*transaction),
-            _ => unreachable!("the caller passes only commands of cross-group transactions"),
+            TransactionCommand::Pause(id) => ledger.pauses.push(*id),
+            TransactionCommand::Resume(id) => {
+                let has_lasted = ledger.pauses.contains(id);
+                ledger.pauses.retain(|pause| pause != id);
+                return Ok(TransactionReply::Resumed { has_lasted });
+            }
+            TransactionCommand::Settle { transaction, start } => {
+                return Ok(TransactionReply::Settled(self.settle(*transaction, *start)));
+            }
+            TransactionCommand::Vote { attempt, ballot, step } => {
+                return Ok(TransactionReply::Voted(self.vote(attempt, *ballot, *step)));
+            }
         }
+        Ok(TransactionReply::Done)
     }
 
-    fn prepare(&mut self, prepare: &Prepare) -> Result<Reply, Refusal> {
-        let id = prepare.transaction;
-        self.check_unknown(id)?;
-        let mut wanted: BTreeMap<Bytes, IntentWrite> = BTreeMap::new();
-        for (key, write) in &prepare.writes {
-            wanted.insert(key.clone(), write.clone());
+    fn prepare(&mut self, attempt: &Attempt, part: &Part) -> Result<(), Refusal> {
+        let (id, Ledger { pauses, floor, .. }) = (attempt.transaction, self.ledger());
+        if self.transactions.prepared.contains_key(&id) {
+            return Err(Refusal::BlockedByIntent(id));
         }
-        let duplicate = wanted.len() != prepare.writes.len();
-        for read in &prepare.reads {
-            if !wanted.contains_key(&read.key) {
-                wanted.insert(read.key.clone(), IntentWrite::Guard);
-            }
+        if !pauses.is_empty() && !pauses.contains(&id) {
+            return Err(Refusal::Paused);
         }
-        if wanted.keys().any(|key| key.len() > KEY_BYTES_MAX) {
-            return Err(Refusal::KeyTooLong);
+        if attempt.protocol == CommitProtocol::ThreePhase && attempt.start < floor {
+            return Err(Refusal::Closed { start: floor });
         }
-        if duplicate {
-            return Err(Refusal::DuplicateKey);
-        }
+        let wanted = wanted_intents(part)?;
         for key in wanted.keys() {
             self.check_writable(&KeyRange::single(key.clone()))?;
         }
-        for read in &prepare.reads {
-            let found = self.live.get(&read.key).map(|kv| kv.mod_revision);
-            if found.unwrap_or(Revision(0)) != read.mod_revision {
-                return Err(Refusal::ReadChanged);
-            }
+        self.check_part(part)?;
+        if !wanted.is_empty() {
+            let keys = wanted.keys().cloned().collect();
+            let record = PreparedRecord { attempt: attempt.clone(), keys };
+            self.transactions.prepared.insert(id, record);
         }
-        for write in wanted.values() {
+        self.transactions.intents.extend(wanted.into_iter().map(|(key, write)| (key, (id, write))));
+        Ok(())
+    }
+
+    fn check_part(&self, part: &Part) -> Result<(), Refusal> {
+        let key_of = |compare: &Compare| KeyRange::single(compare.range.start.clone());
+        let fails = |it: &Compare| !self.holds(&Compare { range: key_of(it), ..it.clone() });
+        for compare in part.preconditions.iter().chain(&part.conditions) {
+            self.check_readable(&key_of(compare))?;
+        }
+        if part.preconditions.iter().any(fails) {
+            return Err(Refusal::PreconditionFailed);
+        }
+        if let Some(at) = part.conditions.iter().position(fails) {
+            return Err(Refusal::ConditionFailed { at });
+        }
+        for (_, write) in &part.writes {
             if let IntentWrite::Put { lease, .. } = write
                 && lease.0 != 0
                 && !self.has_living_lease(*lease)
@@ -118,99 +156,104 @@ impl ReferenceModel {
                 return Err(Refusal::LeaseNotFound);
             }
         }
-        let record = TransactionRecord {
-            state: TransactionState::Prepared,
-            primary: prepare.primary,
-            participants: prepare.participants.clone(),
-            expires: prepare.expires,
-            keys: wanted.keys().cloned().collect(),
-        };
-        let owner =
-            IntentOwner { transaction: id, primary: prepare.primary, expires: prepare.expires };
-        for (key, write) in wanted {
-            self.transactions.intents.insert(key, (owner, write));
-        }
-        self.transactions.records.insert(id, record);
-        Ok(Reply::Prepared)
+        Ok(())
     }
 
-    /// Refuses a transaction that already has a record: with its decision, or with itself as the
-    /// owner of intents.
-    fn check_unknown(&self, id: TransactionId) -> Result<(), Refusal> {
-        let Some(record) = self.transactions.records.get(&id) else { return Ok(()) };
-        Err(match record.state {
-            TransactionState::Committed(at) => Refusal::TransactionDecided(Fate::Committed(at)),
-            TransactionState::Aborted => Refusal::TransactionDecided(Fate::Aborted),
-            TransactionState::Prepared => Refusal::BlockedByIntent(IntentOwner {
-                transaction: id,
-                primary: record.primary,
-                expires: record.expires,
-            }),
-        })
-    }
-
-    fn decide(
-        &mut self,
-        id: TransactionId,
-        fate: Fate,
-        (primary, participants, expires): (GroupId, &[GroupId], Timestamp),
-    ) -> Result<Reply, Refusal> {
-        let state = match fate {
-            Fate::Committed(at) => TransactionState::Committed(at),
-            Fate::Aborted => TransactionState::Aborted,
-        };
-        let Some(record) = self.transactions.records.get_mut(&id) else {
-            if fate != Fate::Aborted {
-                return Err(Refusal::NotPrepared);
-            }
-            let participants = participants.to_vec();
-            let poison =
-                TransactionRecord { state, primary, participants, expires, keys: Vec::new() };
-            self.transactions.records.insert(id, poison);
-            return Ok(Reply::Decided { fate });
-        };
-        match record.state {
-            TransactionState::Committed(at) => {
-                return Ok(Reply::Decided { fate: Fate::Committed(at) });
-            }
-            TransactionState::Aborted => return Ok(Reply::Decided { fate: Fate::Aborted }),
-            TransactionState::Prepared => {}
-        }
-        record.state = state;
-        record.keys.clear();
-        self.end_intents(id, fate);
-        Ok(Reply::Decided { fate })
-    }
-
-    fn resolve(&mut self, id: TransactionId, fate: Fate) -> Reply {
-        let prepared = self
-            .transactions
-            .records
-            .get(&id)
-            .is_some_and(|record| record.state == TransactionState::Prepared);
-        if prepared {
-            self.transactions.records.remove(&id);
-            self.end_intents(id, fate);
-        }
-        Reply::Resolved { changed: prepared }
-    }
-
-    fn forget(&mut self, id: TransactionId) -> Result<Reply, Refusal> {
-        if let Some(record) = self.transactions.records.get(&id)
-            && record.state == TransactionState::Prepared
+    fn commit(&mut self, Commit { part, author, attempt }: &Commit) -> Result<(), Refusal> {
+        let TransactionModel { ledger, decisions, .. } = &self.transactions;
+        if let Some(attempt) = attempt
+            && (attempt.start < ledger.closed || decisions.contains_key(&attempt.transaction))
         {
-            self.check_unknown(id)?;
+            return Err(Refusal::Closed { start: ledger.sequence });
         }
-        self.transactions.records.remove(&id);
-        Ok(Reply::Forgotten)
+        for (key, _) in wanted_intents(part)?.into_iter().filter(|(_, write)| !write.is_guard()) {
+            self.check_writable(&KeyRange::single(key))?;
+        }
+        if let Some(author) = author {
+            self.check_znodes_readable(author, part)?;
+        }
+        self.check_part(part)?;
+        if let Some(author) = author {
+            self.found_tree_for(author, part)?;
+        }
+        self.in_one_revision(|model| {
+            author.iter().try_for_each(|author| model.write_znodes(author, part))?;
+            let keys = part.writes.iter().filter(|it| author.is_none() || path_of(&it.0).is_none());
+            keys.cloned().for_each(|(key, write)| model.write_prepared(key, write));
+            Ok(())
+        })?;
+        if let Some(attempt) = attempt.clone() {
+            let sequence = self.transactions.ledger.sequence.saturating_add(1);
+            self.transactions.ledger.sequence = sequence;
+            self.record(attempt, Decision::Committed { sequence, revision: self.revision });
+        }
+        Ok(())
     }
 
-    fn end_intents(&mut self, id: TransactionId, fate: Fate) {
-        let all = std::mem::take(&mut self.transactions.intents);
-        let (own, others) = all.into_iter().partition(|(_, (owner, _))| owner.transaction == id);
-        self.transactions.intents = others;
-        let own: BTreeMap<Bytes, (IntentOwner, IntentWrite)> = own;
-        if fate != Fate::Aborted {
+    fn record(&mut self, attempt: Attempt, decision: Decision) {
+        let id = attempt.transaction;
+        self.transactions.decisions.insert(id, DecisionRecord { attempt, decision });
+    }
+
+    fn decision(&self, id: TransactionId) -> Option<Decision> {
+        self.transactions.decisions.get(&id).map(|record| record.decision)
+    }
+
+    fn settle(&mut self, id: TransactionId, start: u64) -> Settlement {
+        if let Some(Decision::Committed { revision, .. }) = self.decision(id) {
+            return Settlement::Committed(revision);
+        }
+        let ledger = &mut self.transactions.ledger;
+        if ledger.closed <= start {
+            ledger.closed = start.saturating_add(1);
+            ledger.sequence = ledger.sequence.max(ledger.closed);
+        }
+        if ledger.forgotten > start { Settlement::Forgotten } else { Settlement::Aborted }
+    }
+
+    fn vote(&mut self, attempt: &Attempt, ballot: u64, step: VoteStep) -> VoteReply {
+        let id = attempt.transaction;
+        let (mut promised, mut accepted) = match self.decision(id) {
+            Some(Decision::Vote { promised, accepted }) => (promised, accepted),
+            _ => (0, None),
+        };
+        let is_below_floor = attempt.start < self.transactions.ledger.floor;
+        let is_void =
+            matches!(step, VoteStep::Apply(_)) && !self.transactions.prepared.contains_key(&id);
+        let is_granted = match step {
+            VoteStep::Promise => ballot > promised,
+            VoteStep::Accept(_) => ballot >= promised && (ballot > 0 || !is_below_floor),
+            VoteStep::Apply(_) => ballot >= promised || is_void,
+        };
+        if is_granted && !is_void {
+            promised = ballot;
+            if let VoteStep::Accept(fate) | VoteStep::Apply(fate) = step {
+                accepted = Some((ballot, fate));
+            }
+            if let VoteStep::Apply(fate) = step {
+                self.resolve(id, fate);
+            }
+            self.record(attempt.clone(), Decision::Vote { promised, accepted });
+        }
+        VoteReply { is_granted, promised, accepted, is_below_floor }
+    }
+
+    fn forget(&mut self, id: TransactionId) {
+        let TransactionModel { decisions, ledger, .. } = &mut self.transactions;
+        match decisions.remove(&id) {
+            Some(DecisionRecord { decision: Decision::Committed { sequence, .. }, .. }) => {
+                ledger.forgotten = ledger.forgotten.max(sequence);
+            }
+            Some(vote) => ledger.floor = ledger.floor.max(vote.attempt.start.saturating_add(1)),
+            None => {}
+        }
+    }
+
+    fn resolve(&mut self, id: TransactionId, fate: Fate) {
+        self.transactions.prepared.remove(&id);
+        let own = self.transactions.intents.extract_if(.., |_, (owner, _)| *owner == id);
+        let own: Vec<_> = own.collect();
+        if fate == Fate::Committed {
             self.in_one_revision(|model| {
                 own.into_iter().for_each(|(key, (_, write))| model.write_prepared(key, write));
             });
@@ -236,4 +279,16 @@ impl ReferenceModel {
             IntentWrite::Delete | IntentWrite::Guard => {}
         }
     }
+}
+
+fn wanted_intents(part: &Part) -> Result<BTreeMap<Bytes, IntentWrite>, Refusal> {
+    let mut wanted: BTreeMap<Bytes, IntentWrite> = part.writes.iter().cloned().collect();
+    let has_duplicate = wanted.len() != part.writes.len();
+    for compare in &part.conditions {
+        wanted.entry(compare.range.start.clone()).or_insert(IntentWrite::Guard);
+    }
+    if wanted.keys().any(|key| key.len() > KEY_BYTES_MAX) {
+        return Err(Refusal::KeyTooLong);
+    }
+    if has_duplicate { Err(Refusal::DuplicateKey) } else { Ok(wanted) }
 }

@@ -43,7 +43,7 @@ impl KeySpace {
     }
 
     /// Creates the root, unless there is one.
-    fn found_tree(&self, draft: &mut TreeDraft<'_, '_>, time_ms: i64) -> Outcome<Reply> {
+    pub(super) fn found_tree(&self, draft: &mut TreeDraft<'_, '_>, time_ms: i64) -> Outcome<Reply> {
         if draft.znode("/")?.is_some() {
             return Ok(Reply::TreeFounded);
         }
@@ -183,7 +183,7 @@ impl KeySpace {
         if self.tree.totals.znodes == 0 || command.is_of_tree() {
             return Ok(());
         }
-        let (tree, guards) = (tree_keys(), matches!(command, Command::Prepare(_)));
+        let (tree, guards) = (tree_keys(), command.is_prepare());
         command.each_use(&mut |used| match used {
             KeyUse::Read(range) if guards && range.overlaps(&tree) => Err(Refusal::NotPermitted),
             KeyUse::Write(range) if range.overlaps(&tree) => Err(Refusal::NotPermitted),
@@ -280,7 +280,10 @@ fn delete_as_node(
     Ok(changes.carry_out(draft, moment, &Change::Delete { path, version: None })?.is_ok())
 }
 
-fn write_effects(draft: &mut TreeDraft<'_, '_>, changes: synod_tree::Draft) -> Result<(), Fatal> {
+pub(super) fn write_effects(
+    draft: &mut TreeDraft<'_, '_>,
+    changes: synod_tree::Draft,
+) -> Result<(), Fatal> {
     let TreeOutcome { effects, occurrences, growth } = changes.finish();
     draft.note_in_tree(occurrences);
     draft.grow(growth);

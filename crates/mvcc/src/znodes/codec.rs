@@ -159,7 +159,7 @@ fn read_request(reader: &mut Reader) -> Result<TreeRequest, DecodeError> {
     })
 }
 
-fn write_identity(writer: &mut Writer, identity: &Identity) {
+pub(crate) fn write_identity(writer: &mut Writer, identity: &Identity) {
     match identity {
         Identity::Address(IpAddr::V4(address)) => {
             writer.u8(identity_tag::V4).raw(&address.octets())
@@ -173,7 +173,7 @@ fn write_identity(writer: &mut Writer, identity: &Identity) {
     };
 }
 
-fn read_identity(reader: &mut Reader) -> Result<Identity, DecodeError> {
+pub(crate) fn read_identity(reader: &mut Reader) -> Result<Identity, DecodeError> {
     Ok(match reader.u8()? {
         identity_tag::V4 => {
             let octets: [u8; 4] = reader.take(4)?.as_ref().try_into().expect("4 bytes were taken");

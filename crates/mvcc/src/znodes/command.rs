@@ -1,6 +1,9 @@
 //! What clients of the tree ask for, and what they get. `synod-tree` has its rules.
 
-use crate::{Command, LEASE_TTL_SECONDS_MIN, LeaseId, LeaseInfo, Revision, SessionPassword};
+use crate::{
+    Command, LEASE_TTL_SECONDS_MIN, LeaseId, LeaseInfo, Revision, SessionPassword,
+    TransactionCommand,
+};
 use std::fmt;
 use synod_tree::{Change, Done, Identity, Zxid};
 
@@ -26,9 +29,18 @@ pub(crate) const fn is_of_clients(command: &Command) -> bool {
 
 impl Command {
     /// Whether it may write keys of the tree.
-    #[must_use]
-    pub(super) const fn is_of_tree(&self) -> bool {
-        matches!(self, Self::Tree(_) | Self::SweepTree(_) | Self::ImportTree(_))
+    pub(super) fn is_of_tree(&self) -> bool {
+        match self {
+            Self::Transaction(command) => {
+                matches!(&**command, TransactionCommand::Commit(commit) if commit.author.is_some())
+            }
+            _ => matches!(self, Self::Tree(_) | Self::SweepTree(_) | Self::ImportTree(_)),
+        }
+    }
+
+    /// Whether it guards the keys that it reads, which would not keep the tree from changing them.
+    pub(super) fn is_prepare(&self) -> bool {
+        matches!(self, Self::Transaction(command) if matches!(**command, TransactionCommand::Prepare(..)))
     }
 }
 

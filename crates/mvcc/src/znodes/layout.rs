@@ -71,7 +71,8 @@ pub(super) fn key_of(path: &str) -> Bytes {
 }
 
 /// The path of the znode whose data this key has.
-pub(super) fn path_of(key: &[u8]) -> Option<&str> {
+#[must_use]
+pub fn path_of(key: &[u8]) -> Option<&str> {
     let path = key.strip_prefix(TREE_PREFIX)?;
     std::str::from_utf8(path).ok().filter(|path| path.starts_with('/'))
 }

@@ -1,11 +1,12 @@
 //! The reference model's tree: the rules of ZooKeeper with a map of paths, where children are counted by looking.
 
-use super::layout::{key_of, tree_keys};
+use super::commit::{change_of, znode_writes};
+use super::layout::{key_of, path_of, tree_keys};
 use crate::reference_model::ReferenceModel;
 use crate::{
-    AttachKind, Attached, Command, Event, KeyUse, KeyValue, LeaseId, Refusal, Reply, Revision,
-    SessionAttach, SessionPassword, SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch, TreeRefusal,
-    TreeRequest,
+    AttachKind, Attached, Author, Command, Event, KeyUse, KeyValue, LeaseId, Part, Refusal, Reply,
+    Revision, SessionAttach, SessionPassword, SweptZnode, TREE_PREFIX, TreeAnswer, TreeBatch,
+    TreeRefusal, TreeRequest,
 };
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,9 +50,7 @@ impl ReferenceModel {
         let visited = command.each_use::<()>(&mut |used| {
             is_inside |= match used {
                 KeyUse::Write(range) => range.overlaps(&tree_keys()),
-                KeyUse::Read(range) if matches!(command, Command::Prepare(_)) => {
-                    range.overlaps(&tree_keys())
-                }
+                KeyUse::Read(range) if command.is_prepare() => range.overlaps(&tree_keys()),
                 KeyUse::Attach(lease) => self.znodes.sessions.contains_key(&lease),
                 _ => false,
             };
@@ -88,6 +87,36 @@ impl ReferenceModel {
             model.report(&Tree::new(), &BTreeSet::new());
         });
         Ok(Reply::TreeFounded)
+    }
+
+    pub(crate) fn check_znodes_readable(
+        &self,
+        author: &Author,
+        part: &Part,
+    ) -> Result<(), Refusal> {
+        let unreadable = part.conditions.iter().position(|condition| {
+            let znode = path_of(&condition.range.start).and_then(|path| self.znode(path).ok());
+            znode.is_some_and(|znode| !allows(&znode.acl, &author.identities, Permission::Read))
+        });
+        unreadable.map_or(Ok(()), |at| Err(Refusal::ZnodeUnreadable { at }))
+    }
+
+    pub(crate) fn found_tree_for(&mut self, author: &Author, part: &Part) -> Result<(), Refusal> {
+        znode_writes(part).next().map_or(Ok(()), |_| self.found_tree(author.time_ms).map(drop))
+    }
+
+    pub(crate) fn write_znodes(&mut self, author: &Author, part: &Part) -> Result<(), Refusal> {
+        let (before, mut created) = (self.znodes.tree.clone(), BTreeSet::new());
+        let who = (LeaseId::NONE, author.time_ms, &author.identities[..]);
+        for (at, path, write) in znode_writes(part) {
+            let parent = self.znode(parent_of(path)).ok().map(|znode| znode.acl);
+            if let Some(change) = change_of(path, write, self.znode(path).is_ok(), parent) {
+                let done = self.change(&change, who, &mut created);
+                done.map_err(|reason| Refusal::Znode { at, reason })?;
+            }
+        }
+        self.report(&before, &created);
+        Ok(())
     }
 
     fn attach_sessions(&mut self, attaches: &[SessionAttach]) -> Reply {

@@ -71,7 +71,7 @@ impl Realms {
         Ok(copy)
     }
 
-    /// Forgets the copy of a group that the node has left.
+    /// Forgets the copy of a group that was deleted.
     pub(crate) fn forget(&self, group: GroupId) {
         self.lock().remove(&group);
     }
@@ -148,7 +148,7 @@ impl AccountsCopy {
     }
 }
 
-/// Runs as long as the node hosts a group of the realm. Stops the node if a record cannot be read: it would otherwise
+/// Runs as long as the realm exists. Stops the node if a record cannot be read: it would otherwise
 /// go on by old rights.
 pub(crate) async fn follow_accounts(node: NodeHandle, copy: Arc<AccountsCopy>) {
     if let Err(error) = follow(&node, &copy).await {

@@ -54,10 +54,14 @@ impl NodeHandle {
         !is_service || self.cluster_version() >= ClusterVersion::V3
     }
 
-    /// Completes once `group` requires this version or a newer one.
+    /// Completes once `group` requires this version or a newer one, and the commits that it prepared before have ended.
     async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
-        let command = Command::RequireRights { version };
-        self.propose(&Context::new(group), &command).await.map(|_| ())
+        let context = Context::new(group);
+        self.propose(&context, &Command::RequireRights { version }).await?;
+        if self.reader(&context)?.intents() == 0 {
+            return Ok(());
+        }
+        self.transactions().drain(group).await
     }
 }
 

@@ -7,7 +7,8 @@ use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
 use crate::limits::{FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
 use crate::members::reconcile;
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::Realm;
 use synod_backend::{Failure, Refused};
 use synod_catalog::{Duty, GroupRecords, GroupState};
@@ -33,7 +34,7 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
     let (mut tasks, mut foundings) = (BTreeMap::new(), BTreeMap::new());
     // The state of group 0 that asks for nothing more, and whether this node led then.
     let (mut done, mut moves) = (None, false);
-    let mut told = None;
+    let (mut told, mut realms) = (None, BTreeMap::new());
     loop {
         changed.mark_unchanged();
         let leads = node.host().status().meta().leader() == Some(node.store());
@@ -47,6 +48,9 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
             tasks.retain(|group, _| node.host().status().group(*group).is_some());
             for group in node.host().groups() {
                 tasks.entry(group).or_insert_with(|| begin_tasks(&node, group, retention));
+            }
+            if let Err(failure) = follow_realms(&node, &mut realms) {
+                node.host().stop_signal().send(StopReason::State(failure.to_string()));
             }
             let managed = if leads { node.see_to_groups(&mut foundings).await } else { Ok(true) };
             let is_managed = managed.unwrap_or_else(|failure| {
@@ -79,19 +83,34 @@ fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) 
     tasks.spawn(stop_signal.guard("members", reconcile(node.clone(), group)));
     // Group 0 has a few records of the cluster itself, which rarely change. It has the rights.
     if group != GroupId::META {
-        match node.accounts_of(group) {
-            Ok(copy) if copy.realm != Realm::Cluster => {
-                tasks.spawn(stop_signal.guard("accounts", follow_accounts(node.clone(), copy)));
-            }
-            // The task of the cluster's own runs as long as the node.
-            Ok(_) => {}
-            Err(failure) => stop_signal.send(StopReason::State(failure.to_string())),
-        }
+        tasks.spawn(stop_signal.guard("transactions", node.transactions().clone().sweep(group)));
         tasks.spawn(stop_signal.guard("rights", require_rights(node.clone(), group)));
         let compacting = compact_history(node.clone(), group, retention);
         tasks.spawn(stop_signal.guard("automatic compaction", compacting));
     }
     tasks
+}
+
+/// Follows the users of every key space, also of those on other members: a coordinator decides on all parts of a commit.
+fn follow_realms(
+    node: &NodeHandle,
+    tasks: &mut BTreeMap<GroupId, JoinSet<()>>,
+) -> Result<(), Failure> {
+    let mut groups: BTreeSet<GroupId> = node.host().groups().into_iter().collect();
+    groups.extend(node.read_key_spaces()?.iter().map(|(_, record, _)| record.group));
+    for (group, _) in tasks.extract_if(.., |group, _| !groups.contains(group)) {
+        node.shared.realms.forget(group);
+    }
+    for group in groups {
+        let Entry::Vacant(entry) = tasks.entry(group) else { continue };
+        let (copy, task) = (node.accounts_of(group)?, entry.insert(JoinSet::new()));
+        // The task of the cluster's own runs as long as the node.
+        if copy.realm != Realm::Cluster {
+            let following = follow_accounts(node.clone(), copy);
+            task.spawn(node.host().stop_signal().guard("accounts", following));
+        }
+    }
+    Ok(())
 }
 
 /// Compacts the history of a group: that of files always, that of the others as `configured`.
@@ -159,7 +178,6 @@ impl NodeHandle {
                         waits = true;
                         continue;
                     }
-                    self.shared.realms.forget(group);
                     info!(%group, "this node has left a group");
                 }
                 Duty::Stop => {

@@ -48,7 +48,7 @@ pub(crate) fn backup_source(
     })
 }
 
-/// The users and roles of a realm as of `meta`. A node keeps a current copy only of the realms that it hosts.
+/// The users and roles of a realm as of `meta`.
 pub(crate) fn accounts_in(realm: Realm, meta: &Reader) -> Result<Accounts, ReadError> {
     let prefix = realm.key(ACCOUNTS_PREFIX.as_bytes());
     let found = meta.range(&Range::of(KeyRange::prefix(prefix)))?.keys;

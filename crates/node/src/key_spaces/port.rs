@@ -13,7 +13,7 @@ use synod_backend::{
     Identity, Leadership, Member, NodeMetrics, Refused, SharedAccounts, SharedAlarms, Status,
 };
 use synod_consensus::{GroupId, StoreId};
-use synod_mvcc::{Applied, Command, IntentOwner, LeaseId, LeaseTime, Reader, Renewals};
+use synod_mvcc::{Applied, Command, LeaseId, LeaseTime, Reader, Renewals, TransactionId};
 use tokio::sync::watch;
 
 /// See the module's documentation.
@@ -94,7 +94,7 @@ impl Backend for KeySpacePort {
         self.node.revision_changed(context)
     }
 
-    fn resolve_intent(&self, context: &Context, owner: IntentOwner) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
         self.ask(context, |node| node.resolve_intent(context, owner))
     }
 

@@ -22,6 +22,7 @@ pub(crate) fn write(metrics: &Metrics, member: Member<'_>, key_spaces: &[KeySpac
     write_log(&mut text, member.node);
     write_size(&mut text, member);
     write_alarms(&mut text, member.node);
+    write_transactions(&mut text, member.node);
     write_key_spaces(&mut text, key_spaces);
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
@@ -29,6 +30,14 @@ pub(crate) fn write(metrics: &Metrics, member: Member<'_>, key_spaces: &[KeySpac
     metrics.shared.services.write(&mut text);
     process::write(&mut text);
     text.finish()
+}
+
+fn write_transactions(text: &mut Text, node: &Access) {
+    let metrics = node.metrics();
+    let help = "Keys of this key space that open commits over several groups hold.";
+    text.single("synod_transaction_intents", "gauge", help, metrics.intents);
+    let help = "Decisions and votes on commits that this key space keeps for their participants.";
+    text.single("synod_transaction_decisions", "gauge", help, metrics.decisions);
 }
 
 fn write_member(text: &mut Text, Member { node, version, .. }: Member<'_>) {

@@ -44,11 +44,11 @@ pub(super) fn count_deleted(results: &[Result<(), Error>]) -> Result<u64, Status
 }
 
 /// Files belong to the cluster, not to the key space of a team.
-pub(super) fn not_here() -> Status {
+pub(crate) fn not_here() -> Status {
     failure(Failure::Refused(Refused::KeySpaceOnly))
 }
 
-pub(super) fn invalid(why: &str) -> Status {
+pub(crate) fn invalid(why: &str) -> Status {
     status(Code::InvalidArgument, &format!("synod: {why}"), true)
 }
 

@@ -5,7 +5,11 @@ use synod_port::{Metrics, MetricsText};
 
 /// Adds `synod_files_*` to the page `/metrics`.
 pub fn add_file_metrics(metrics: &Metrics, files: Files) {
-    metrics.add_families(move |text| write(text, &files.own_status()));
+    metrics.add_families(move |text| {
+        write(text, &files.own_status());
+        let help = "Keys of the metadata of files that open commits over several groups hold.";
+        text.single("synod_files_transaction_intents", "gauge", help, files.intents());
+    });
 }
 
 fn write(text: &mut MetricsText, store: &StoreStatus) {

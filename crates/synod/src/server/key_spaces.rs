@@ -8,7 +8,7 @@ use super::url::{HostPort, Scheme};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_backend::{AccessControl, Audit, Context, LoginOptions, TokenKind};
+use synod_backend::{AccessControl, Audit, Context, LoginOptions};
 use synod_consensus::{GroupId, StoreId};
 use synod_etcd::Limits;
 use synod_node::{Introduction, KeySpacePort, KeySpaceRelay, NodeHandle};
@@ -235,12 +235,7 @@ impl Ports {
         closing: &watch::Receiver<bool>,
     ) {
         let options = &self.options;
-        // A JSON Web Token says nothing of the key space: those of its administrator would be valid for the cluster.
-        let tokens = match &options.logins.tokens {
-            TokenKind::Jwt(..) => TokenKind::default(),
-            simple @ TokenKind::Simple(_) => simple.clone(),
-        };
-        let (group, logins) = (port.group(), LoginOptions { tokens, ..options.logins.clone() });
+        let (group, logins) = (port.group(), options.logins.for_key_space());
         let audit = options.audit.of_key_space(port.name());
         let access_control = AccessControl::new(Arc::new(port), logins, audit);
         let frontend = Frontend {

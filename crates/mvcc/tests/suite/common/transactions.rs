@@ -5,8 +5,8 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_mvcc::{
-    Command, Delete, Fate, IntentOwner, IntentWrite, KeyRange, LeaseId, Prepare, Range, RangeEnd,
-    ReadCheck, ReadError, Reader, Refusal, Revision, Timestamp, TransactionId,
+    Command, Delete, Fate, IntentWrite, KeyRange, LeaseId, Prepare, Range, RangeEnd, ReadCheck,
+    ReadError, Reader, Refusal, Revision, Timestamp, TransactionId,
 };
 use synod_storage::MemoryEngine;
 
@@ -56,8 +56,8 @@ pub fn decide(fate: Fate) -> Command {
     Command::Decide { transaction: ID, fate, primary, participants, expires: EXPIRES }
 }
 
-pub fn owner_of(transaction: TransactionId) -> IntentOwner {
-    IntentOwner { transaction, primary: GroupId(1), expires: EXPIRES }
+pub fn owner_of(transaction: TransactionId) -> TransactionId {
+    TransactionId { transaction, primary: GroupId(1), expires: EXPIRES }
 }
 
 pub fn blocked<T>() -> Result<T, Refusal> {

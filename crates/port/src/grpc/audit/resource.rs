@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 24] = [
+const NAMES: [&str; 25] = [
     "ID",
     "id",
     "isLearner",
@@ -31,6 +31,7 @@ const NAMES: [&str; 24] = [
     "quota_bytes",
     "bucket",
     "prefix",
+    "key_space",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

@@ -45,11 +45,6 @@ pub struct Renewals {
     pub gone: BTreeSet<LeaseId>,
 }
 
-/// A request for a timestamp, which only the confirmed leader of group 0 answers. The answer is a
-/// unique [`crate::Timestamp`], above all that were handed out before the question was asked.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct TimestampQuestion;
-
 /// The version of questions and answers: their first byte.
 const QUESTION_VERSION: u8 = 1;
 
@@ -64,7 +59,7 @@ fn check_version(input: &mut synod_codec::Reader) -> Result<(), DecodeError> {
 mod tag {
     pub(super) const RENEW: u8 = 1;
     pub(super) const TIME_TO_LIVE: u8 = 2;
-    pub(super) const TIMESTAMP: u8 = 3;
+    // 3 is reserved: released nodes decode it, but never send it.
     pub(super) const RENEW_ALL: u8 = 4;
 }
 
@@ -131,26 +126,6 @@ fn read_leases<T: FromIterator<LeaseId>>(
     (0..count).map(|_| input.signed().map(LeaseId)).collect()
 }
 
-impl TimestampQuestion {
-    /// Encodes the question.
-    #[must_use]
-    pub fn encode(self) -> Bytes {
-        Bytes::from_static(&[QUESTION_VERSION, tag::TIMESTAMP])
-    }
-
-    /// Decodes the question; an error if `bytes` are anything else.
-    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
-        let mut input = synod_codec::Reader::new(bytes);
-        check_version(&mut input)?;
-        match input.u8()? {
-            tag::TIMESTAMP => {}
-            other => return Err(DecodeError::UnknownTag("question", u64::from(other))),
-        }
-        input.finish()?;
-        Ok(Self)
-    }
-}
-
 impl LeaseQuestion {
     /// Encodes the question.
     #[must_use]
@@ -210,17 +185,6 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    #[test]
-    fn no_question_is_taken_for_another() {
-        assert_eq!(TimestampQuestion::decode(TimestampQuestion.encode()), Ok(TimestampQuestion));
-        assert!(LeaseQuestion::decode(TimestampQuestion.encode()).is_err());
-        for lease in [0, 3, -2, 300] {
-            assert!(
-                TimestampQuestion::decode(LeaseQuestion::Renew(LeaseId(lease)).encode()).is_err()
-            );
-        }
-    }
-
     proptest! {
         #[test]
         fn questions_and_answers_survive_a_round_trip(lease: i64, left: i64, granted: i64) {
@@ -247,7 +211,6 @@ mod tests {
             let _ = RenewAll::decode(Bytes::from(raw.clone()));
             let _ = Renewals::decode(Bytes::from(raw.clone()));
             let _ = LeaseQuestion::decode(Bytes::from(raw.clone()));
-            let _ = TimestampQuestion::decode(Bytes::from(raw.clone()));
             let _ = LeaseTime::decode(Bytes::from(raw));
         }
     }

@@ -1,0 +1,23 @@
+//! The calls that span several groups.
+
+use crate::{Answer, SharedBackend};
+use std::collections::BTreeMap;
+use synod_consensus::GroupId;
+use synod_mvcc::RightsCheck;
+use synod_transaction::{CommitId, Outcome, Snapshots, Spec, Wanted};
+
+/// Commits and reads over several groups, wherever they are hosted. Each goes on if its future is dropped.
+pub trait Transactions: Send + Sync + 'static {
+    /// The group of a team's key space, and the backend of its port. Only its users and alarms are there on a member that does
+    /// not store it. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
+    fn key_space(&self, name: String) -> Answer<(GroupId, SharedBackend)>;
+
+    /// Commits a transaction, or aborts it. After a failure it has certainly not begun.
+    fn commit(&self, spec: Spec) -> Answer<Outcome>;
+
+    /// Says what became of the commit with an id, and aborts it unless it is decided.
+    fn settle_id(&self, id: CommitId, check: RightsCheck) -> Answer<Outcome>;
+
+    /// Reads keys of several groups as of one moment.
+    fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> Answer<Snapshots>;
+}
