@@ -136,7 +136,7 @@ mod tests {
         accesses.read(GroupId(1), &key(), LogIndex(5), reader);
         accesses.wrote(GroupId(1), &key(), LogIndex(7), second);
         accesses.conflicts(&mut graph);
-        graph.edge(second, first, EdgeReason::Timestamp);
+        graph.edge(second, first, EdgeReason::Ended);
         assert!(graph.cycle().is_some());
     }
 
@@ -172,7 +172,7 @@ mod tests {
         accesses.wrote(GroupId(1), &key(), LogIndex(1), one);
         accesses.wrote(GroupId(2), &key(), LogIndex(2), other);
         accesses.conflicts(&mut graph);
-        graph.edge(other, one, EdgeReason::Timestamp);
+        graph.edge(other, one, EdgeReason::Ended);
         assert_eq!(graph.cycle(), None);
     }
 }

@@ -1,268 +1,219 @@
-//! Checks atomicity: a transaction takes effect in all of its groups or in none.
-//!
-//! The outcome is derived from the logs alone (prepares, the decision in the primary group,
-//! resolutions), not from the key space's transaction records, so that a wrong record is detected.
+//! Checks atomicity: a commit takes effect in all of its groups or in none, as its client asked.
+//! Backups and changes of rights are checked against the places where commits took effect.
+
+mod attempts;
+mod responses;
 
 use crate::check::{ExecutedCommand, ReplayedLog};
 use crate::history::{ClientRequest, History};
 use crate::time::Micros;
-use crate::transaction_history::TransactionHistory;
+use crate::transaction_history::{CommitRequest, TransactionHistory};
 use crate::violation::{Property, Violation};
+use attempts::{Attempts, LoggedAttempt};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{Command, Event, Fate, IntentWrite, Prepare, Reply, TransactionId};
-use synod_transaction::Outcome;
+use synod_consensus::{GroupId, LogIndex, Origin};
+use synod_mvcc::{Command, Event, Fate, IntentWrite, TransactionCommand, TransactionId};
 
 type Checked = Result<(), Violation>;
 
-/// What the logs of all groups say about one transaction.
-#[derive(Default, Debug)]
-pub(crate) struct LoggedTransaction {
-    /// The participating groups.
-    pub participants: BTreeSet<GroupId>,
-    /// For each group that prepared it: the log position, and the writes.
-    pub prepared: BTreeMap<GroupId, (LogIndex, Vec<(Bytes, IntentWrite)>)>,
-    /// The first decision: when, in which group, and the outcome.
-    pub decided: Option<(Micros, GroupId, Fate)>,
-    /// For each group, when and how its intents were resolved.
-    pub ended: BTreeMap<GroupId, (Micros, Fate)>,
-    /// Whether the record in the primary group was dropped.
-    pub forgotten: bool,
+/// Everything that is known about a run.
+#[derive(Clone, Copy)]
+pub(crate) struct Evidence<'a> {
+    /// The replayed log of each group with keys.
+    pub replayed_logs: &'a BTreeMap<GroupId, ReplayedLog>,
+    /// Operations on a single group.
+    pub history: &'a History,
+    /// Operations on several groups.
+    pub transaction_history: &'a TransactionHistory,
 }
 
-/// All transactions in the logs.
-pub(crate) type Transactions = BTreeMap<TransactionId, LoggedTransaction>;
-
-fn violation(id: TransactionId, at: Micros, detail: String) -> Violation {
-    Violation { property: Property::Atomicity, at, detail: format!("{id}: {detail}") }
+/// A commit that took effect.
+#[derive(Debug)]
+pub(crate) struct Committed<'a> {
+    /// The index of its request.
+    pub request: usize,
+    /// Whether it had three phases.
+    pub is_three_phase: bool,
+    /// Where each group checked the conditions.
+    pub checked: BTreeMap<GroupId, LogIndex>,
+    /// The entry of each group that wrote its part. Only a deleted key space may lack one.
+    pub written: BTreeMap<GroupId, &'a ExecutedCommand>,
 }
 
-/// Collects all transactions from the logs, and checks that each took effect completely.
+/// Returns the commits that took effect, after it has checked all of them and all responses.
 ///
 /// # Errors
-/// Returns the first transaction that did not.
-pub(crate) fn check(
-    replayed_logs: &BTreeMap<GroupId, ReplayedLog>,
+/// Returns the first violated property.
+pub(crate) fn check<'a>(
+    evidence: Evidence<'a>,
     now: Micros,
-) -> Result<Transactions, Violation> {
-    let mut transactions = Transactions::new();
-    // Decisions first: resolutions in other groups' logs are checked against them.
-    for (group, replayed_log) in replayed_logs {
-        for executed in &replayed_log.executed {
-            note_prepare_or_decision(&mut transactions, *group, executed)?;
+) -> Result<Vec<Committed<'a>>, Violation> {
+    let TransactionHistory { commits, deleted, .. } = evidence.transaction_history;
+    let mut attempts = attempts::collect(evidence.replayed_logs, deleted)?;
+    let mut voterless = BTreeSet::new();
+    let mut aborted = Vec::new();
+    for (id, logged) in &attempts {
+        if !logged.check(deleted).map_err(|detail| attempts::violation(*id, now, &detail))? {
+            aborted.push(*id);
         }
+        voterless.extend(logged.has_lost_its_voters(deleted).then_some(*id));
     }
-    for (group, replayed_log) in replayed_logs {
-        for executed in &replayed_log.executed {
-            note_resolution(&mut transactions, *group, executed)?;
-        }
+    aborted.iter().for_each(|id| _ = attempts.remove(id));
+    let (single, mut committed, mut excused) =
+        (single_entries(evidence), Vec::new(), BTreeSet::new());
+    for (index, request) in commits.iter().enumerate() {
+        let ids = attempts_of(evidence.history, request);
+        excused.extend((!ids.is_disjoint(&voterless)).then_some(index));
+        committed
+            .extend(ids.iter().filter_map(|id| attempts.remove(id)).map(|it| decided(index, &it)));
+        committed.extend(alone(evidence.history, &single, (index, request)));
     }
-    transactions.iter().try_for_each(|(id, logged)| is_whole(*id, logged, now))?;
-    Ok(transactions)
+    check_none_left(&attempts, now)?;
+    committed.iter().try_for_each(|it| check_written(evidence.transaction_history, it))?;
+    responses::check(evidence, &committed, &excused)?;
+    check_withdrawals(evidence.transaction_history, &committed)?;
+    check_backups(evidence.transaction_history, &committed)?;
+    Ok(committed)
 }
 
-fn note_prepare_or_decision(
-    transactions: &mut Transactions,
-    group: GroupId,
-    executed: &ExecutedCommand,
-) -> Checked {
-    match (&executed.command, &executed.applied.result) {
-        (Command::Prepare(prepare), Ok(Reply::Prepared)) => {
-            let logged = transactions.entry(prepare.transaction).or_default();
-            note_prepared(logged, group, executed, prepare)
-        }
-        (Command::Decide { transaction, participants, .. }, Ok(Reply::Decided { fate })) => {
-            let logged = transactions.entry(*transaction).or_default();
-            logged.participants.extend(participants.iter().copied());
-            note_decided(*transaction, logged, group, executed, *fate)
-        }
-        (Command::Forget { transaction }, Ok(Reply::Forgotten)) => {
-            transactions.entry(*transaction).or_default().forgotten = true;
-            Ok(())
-        }
-        _ => Ok(()),
+/// The guards of a read, for example, must never be committed.
+fn check_none_left(committed: &Attempts<'_>, now: Micros) -> Checked {
+    let unasked =
+        |id: &TransactionId| attempts::violation(*id, now, "no client asked to commit it");
+    committed.keys().next().map(unasked).map_or(Ok(()), Err)
+}
+
+/// The attempts that the coordinator of a request began.
+fn attempts_of(history: &History, request: &CommitRequest) -> BTreeSet<TransactionId> {
+    let prepared = |operation: &usize| match &history.operations()[*operation].client_request {
+        ClientRequest::Command { command: Command::Transaction(command), .. } => match &**command {
+            TransactionCommand::Prepare(attempt, _) => Some(attempt.transaction),
+            _ => None,
+        },
+        _ => None,
+    };
+    request.operations.iter().filter_map(prepared).collect()
+}
+
+fn decided<'a>(request: usize, logged: &LoggedAttempt<'a>) -> Committed<'a> {
+    let decision = logged.commits.first().map(|entry| (GroupId::DEFAULT, *entry));
+    let prepared = logged.prepared.iter().map(|(group, entry)| (*group, *entry));
+    let resolved = logged.resolved.iter().filter(|(_, it)| it.fate == Fate::Committed);
+    Committed {
+        request,
+        is_three_phase: logged.is_three_phase(),
+        checked: prepared.chain(decision).map(|(group, entry)| (group, entry.index)).collect(),
+        written: resolved.map(|(group, it)| (*group, it.entry)).chain(decision).collect(),
     }
 }
 
-fn note_prepared(
-    logged: &mut LoggedTransaction,
-    group: GroupId,
-    executed: &ExecutedCommand,
-    prepare: &Prepare,
-) -> Checked {
-    logged.participants.extend(prepare.participants.iter().copied());
-    let known = logged.prepared.insert(group, (executed.index, prepare.writes.clone()));
-    if known.is_some() {
-        let detail = format!("it was prepared twice in {group:?}");
-        return Err(violation(prepare.transaction, executed.at, detail));
+type SingleEntries<'a> = BTreeMap<(GroupId, Origin), &'a ExecutedCommand>;
+
+/// The entries that were a whole commit.
+fn single_entries(evidence: Evidence<'_>) -> SingleEntries<'_> {
+    let mut entries = SingleEntries::new();
+    for (group, log) in evidence.replayed_logs {
+        for entry in log.executed.iter().filter(|entry| entry.applied.result.is_ok()) {
+            if let Command::Transaction(command) = &entry.command
+                && matches!(&**command, TransactionCommand::Commit(it) if it.attempt.is_none())
+            {
+                entries.insert((*group, entry.origin), entry);
+            }
+        }
+    }
+    entries
+}
+
+/// The commits of a request that were a single entry.
+fn alone<'a>(
+    history: &History,
+    entries: &SingleEntries<'a>,
+    (index, request): (usize, &CommitRequest),
+) -> Vec<Committed<'a>> {
+    let committed = |operation: &usize| {
+        let operation = &history.operations()[*operation];
+        let ClientRequest::Command { origin, .. } = operation.client_request else { return None };
+        let (group, entry) = (operation.group, *entries.get(&(operation.group, origin?))?);
+        let (checked, written) = ([(group, entry.index)].into(), [(group, entry)].into());
+        Some(Committed { request: index, is_three_phase: false, checked, written })
+    };
+    request.operations.iter().filter_map(committed).collect()
+}
+
+/// Checks that a commit has written every part of its request, and its id.
+fn check_written(history: &TransactionHistory, committed: &Committed<'_>) -> Checked {
+    let request = &history.commits[committed.request];
+    for (group, checked) in &request.spec.parts {
+        let part = match &request.spec.id {
+            Some(id) if *group == GroupId::DEFAULT => id.added_to(checked.part.clone()),
+            _ => checked.part.clone(),
+        };
+        let events = committed.written.get(group).map(|entry| &entry.events);
+        if !events.map_or(history.deleted.contains_key(group), |it| are_events_of(it, &part.writes))
+        {
+            let detail = format!("a commit wrote {events:?} in {group:?} for {:?}", part.writes);
+            return Err(Violation { property: Property::Atomicity, at: request.invoked, detail });
+        }
     }
     Ok(())
 }
 
-fn note_decided(
-    id: TransactionId,
-    logged: &mut LoggedTransaction,
-    group: GroupId,
-    executed: &ExecutedCommand,
-    fate: Fate,
-) -> Checked {
-    match logged.decided {
-        // A decision after the record was dropped may create another record, which has no effect.
-        Some(_) if logged.forgotten && executed.events.is_empty() => {
-            if logged.prepared.contains_key(&group) {
-                logged.ended.entry(group).or_insert((executed.at, fate));
-            }
-            Ok(())
-        }
-        Some((_, primary, known)) if (primary, known) != (group, fate) => {
-            let detail =
-                format!("decided as {fate:?} in {group:?}, after {known:?} in {primary:?}");
-            Err(violation(id, executed.at, detail))
-        }
-        Some(_) if executed.events.is_empty() => Ok(()),
-        Some(_) => Err(violation(id, executed.at, "it was committed twice".to_owned())),
-        None => {
-            logged.decided = Some((executed.at, group, fate));
-            if logged.prepared.contains_key(&group) {
-                logged.ended.insert(group, (executed.at, fate));
-            }
-            wrote_what_was_prepared(id, logged, group, executed, fate)
-        }
-    }
-}
-
-fn note_resolution(
-    transactions: &mut Transactions,
-    group: GroupId,
-    executed: &ExecutedCommand,
-) -> Checked {
-    let Command::Resolve { transaction, fate } = &executed.command else { return Ok(()) };
-    let logged = transactions.entry(*transaction).or_default();
-    if executed.applied.result != Ok(Reply::Resolved { changed: true }) {
-        return if executed.events.is_empty() {
-            Ok(())
-        } else {
-            Err(violation(
-                *transaction,
-                executed.at,
-                "a resolution without an effect has events".to_owned(),
-            ))
-        };
-    }
-    match logged.decided {
-        Some((decided_at, _, decided)) if decided == *fate && decided_at <= executed.at => {}
-        // A coordinator that never proposed a commit may abort its intents without a decision.
-        None | Some((_, _, Fate::Aborted)) if *fate == Fate::Aborted => {}
-        decided => {
-            let detail =
-                format!("resolved as {fate:?} in {group:?}, but the decision is {decided:?}");
-            return Err(violation(*transaction, executed.at, detail));
-        }
-    }
-    if let Some((_, before)) = logged.ended.insert(group, (executed.at, *fate)) {
-        let detail = format!("resolved twice in {group:?}, before as {before:?}");
-        return Err(violation(*transaction, executed.at, detail));
-    }
-    wrote_what_was_prepared(*transaction, logged, group, executed, *fate)
-}
-
-/// Checks that a commit's events are exactly the prepared writes, and that an abort has no events.
-fn wrote_what_was_prepared(
-    id: TransactionId,
-    logged: &LoggedTransaction,
-    group: GroupId,
-    executed: &ExecutedCommand,
-    fate: Fate,
-) -> Checked {
-    let nothing = (LogIndex::ZERO, Vec::new());
-    let (_, prepared) = logged.prepared.get(&group).unwrap_or(&nothing);
-    let writes = prepared.iter().filter(|(key, write)| match (fate, write) {
-        (Fate::Aborted, _) | (_, IntentWrite::Guard) => false,
-        (_, IntentWrite::Put { .. }) => true,
+/// Whether the events are exactly these writes, in one revision.
+fn are_events_of(events: &[Event], writes: &[(Bytes, IntentWrite)]) -> bool {
+    let writes = writes.iter().filter(|(key, write)| match write {
+        IntentWrite::Guard => false,
+        IntentWrite::Put { .. } => true,
         // Deleting an absent key produces no event.
-        (_, IntentWrite::Delete) => executed.events.iter().any(|event| event.key() == key),
+        IntentWrite::Delete => events.iter().any(|event| event.key() == key),
     });
     let writes: BTreeMap<&Bytes, &IntentWrite> = writes.map(|(key, write)| (key, write)).collect();
-    let same = |event: &Event| match (event, writes.get(event.key())) {
+    let is_asked_for = |event: &Event| match (event, writes.get(event.key())) {
         (Event::Put(kv), Some(IntentWrite::Put { value, lease })) => {
             (&kv.value, kv.lease) == (value, *lease)
         }
         (Event::Delete { .. }, Some(IntentWrite::Delete)) => true,
         _ => false,
     };
-    let one_revision =
-        executed.events.windows(2).all(|pair| pair[0].revision() == pair[1].revision());
-    if writes.len() == executed.events.len() && executed.events.iter().all(same) && one_revision {
-        return Ok(());
-    }
-    let detail = format!("{fate:?} in {group:?} wrote {:?} instead of {writes:?}", executed.events);
-    Err(violation(id, executed.at, detail))
+    let is_one_revision = events.windows(2).all(|pair| pair[0].revision() == pair[1].revision());
+    writes.len() == events.len() && events.iter().all(is_asked_for) && is_one_revision
 }
 
-/// Checks that no group still holds intents, and that a commit reached every participant.
-fn is_whole(id: TransactionId, logged: &LoggedTransaction, now: Micros) -> Checked {
-    let open = logged.prepared.keys().find(|group| !logged.ended.contains_key(group));
-    if let Some(group) = open {
-        let detail =
-            format!("it stays prepared in {group:?}; the decision is {:?}", logged.decided);
-        return Err(violation(id, now, detail));
-    }
-    let Some((at, _, Fate::Committed(_))) = logged.decided else { return Ok(()) };
-    match logged.participants.iter().find(|group| !logged.ended.contains_key(group)) {
-        None => Ok(()),
-        Some(group) => {
-            Err(violation(id, at, format!("it is committed, but was never prepared in {group:?}")))
-        }
-    }
-}
-
-/// Compares the outcomes that clients received with the decisions.
-///
-/// # Errors
-/// Returns the first client that received a wrong outcome.
-pub(crate) fn check_outcomes(
-    transactions: &Transactions,
-    replayed_logs: &BTreeMap<GroupId, ReplayedLog>,
-    history: &History,
-    transaction_history: &TransactionHistory,
-) -> Checked {
-    let mut carried_out = BTreeSet::new();
-    for (group, replayed_log) in replayed_logs {
-        for executed in &replayed_log.executed {
-            if let Ok(Reply::Txn(reply)) = &executed.applied.result
-                && reply.succeeded
-            {
-                carried_out.insert((*group, executed.origin));
+/// Checks that no part takes effect after the rights that it was checked with have been withdrawn.
+fn check_withdrawals(history: &TransactionHistory, committed: &[Committed<'_>]) -> Checked {
+    for withdrawal in
+        history.withdrawals.iter().filter(|it| !history.deleted.contains_key(&it.group))
+    {
+        for commit in committed {
+            let Some(entry) = commit.written.get(&withdrawal.group) else { continue };
+            let checked = &history.commits[commit.request].spec.parts.get(&withdrawal.group);
+            let is_old = checked.is_some_and(|it| it.check.version < withdrawal.version);
+            if is_old && entry.index > withdrawal.index {
+                let detail =
+                    format!("{checked:?} took effect at {} after {withdrawal:?}", entry.index);
+                return Err(Violation { property: Property::Rights, at: withdrawal.at, detail });
             }
         }
     }
-    for (client_transaction, commit) in transaction_history.commits() {
-        let is_committed = |id: &&TransactionId| {
-            let logged = transactions.get(*id);
-            matches!(logged.and_then(|logged| logged.decided), Some((_, _, Fate::Committed(_))))
-        };
-        let alone = commit.alone.iter().filter(|operation| {
-            let operation = &history.operations()[**operation];
-            matches!(operation.client_request, ClientRequest::Command { origin: Some(origin), .. }
-                if carried_out.contains(&(operation.group, origin)))
-        });
-        let times = commit.ids.iter().filter(is_committed).count() + alone.count();
-        let right = match commit.response {
-            Some(Outcome::Committed { .. }) => times == 1,
-            Some(Outcome::Aborted(_)) => times == 0,
-            Some(Outcome::Unknown) | None => times <= 1,
-        };
-        if !right {
-            let detail = format!(
-                "client {} received {:?}, but {:?} was committed {times} times",
-                client_transaction.client, commit.response, commit.spec.parts
-            );
-            return Err(Violation {
-                property: Property::Atomicity,
-                at: client_transaction.invoked,
-                detail,
-            });
+    Ok(())
+}
+
+/// Checks that every backup has a commit in all of its key spaces, or in none.
+fn check_backups(history: &TransactionHistory, committed: &[Committed<'_>]) -> Checked {
+    for backup in &history.backups {
+        let is_gone = |group| history.deleted.get(group).is_some_and(|at| *at <= backup.at);
+        for commit in committed {
+            let has_part = |group| {
+                let state = backup.states.get(group).filter(|_| !is_gone(group))?;
+                Some(commit.written.get(group).is_some_and(|entry| entry.index <= *state))
+            };
+            let has_parts: BTreeSet<bool> = commit.checked.keys().filter_map(has_part).collect();
+            if has_parts.len() > 1 {
+                let written: Vec<_> =
+                    commit.written.iter().map(|(at, it)| (at, it.index)).collect();
+                let detail = format!("{backup:?} has only some of the entries {written:?}");
+                return Err(Violation { property: Property::Backup, at: backup.at, detail });
+            }
         }
     }
     Ok(())

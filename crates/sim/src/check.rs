@@ -10,14 +10,17 @@
 use crate::history::{ClientRequest, History, Operation, Response};
 use crate::reference_log::{Chosen, ReferenceLog};
 use crate::time::Micros;
-use crate::transaction_history::KeysRead;
 use crate::violation::{Property, Violation};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_consensus::{EntryKind, GroupId, LogIndex, Origin};
 use synod_group::Outcome;
 use synod_mvcc::reference_model::ReferenceModel;
-use synod_mvcc::{Applied, Command, Event, KeyRange, LeaseId, Range, Refusal, Reply};
+use synod_mvcc::{
+    Applied, Command, Event, Fate, KeyRange, LeaseId, Range, Refusal, Reply, Revision,
+    TransactionId,
+};
+use synod_transaction::{Found, Query, Response as TaskResponse, Snapshot};
 
 /// A group's log, replayed on the reference model.
 #[derive(Debug)]
@@ -74,9 +77,7 @@ pub(crate) fn check(
         check_fate(operation, reference_log)?;
         check_time(operation)?;
         match &operation.response {
-            Response::Read { index, .. }
-            | Response::Keys { index, .. }
-            | Response::Record { index, .. } => {
+            Response::Read { index, .. } | Response::Queried { index, .. } => {
                 reads.entry(*index).or_default().push(operation);
             }
             Response::Applied { index, .. } => _ = commands.insert(*index, operation),
@@ -185,26 +186,48 @@ fn expected(model: &ReferenceModel, operation: &Operation) -> Option<Response> {
         ClientRequest::Read(range) => {
             Some(Response::Read { index, revision, reply: model.range(range) })
         }
-        ClientRequest::Keys(keys) => {
-            Some(Response::Keys { index, revision, keys: model_keys(model, keys) })
-        }
-        ClientRequest::Record(id) => {
-            Some(Response::Record { index, record: model.transaction(*id) })
+        ClientRequest::Query(query) => {
+            Some(Response::Queried { index, response: TaskResponse::Found(found(model, query)) })
         }
         // `grants` checks the responses to lock clients.
-        ClientRequest::Command { .. }
-        | ClientRequest::Renew(_)
-        | ClientRequest::Timestamp
-        | ClientRequest::Look { .. } => None,
+        ClientRequest::Command { .. } | ClientRequest::Renew(_) | ClientRequest::Look { .. } => {
+            None
+        }
     }
 }
 
-fn model_keys(model: &ReferenceModel, keys: &[Bytes]) -> Result<KeysRead, Refusal> {
-    let one = |key: &Bytes| {
-        let reply = model.range(&Range::of(KeyRange::single(key.clone())))?;
-        Ok((key.clone(), reply.keys.into_iter().next()))
-    };
-    keys.iter().map(one).collect()
+fn found(model: &ReferenceModel, query: &Query) -> Found {
+    let prepared = || model.all_prepared().into_iter().map(|record| record.attempt);
+    match query {
+        Query::Start => Found::Start(model.ledger().sequence),
+        Query::Prepared(id) => Found::Prepared(prepared().find(|it| it.transaction == *id)),
+        Query::AllPrepared => Found::AllPrepared(prepared().map(|it| it.transaction).collect()),
+        Query::Fate(id, start) => {
+            let is_committed = model.all_decisions().iter().any(|it| it.attempt.transaction == *id);
+            let aborted = (*start < model.ledger().closed).then_some(Fate::Aborted);
+            Found::Fate(if is_committed { Some(Fate::Committed) } else { aborted })
+        }
+        Query::Keys(keys) => Found::Keys(model_keys(model, keys)),
+    }
+}
+
+fn model_keys(model: &ReferenceModel, wanted: &[Bytes]) -> Result<Snapshot, TransactionId> {
+    let (mut keys, mut last_change) = (Vec::new(), Revision(0));
+    for key in wanted {
+        let found = match model.range(&Range::of(KeyRange::single(key.clone()))) {
+            Ok(mut reply) => reply.keys.pop(),
+            Err(Refusal::BlockedByIntent(owner)) => return Err(owner),
+            Err(refusal) => {
+                unreachable!("only intents block a read of the newest revision: {refusal:?}")
+            }
+        };
+        let changed = model.history().iter().rfind(|event| event.key() == key).map(Event::revision);
+        let compacted = found.is_none().then(|| model.compact_revision());
+        last_change = changed.into_iter().chain(compacted).fold(last_change, Revision::max);
+        keys.push(found);
+    }
+    let (revision, required_rights) = (model.revision(), model.required_rights());
+    Ok(Snapshot { revision, last_change, required_rights, keys })
 }
 
 /// Checks acknowledgements of leases against the times at which leases expired.

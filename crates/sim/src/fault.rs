@@ -88,7 +88,7 @@ impl Sim {
         if self.faults_active && self.scenario.faults.leader_crash && self.random.one_in(2) {
             let soon = self.random.below(4 * self.scenario.links.delay_max + 2_000);
             let incarnation = self.stores[place].incarnation;
-            self.schedule.add(self.now.plus(soon), Event::CrashLeader(place, incarnation));
+            self.schedule.add(self.now.plus(soon), Event::LosePower(place, incarnation));
         }
     }
 

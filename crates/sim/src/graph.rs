@@ -30,8 +30,6 @@ pub(crate) enum EdgeReason {
     WasReadBy(Rc<str>),
     /// The first read a key before the second overwrote it.
     ReadBefore(Rc<str>),
-    /// The first has the lower timestamp.
-    Timestamp,
 }
 
 /// Description of a node, formatted only if the node is part of a reported cycle.
@@ -83,13 +81,6 @@ impl<'a> Graph<'a> {
             if let Some((_, moment)) = before.checked_sub(1).map(|at| moments[at]) {
                 self.edge(moment, *node, EdgeReason::Later);
             }
-        }
-    }
-
-    /// Records that the nodes precede each other in this order.
-    pub(crate) fn chain(&mut self, nodes: &[Node], why: &EdgeReason) {
-        for pair in nodes.windows(2) {
-            self.edge(pair[0], pair[1], why.clone());
         }
     }
 
@@ -173,7 +164,6 @@ fn reason(why: &EdgeReason) -> String {
         EdgeReason::ReadBefore(key) => {
             format!("which read {key} as it was before the next one wrote it")
         }
-        EdgeReason::Timestamp => "whose timestamp is below the next one's".to_owned(),
     }
 }
 
@@ -193,7 +183,7 @@ mod tests {
     fn what_has_an_order_has_no_cycle() {
         let mut graph = graph(4);
         for (before, after) in [(0, 1), (1, 2), (0, 2), (3, 2), (2, 2)] {
-            graph.edge(before, after, EdgeReason::Timestamp);
+            graph.edge(before, after, EdgeReason::Ended);
         }
         assert_eq!(graph.cycle(), None);
     }
@@ -232,7 +222,7 @@ mod tests {
     #[test]
     fn who_never_ended_is_behind_nobody_and_may_come_last() {
         let mut graph = graph(2);
-        graph.edge(1, 0, EdgeReason::Timestamp);
+        graph.edge(1, 0, EdgeReason::Ended);
         graph.respect_time(&[(0, Micros(1), None), (1, Micros(100), Some(Micros(200)))]);
         assert_eq!(graph.cycle(), None);
     }

@@ -1,16 +1,12 @@
 //! Requests of clients, and the responses to them.
 
 use crate::time::Micros;
-use crate::transaction_history::KeysRead;
-use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, LogIndex, Origin};
 use synod_group::Outcome;
 use synod_mvcc::ClaimStatus;
-use synod_mvcc::{
-    Applied, Command, IntentOwner, LeaseId, Range, RangeReply, Refusal, Revision, Timestamp,
-    TransactionId, TransactionRecord,
-};
+use synod_mvcc::{Applied, Command, LeaseId, Range, RangeReply, Refusal, Revision, TransactionId};
+use synod_transaction::{Found, Query, Response as TaskResponse, Snapshot};
 
 /// A request of a client, and the response.
 #[derive(Clone, Debug)]
@@ -46,12 +42,8 @@ pub enum ClientRequest {
     Read(Range),
     /// Renews a lease.
     Renew(LeaseId),
-    /// Reads these keys from one state.
-    Keys(Vec<Bytes>),
-    /// Reads the group's record of a transaction.
-    Record(TransactionId),
-    /// Draws a timestamp.
-    Timestamp,
+    /// Reads for a transaction over several groups.
+    Query(Query),
     /// Looks at the queue of a lock on behalf of a lock client.
     Look {
         /// Index of the lock client.
@@ -80,24 +72,13 @@ pub enum Response {
         /// The range, or why it was refused.
         reply: Result<RangeReply, Refusal>,
     },
-    /// The result of reading keys.
-    Keys {
+    /// The result of a query.
+    Queried {
         /// Log position of the state that was read.
         index: LogIndex,
-        /// Newest revision of that state.
-        revision: Revision,
-        /// The keys, or why they were refused.
-        keys: Result<KeysRead, Refusal>,
+        /// What was found.
+        response: TaskResponse,
     },
-    /// The group's record of a transaction.
-    Record {
-        /// Log position of the state that was read.
-        index: LogIndex,
-        /// The record, if there is one.
-        record: Option<TransactionRecord>,
-    },
-    /// A timestamp.
-    Timestamp(Timestamp),
     /// Whether a claim holds its lock.
     Looked {
         /// Log position of the state that was examined.
@@ -118,15 +99,28 @@ pub enum Response {
 impl Response {
     /// Returns the intent that blocked the request, if there was one.
     #[must_use]
-    pub fn blocking_intent(&self) -> Option<IntentOwner> {
+    pub fn blocking_intent(&self) -> Option<TransactionId> {
         let refusal = match self {
             Self::Applied { applied, .. } => applied.result.as_ref().err(),
             Self::Read { reply, .. } => reply.as_ref().err(),
-            Self::Keys { keys, .. } => keys.as_ref().err(),
+            Self::Queried { response: TaskResponse::Found(Found::Keys(keys)), .. } => {
+                return keys.as_ref().err().copied();
+            }
             _ => None,
         };
         match refusal {
-            Some(Refusal::BlockedByIntent(lock)) => Some(*lock),
+            Some(Refusal::BlockedByIntent(owner)) => Some(*owner),
+            _ => None,
+        }
+    }
+
+    /// Returns the keys that a query has found, and the log position of their state.
+    #[must_use]
+    pub fn keys(&self) -> Option<(LogIndex, &Snapshot)> {
+        match self {
+            Self::Queried { index, response: TaskResponse::Found(Found::Keys(Ok(snapshot))) } => {
+                Some((*index, snapshot))
+            }
             _ => None,
         }
     }
@@ -137,14 +131,9 @@ impl Response {
         match self {
             Self::Applied { index, .. }
             | Self::Read { index, .. }
-            | Self::Keys { index, .. }
-            | Self::Record { index, .. }
+            | Self::Queried { index, .. }
             | Self::Looked { index, .. } => Some(*index),
-            Self::Nothing
-            | Self::Renewed(_)
-            | Self::Timestamp(_)
-            | Self::Ended(_)
-            | Self::ConnectionLost => None,
+            Self::Nothing | Self::Renewed(_) | Self::Ended(_) | Self::ConnectionLost => None,
         }
     }
 }
@@ -166,7 +155,7 @@ impl History {
         client_request: ClientRequest,
         now: Micros,
     ) -> usize {
-        let not_before = self.reached.get(&group).copied().unwrap_or_default();
+        let not_before = self.reached(group);
         self.operations.push(Operation {
             client,
             group,
@@ -193,6 +182,12 @@ impl History {
         *reached = (*reached).max(response.index().unwrap_or_default());
         it.response = response;
         it.ended = Some(now);
+    }
+
+    /// Returns the highest position of a group that any response has shown.
+    #[must_use]
+    pub fn reached(&self, group: GroupId) -> LogIndex {
+        self.reached.get(&group).copied().unwrap_or_default()
     }
 
     /// Records the origin of a proposed command.

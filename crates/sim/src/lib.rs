@@ -44,7 +44,6 @@ mod sim;
 mod snapshot;
 mod store;
 mod time;
-mod timestamps;
 mod transaction_history;
 mod tree_client;
 mod violation;
@@ -54,8 +53,11 @@ mod workload;
 pub use core::{Core, StartCore, synod_core};
 pub use files::{FileCounters, FilesFault, FilesScenario, run_files};
 pub use network::{LinkFaults, StoreIndex};
-pub use run::{Report, run};
-pub use scenario::{FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault};
-pub use sim::{CoordinatorCrash, Counters, Sim};
+pub use plan::CommitKind;
+pub use run::{Report, finish, run};
+pub use scenario::{
+    FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault, TransactionKinds,
+};
+pub use sim::{Counters, FaultAtStep, OUTAGE, Sim, StepFault};
 pub use time::{MILLISECOND, Micros, SECOND};
 pub use violation::{Property, Violation};

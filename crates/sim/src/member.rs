@@ -17,7 +17,7 @@ pub struct Member {
     pub recorded: RecordedGroup<Core>,
     /// The state machine.
     pub keyspace: KeySpace,
-    /// What the member does on its own while it leads: maintenance of leases and timestamps.
+    /// What the member does on its own while it leads: maintenance of leases.
     pub keeper: Keeper,
     /// Committed entries that are not yet applied.
     pub queue: VecDeque<Committed>,

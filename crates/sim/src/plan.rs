@@ -1,13 +1,26 @@
-//! Generates transactions over a few keys of both groups, so that they conflict with each other and
+//! Generates transactions over a few keys of some groups, so that they conflict with each other and
 //! with the clients of each group.
 
 use crate::random::Random;
-use crate::scenario::Scenario;
 use crate::workload::KEYS;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_consensus::GroupId;
 use synod_mvcc::{IntentWrite, LeaseId};
+
+/// How a client commits.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum CommitKind {
+    /// In two phases.
+    #[default]
+    TwoPhase,
+    /// In three phases.
+    ThreePhase,
+    /// In two phases, with an id.
+    WithId,
+    /// The same, through two stores at once.
+    Twice,
+}
 
 /// What a transaction reads, and then writes.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +31,8 @@ pub(crate) struct Plan {
     pub at_once: bool,
     /// The writes. Empty if the transaction only reads.
     pub writes: BTreeMap<GroupId, Vec<(Bytes, IntentWrite)>>,
+    /// How to commit them.
+    pub kind: CommitKind,
 }
 
 /// Generator of plans.
@@ -34,29 +49,37 @@ impl Planner {
         Self { random, values: 0 }
     }
 
-    /// Returns the next plan.
-    pub(crate) fn draw(&mut self) -> Plan {
-        let (one, other) = self.groups();
-        match self.random.below(100) {
-            // Reads and writes both groups, the same keys or others.
-            0..35 => self.plan(&[one, other], &[one, other]),
+    /// Returns the next plan for two or more groups, among them the default key space.
+    pub(crate) fn draw(&mut self, mut groups: Vec<GroupId>) -> Plan {
+        let kind = match self.random.below(6) {
+            0 => CommitKind::WithId,
+            1 => CommitKind::Twice,
+            2 | 3 if groups.len() > 2 => CommitKind::ThreePhase,
+            _ => CommitKind::TwoPhase,
+        };
+        groups.retain(|group| kind != CommitKind::ThreePhase || *group != GroupId::DEFAULT);
+        let groups = self.some_of(groups);
+        let (one, others) = groups.split_at(1);
+        let plan = match self.random.below(100) {
+            // Reads and writes all groups, the same keys or others.
+            0..35 => self.plan(&groups, &groups),
             // Blind writes.
-            35..50 => self.plan(&[], &[one, other]),
-            // Reads one group and writes the other, which may cause write skew.
-            50..65 => self.plan(&[one], &[other]),
+            35..55 => self.plan(&[], &groups),
+            // Reads one group and writes the others, which may cause write skew.
+            55..70 => self.plan(one, others),
             // Only one group.
-            65..78 => self.plan(&[one], &[one]),
-            // Only reads, from a snapshot of both groups.
-            _ => Plan { at_once: true, ..self.plan(&[one, other], &[]) },
-        }
+            70..78 => self.plan(one, one),
+            // Only reads, from a snapshot.
+            _ => Plan { at_once: true, ..self.plan(&groups, &[]) },
+        };
+        Plan { kind, ..plan }
     }
 
-    fn groups(&mut self) -> (GroupId, GroupId) {
-        if self.random.one_in(2) {
-            (GroupId::DEFAULT, Scenario::SECOND_GROUP)
-        } else {
-            (Scenario::SECOND_GROUP, GroupId::DEFAULT)
-        }
+    /// Returns two of the groups, or more, in random order.
+    fn some_of(&mut self, mut groups: Vec<GroupId>) -> Vec<GroupId> {
+        let count = self.random.between(2, groups.len() as u64);
+        let take = |_| groups.swap_remove(self.random.below(groups.len() as u64) as usize);
+        (0..count).map(take).collect()
     }
 
     fn plan(&mut self, reads: &[GroupId], writes: &[GroupId]) -> Plan {
@@ -64,6 +87,7 @@ impl Planner {
             reads: reads.iter().map(|group| (*group, self.keys())).collect(),
             at_once: self.random.one_in(3),
             writes: writes.iter().map(|group| (*group, self.writes())).collect(),
+            kind: CommitKind::TwoPhase,
         }
     }
 
@@ -85,7 +109,7 @@ impl Planner {
         self.values += 1;
         let value = Bytes::from(format!("t{}", self.values));
         // Rarely, because a missing lease aborts the transaction.
-        let lease = if self.random.one_in(12) { self.random.between(1, 4) as i64 } else { 0 };
+        let lease = if self.random.one_in(20) { self.random.between(1, 4) as i64 } else { 0 };
         IntentWrite::Put { value, lease: LeaseId(lease) }
     }
 }

@@ -120,6 +120,14 @@ type Checked = Result<(), Violation>;
 
 fn phases(sim: &mut Sim) -> Checked {
     sim.run_until(Micros(sim.scenario.fault_phase))?;
+    finish(sim)
+}
+
+/// Ends all faults, runs the remaining phases, and checks everything that has happened.
+///
+/// # Errors
+/// Returns the first violated property.
+pub fn finish(sim: &mut Sim) -> Checked {
     if sim.scenario.setup_fault == SetupFault::CutOff {
         sim.scenario.cut_off_first_store(&mut sim.network);
     } else {
@@ -137,7 +145,8 @@ fn phases(sim: &mut Sim) -> Checked {
     let groups = key_groups(sim);
     groups.into_iter().try_for_each(|group| leases_run_out(sim, group))?;
     if sim.scenario.has_transactions() {
-        transactions::wait_until_no_intents(sim)?;
+        transactions::settle_ids(sim)?;
+        transactions::wait_until_nothing_is_left(sim)?;
     }
     lose_power(sim)?;
     conclude(sim)
@@ -210,7 +219,7 @@ fn every_place_and_group(sim: &Sim) -> Vec<(StoreIndex, GroupId)> {
 
 /// Returns the groups with keys that clients can use now.
 fn key_groups(sim: &Sim) -> Vec<GroupId> {
-    sim.scenario.key_groups().chain(groups::running(sim)).collect()
+    sim.key_spaces().into_iter().chain(groups::running(sim)).collect()
 }
 
 fn serves(
@@ -276,7 +285,7 @@ fn lose_power(sim: &mut Sim) -> Checked {
 
 fn conclude(sim: &mut Sim) -> Checked {
     let mut replayed_logs = BTreeMap::new();
-    for group in sim.scenario.groups().filter(|group| sim.scenario.maintains_leases(*group)) {
+    for group in sim.scenario.key_groups() {
         let drift = sim.scenario.drift_assumed_per_million;
         let replayed_log = check(&sim.history, group, &sim.reference_logs[&group], drift)?;
         let same = same_state(sim, group, &replayed_log);

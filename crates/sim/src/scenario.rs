@@ -8,7 +8,7 @@ mod injected_fault;
 mod kinds;
 
 pub use injected_fault::InjectedFault;
-pub use kinds::{FaultKinds, OperatorKinds, SetupFault};
+pub use kinds::{FaultKinds, OperatorKinds, SetupFault, TransactionKinds};
 
 use crate::core::StartCore;
 use crate::network::{LinkFaults, Network};
@@ -37,9 +37,13 @@ pub struct Scenario {
     pub clients: usize,
     /// Workload of the clients. `None` for all kinds of commands on a few keys.
     pub workload: Option<Workload>,
-    /// Number of clients that commit transactions over two groups, each one at a time. If zero,
+    /// Number of clients that commit transactions over several groups, each one at a time. If zero,
     /// there is only one group with keys.
     pub transactors: usize,
+    /// Number of key spaces beside the default one, in runs with transactions.
+    pub other_key_spaces: u64,
+    /// What happens to these transactions.
+    pub transaction_kinds: TransactionKinds,
     /// Settings of these transactions.
     pub transactions: TransactionConfig,
     /// Number of users whose rights change; zero in most runs.
@@ -121,7 +125,7 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// The second group with keys, in runs with transactions.
+    /// The second group with keys, in runs with transactions. Further ones have the next numbers.
     pub const SECOND_GROUP: GroupId = GroupId(2);
 
     /// Returns whether clients commit transactions over several groups.
@@ -132,19 +136,13 @@ impl Scenario {
 
     /// Returns the groups that every store hosts.
     pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
-        let count = if self.has_transactions() { 3 } else { 2 };
-        [GroupId::META, GroupId::DEFAULT, Self::SECOND_GROUP].into_iter().take(count)
+        let others = if self.has_transactions() { self.other_key_spaces } else { 0 };
+        (0..Self::SECOND_GROUP.0 + others).map(GroupId)
     }
 
     /// Returns the groups with keys that clients access.
     pub fn key_groups(&self) -> impl Iterator<Item = GroupId> + use<> {
         self.groups().filter(|group| *group != GroupId::META)
-    }
-
-    /// Returns whether the leader of a group maintains leases and timestamps on its own.
-    #[must_use]
-    pub fn maintains_leases(&self, group: GroupId) -> bool {
-        self.has_transactions() || group == GroupId::DEFAULT || group >= GroupId::FIRST_CREATED
     }
 
     /// Returns the id of a store.

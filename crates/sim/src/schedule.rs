@@ -1,6 +1,7 @@
 //! Queue of the whole cluster's events, ordered by time and then by insertion.
 
 use crate::network::StoreIndex;
+use crate::sim::{FaultAtStep, TaskEffect};
 use crate::time::Micros;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -41,15 +42,29 @@ pub enum Event {
     ManageGroups,
     /// A store starts again.
     Restart(StoreIndex),
-    /// A store that was just elected loses power. The number is its incarnation.
-    CrashLeader(StoreIndex, u64),
-    /// A transaction's state machine on a store receives an answer.
+    /// A store loses power. The number is its incarnation.
+    LosePower(StoreIndex, u64),
+    /// A store looks for what transactions have left. The number is its incarnation.
+    Sweep(StoreIndex, u64),
+    /// A store carries out an effect that was held back. The number is its incarnation.
+    Delayed(StoreIndex, u64, TaskEffect),
+    /// One of the next steps of coordinators gets a fault.
+    PlanStepFault(FaultAtStep),
+    /// A day passes for the tasks of transactions.
+    SkipDay,
+    /// A client uses the id of the commit with this index again.
+    ReuseId(usize),
+    /// The operator takes the next step of a backup.
+    BackUp,
+    /// The administrator takes the next step in changing the rights of a key space.
+    ChangeRights,
+    /// A task of a transaction receives an answer.
     Answered {
         /// The store.
         place: StoreIndex,
         /// The store's incarnation when the answer arrived.
         incarnation: u64,
-        /// The state machine.
+        /// The task.
         driver: u64,
         /// The answer.
         answer: Answer,
@@ -98,9 +113,16 @@ impl Event {
             | Self::Maintain(place, _)
             | Self::FollowGroups(place, _)
             | Self::RenewSessions(place)
+            | Self::Sweep(place, _)
+            | Self::Delayed(place, ..)
             | Self::Answered { place, .. } => Some(*place),
             Self::Restart(_)
-            | Self::CrashLeader(..)
+            | Self::LosePower(..)
+            | Self::PlanStepFault(_)
+            | Self::SkipDay
+            | Self::ReuseId(_)
+            | Self::BackUp
+            | Self::ChangeRights
             | Self::Client(_)
             | Self::Transactor(_)
             | Self::User(_)

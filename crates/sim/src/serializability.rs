@@ -7,72 +7,52 @@
 //! whether its client received a response or not. Reads of older revisions do not count.
 
 use crate::access::{Accesses, is_newest, ranges_read};
-use crate::atomicity::Transactions;
-use crate::check::{ExecutedCommand, ReplayedLog};
-use crate::graph::{EdgeReason, Graph, Node};
-use crate::history::{ClientRequest, History, Operation, Response};
+use crate::atomicity::{Committed, Evidence};
+use crate::check::ExecutedCommand;
+use crate::graph::{Graph, Node};
+use crate::history::{ClientRequest, Operation, Response};
 use crate::time::Micros;
-use crate::transaction_history::{
-    ClientTransaction, Commit, TransactionHistory, TransactionRequest,
-};
+use crate::transaction_history::CommitRequest;
 use crate::violation::{Property, Violation};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_consensus::{GroupId, LogIndex, Origin};
-use synod_mvcc::{Command, Event, Fate, KeyRange, Revision, Timestamp, TransactionId};
+use synod_mvcc::{Command, CompareTarget, Event, KeyRange, Revision};
+use synod_transaction::{Outcome, Query};
 
-/// Everything that is known about a run.
-pub(crate) struct Evidence<'a> {
-    /// The replayed log of each group.
-    pub replayed_logs: &'a BTreeMap<GroupId, ReplayedLog>,
-    /// All transactions in the logs.
-    pub transactions: &'a Transactions,
-    /// Operations on a single group.
-    pub history: &'a History,
-    /// Operations on several groups.
-    pub transaction_history: &'a TransactionHistory,
-}
-
-/// Checks that one order explains everything, and that timestamps agree with it.
+/// Checks that one order explains everything.
 ///
 /// # Errors
 /// Returns the description of a cycle.
-pub(crate) fn check(evidence: &Evidence<'_>, now: Micros) -> Result<(), Violation> {
+pub(crate) fn check(
+    evidence: Evidence<'_>,
+    committed: &[Committed<'_>],
+    now: Micros,
+) -> Result<(), Violation> {
     let mut order = Order::new(evidence);
-    order.transactions();
-    order.alone();
+    order.commits(committed);
     order.commands();
     order.reads();
     order.snapshots();
     order.accesses.conflicts(&mut order.graph);
-    let spans = std::mem::take(&mut order.spans);
-    order.graph.respect_time(&spans);
-    let broken = |property, description| Violation { property, at: now, detail: description };
-    if let Some(description) = order.graph.cycle() {
-        return Err(broken(Property::StrictSerializability, description));
-    }
-    order.graph.chain(&order.by_timestamp(), &EdgeReason::Timestamp);
-    match order.graph.cycle() {
-        Some(description) => Err(broken(Property::TimestampOrder, description)),
-        None => Ok(()),
-    }
+    order.graph.respect_time(&order.spans);
+    let broken = |detail| Violation { property: Property::StrictSerializability, at: now, detail };
+    order.graph.cycle().map(broken).map_or(Ok(()), Err)
 }
 
 struct Order<'a> {
-    evidence: &'a Evidence<'a>,
+    evidence: Evidence<'a>,
     graph: Graph<'a>,
     accesses: Accesses,
     spans: Vec<(Node, Micros, Option<Micros>)>,
-    /// Committed transactions.
-    nodes: BTreeMap<TransactionId, Node>,
-    /// Transactions that were a single entry in one group.
-    entries: BTreeMap<(GroupId, Origin), Node>,
+    /// The commit whose part each entry wrote.
+    parts: BTreeMap<(GroupId, LogIndex), Node>,
     /// Every key that was ever written, by group.
     keys: BTreeMap<GroupId, BTreeSet<Bytes>>,
 }
 
 impl<'a> Order<'a> {
-    fn new(evidence: &'a Evidence<'a>) -> Self {
+    fn new(evidence: Evidence<'a>) -> Self {
         let keys = evidence.replayed_logs.iter().map(|(group, replayed_log)| {
             (*group, replayed_log.events.iter().map(|event| event.key().clone()).collect())
         });
@@ -82,8 +62,7 @@ impl<'a> Order<'a> {
             graph: Graph::default(),
             accesses: Accesses::default(),
             spans: Vec::new(),
-            nodes: BTreeMap::new(),
-            entries: BTreeMap::new(),
+            parts: BTreeMap::new(),
         }
     }
 
@@ -98,36 +77,44 @@ impl<'a> Order<'a> {
         node
     }
 
-    /// Adds the committed transactions over several groups, whether their clients know the outcome
-    /// or not.
-    fn transactions(&mut self) {
-        for (client_transaction, commit) in self.evidence.transaction_history.commits() {
-            for id in &commit.ids {
-                let Some(logged) = self.evidence.transactions.get(id) else { continue };
-                let Some((_, _, Fate::Committed(timestamp))) = logged.decided else { continue };
-                let label =
-                    move || label_of(&format!("{id} at {timestamp}"), client_transaction, commit);
-                let node = self.node(label, client_transaction.invoked, client_transaction.ended);
-                self.nodes.insert(*id, node);
-                let prepared = logged.prepared.iter().map(|(group, (index, _))| (*group, *index));
-                self.read_set(node, commit, &prepared.collect());
-            }
+    /// Adds the commits that took effect. Each has ended when the first client learns of it, also
+    /// through a copy of its request or through its id.
+    fn commits(&mut self, committed: &[Committed<'_>]) {
+        let history = self.evidence.transaction_history;
+        let by_id = history.by_id();
+        for commit in committed {
+            let (index, request) = (commit.request, &history.commits[commit.request]);
+            let copies = request.id().map_or(vec![index], |id| by_id[id].clone());
+            let responses = copies.iter().filter_map(|copy| history.commits[*copy].response);
+            let told =
+                responses.filter(|(_, outcome)| matches!(outcome, Outcome::Committed { .. }));
+            let label = move || format!("commit {index} ({:?})", request.spec.parts);
+            let node = self.node(label, request.invoked, told.map(|(at, _)| at).min());
+            self.parts.extend(commit.written.iter().map(|(group, it)| ((*group, it.index), node)));
+            self.read_set(node, request, &commit.checked);
         }
     }
 
-    /// Adds the reads of a transaction. If a key was absent, and absent again when the transaction
-    /// was prepared, the read may as well have happened then.
-    fn read_set(&mut self, node: Node, commit: &Commit, prepared: &BTreeMap<GroupId, LogIndex>) {
-        for (group, part) in &commit.spec.parts {
-            for read in &part.reads {
-                let at = commit.read_at.get(&(*group, read.key.clone())).copied();
-                let prepared = prepared.get(group).copied();
-                let still_absent = prepared.filter(|index| {
-                    read.mod_revision == Revision(0) && !self.is_there(*group, &read.key, *index)
-                });
-                if let Some(index) = still_absent.or(at) {
-                    self.accesses.read(*group, &read.key, index, node);
-                }
+    /// Adds the reads on which the conditions of a commit rest. If a key was absent, and absent
+    /// again when the condition was checked, the read may as well have happened then.
+    fn read_set(
+        &mut self,
+        node: Node,
+        request: &CommitRequest,
+        checked: &BTreeMap<GroupId, LogIndex>,
+    ) {
+        for (group, read_at) in &request.read_at {
+            for condition in &request.spec.parts[group].part.conditions {
+                let (key, checked) = (&condition.range.start, checked[group]);
+                let was_absent = condition.target == CompareTarget::Mod(Revision(0));
+                let before = checked.previous();
+                let is_still_absent = was_absent && !self.is_there(*group, key, before);
+                self.accesses.read(
+                    *group,
+                    key,
+                    if is_still_absent { before } else { *read_at },
+                    node,
+                );
             }
         }
     }
@@ -140,24 +127,6 @@ impl<'a> Order<'a> {
             executed[..upto].iter().rev().flat_map(|executed| executed.events.iter().rev());
         let last = events.into_iter().find(|event| event.key() == key);
         matches!(last, Some(Event::Put(_)))
-    }
-
-    /// Adds the transactions that were a single entry. The entry stands for the whole transaction.
-    fn alone(&mut self) {
-        for (client_transaction, commit) in self.evidence.transaction_history.commits() {
-            for operation in &commit.alone {
-                let operation = &self.evidence.history.operations()[*operation];
-                let ClientRequest::Command { origin: Some(origin), .. } = operation.client_request
-                else {
-                    continue;
-                };
-                let ended = if ended_well(operation) { client_transaction.ended } else { None };
-                let label =
-                    move || label_of("a transaction in one entry", client_transaction, commit);
-                let node = self.node(label, operation.invoked, ended);
-                self.entries.insert((operation.group, origin), node);
-            }
-        }
     }
 
     /// Adds every entry of the logs that was carried out.
@@ -196,18 +165,13 @@ impl<'a> Order<'a> {
         clients: &BTreeMap<(GroupId, Origin), &'a Operation>,
     ) -> Option<Node> {
         match &executed.command {
-            Command::Decide { transaction, .. } | Command::Resolve { transaction, .. } => {
-                return self.nodes.get(transaction).copied();
-            }
+            Command::Transaction(_) => return self.parts.get(&(group, executed.index)).copied(),
             Command::Put(_)
             | Command::Delete(_)
             | Command::Txn(_)
             | Command::LeaseRevoke { .. }
             | Command::LeaseExpire { .. } => {}
             _ => return None,
-        }
-        if let Some(node) = self.entries.get(&(group, executed.origin)) {
-            return Some(*node);
         }
         let label =
             move || format!("{:?} at {} of group {}", executed.command, executed.index, group.0);
@@ -237,7 +201,9 @@ impl<'a> Order<'a> {
                 {
                     vec![range.range.clone()]
                 }
-                (ClientRequest::Keys(keys), Response::Keys { keys: Ok(_), .. }) => {
+                (ClientRequest::Query(Query::Keys(keys)), response)
+                    if response.keys().is_some() =>
+                {
                     keys.iter().cloned().map(KeyRange::single).collect()
                 }
                 _ => continue,
@@ -253,49 +219,18 @@ impl<'a> Order<'a> {
 
     /// Adds every read of several groups, as one operation.
     fn snapshots(&mut self) {
-        for client_transaction in self.evidence.transaction_history.all() {
-            let TransactionRequest::Snapshot(snapshot) = &client_transaction.client_request else {
-                continue;
-            };
-            let Some(response) = &snapshot.response else { continue };
-            let label = move || {
-                format!(
-                    "a read of several groups by client {}: {response:?}",
-                    client_transaction.client
-                )
-            };
-            let node = self.node(label, client_transaction.invoked, client_transaction.ended);
-            for (group, keys) in response {
-                let answers = snapshot.operations.get(group).into_iter().flatten();
-                let answers = answers.map(|it| &self.evidence.history.operations()[*it]);
-                let last = answers.rev().find_map(|it| match &it.response {
-                    Response::Keys { index, keys: Ok(_), .. } => Some(*index),
-                    _ => None,
-                });
-                let index = last.unwrap_or_default();
-                keys.iter().for_each(|(key, _)| self.accesses.read(*group, key, index, node));
+        for read in &self.evidence.transaction_history.reads {
+            let Some((ended, seen)) = &read.response else { continue };
+            let label = move || format!("a read of {:?}: {seen:?}", read.keys);
+            let node = self.node(label, read.invoked, Some(*ended));
+            for (group, keys) in &read.keys {
+                keys.iter().for_each(|key| self.accesses.read(*group, key, seen[group].0, node));
             }
         }
-    }
-
-    /// Returns the committed transactions in the order of their timestamps.
-    fn by_timestamp(&self) -> Vec<Node> {
-        let timestamp = |id: &TransactionId| match self.evidence.transactions[id].decided {
-            Some((_, _, Fate::Committed(timestamp))) => timestamp,
-            _ => Timestamp::default(),
-        };
-        let mut nodes: Vec<(Timestamp, Node)> =
-            self.nodes.iter().map(|(id, node)| (timestamp(id), *node)).collect();
-        nodes.sort();
-        nodes.into_iter().map(|(_, node)| node).collect()
     }
 }
 
 /// Returns whether the client knows that the operation was carried out.
 fn ended_well(operation: &Operation) -> bool {
     matches!(operation.response, Response::Applied { .. })
-}
-
-fn label_of(name: &str, client_transaction: &ClientTransaction, commit: &Commit) -> String {
-    format!("{name} of client {} ({:?})", client_transaction.client, commit.spec.parts)
 }

@@ -5,6 +5,7 @@
 //! scenarios give equal traces, byte for byte.
 
 mod apply;
+mod backups;
 mod clients;
 mod counters;
 mod directed;
@@ -21,16 +22,18 @@ mod log;
 mod operator;
 mod power;
 mod quorums;
+mod step_faults;
 mod transactors;
 mod tree_clients;
 mod users;
 mod watchers;
+mod withdrawals;
 
 pub use counters::Counters;
-pub use directed::CoordinatorCrash;
-pub(crate) use drivers::Driver;
+pub(crate) use drivers::{TaskEffect, Tasks};
 pub(crate) use group_operator::wanted;
 pub(crate) use lock_clients::LOCK_CLIENTS_FROM;
+pub use step_faults::{FaultAtStep, OUTAGE, StepFault};
 
 use crate::cost::CopyCounter;
 use crate::grants::LockHistory;
@@ -44,23 +47,25 @@ use crate::reference_log::ReferenceLog;
 use crate::scenario::Scenario;
 use crate::schedule::{Event, Schedule};
 use crate::store::Store;
-use crate::time::{Clock, Micros};
+use crate::time::{Clock, Micros, SECOND};
 use crate::transaction_history::TransactionHistory;
 use crate::tree_client::TreeClient;
 use crate::violation::{Property, Violation};
 use crate::watcher::Watcher;
 use crate::workload::RequestGenerator;
+use backups::BackupInProgress;
 use bytes::Bytes;
 use groups::CreatedGroups;
 use intents::IntentWaits;
 use std::collections::{BTreeMap, BTreeSet};
+use step_faults::StepFaults;
 use synod_consensus::{CoverageMarks, GroupId, Instant, LogIndex, Membership, Origin, StoreId};
 use synod_group::{Input, RequestId, decode_message};
-use synod_mvcc::Timestamp;
 use synod_mvcc::reference_model::ReferenceModel;
 use synod_transaction::Tag;
 use transactors::Reading;
 use users::{Step, Users};
+use withdrawals::Rights;
 
 /// How long clients wait for a response, by the clock of their store.
 const REQUEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -109,7 +114,9 @@ pub struct Sim {
     pub(crate) transaction_history: TransactionHistory,
     readings: BTreeMap<usize, Reading>,
     next_driver: u64,
-    last_timestamp: Option<Timestamp>,
+    step_faults: StepFaults,
+    rights: Rights,
+    backup: BackupInProgress,
     /// How long clients wait for intents.
     pub(crate) intent_waits: IntentWaits,
     pub(crate) lock_clients: Vec<LockClient>,
@@ -126,8 +133,8 @@ pub struct Sim {
     pub(crate) lock_history: LockHistory,
     /// Whether lock clients claim further locks.
     pub(crate) lock_clients_active: bool,
-    /// When the next coordinator of a directed run dies.
-    pub coordinator_crash: Option<CoordinatorCrash>,
+    /// The fault that is planned for a coordinator, until it happens.
+    pub fault_at_step: Option<FaultAtStep>,
     /// Whether clients send further requests.
     pub clients_active: bool,
     /// Whether faults happen.
@@ -159,7 +166,7 @@ enum Waiting {
     Transactor {
         operation: usize,
     },
-    /// The state machine of a transaction.
+    /// A task of a transaction.
     Driver {
         driver: u64,
         tag: Tag,
@@ -183,6 +190,8 @@ enum Waiting {
     },
     /// The administrator of the users.
     Administrator(Step),
+    /// The administrator of the key spaces, for a group to require new rights.
+    RightsRequired,
     /// A client of the tree, on its connection with this number.
     TreeClient {
         client: usize,
@@ -205,10 +214,13 @@ type Checked = Result<(), Violation>;
 
 /// Creates the request generator of each group with keys.
 fn workloads(scenario: &Scenario, random: &Random) -> BTreeMap<GroupId, RequestGenerator> {
-    let name = |group| if group == GroupId::DEFAULT { "workload" } else { "other workload" };
+    let name = |group| match group {
+        GroupId::DEFAULT => "workload".to_owned(),
+        GroupId(other) => format!("workload of {other}"),
+    };
     let workload = |group| {
         let lingers = (scenario.lock_clients > 0).then(|| random.split("lingering"));
-        let own = RequestGenerator::new(random.split(name(group)), lingers);
+        let own = RequestGenerator::new(random.split(&name(group)), lingers);
         (group, own.with(scenario.workload.as_ref()))
     };
     scenario.key_groups().map(workload).collect()
@@ -255,7 +267,9 @@ impl Sim {
             transaction_history: TransactionHistory::default(),
             readings: BTreeMap::new(),
             next_driver: 0,
-            last_timestamp: None,
+            step_faults: StepFaults::default(),
+            rights: Rights::default(),
+            backup: BackupInProgress::default(),
             intent_waits: IntentWaits::default(),
             lock_clients: lock_clients(&scenario, &random),
             users: Users::new(scenario.users),
@@ -268,7 +282,7 @@ impl Sim {
             tree_modelled: LogIndex::default(),
             lock_history: LockHistory::default(),
             lock_clients_active: true,
-            coordinator_crash: None,
+            fault_at_step: None,
             random: random.split("events"),
             clients_active: true,
             faults_active: scenario.fault_every > 0,
@@ -295,6 +309,13 @@ impl Sim {
         for transactor in 0..self.scenario.transactors {
             let client = self.scenario.clients + transactor;
             self.schedule.add(Micros(1_500 * transactor as u64), Event::Transactor(client));
+        }
+        self.plan_step_faults();
+        if self.scenario.transaction_kinds.backups {
+            self.schedule.add(Micros(SECOND), Event::BackUp);
+        }
+        if self.scenario.transaction_kinds.rights {
+            self.schedule.add(Micros(SECOND), Event::ChangeRights);
         }
         for user in 0..self.scenario.users {
             self.schedule.add(Micros(1_100 * user as u64), Event::User(user));
@@ -395,7 +416,7 @@ impl Sim {
             Event::Maintain(place, incarnation) if self.runs(place, incarnation) => {
                 self.maintain(place)
             }
-            Event::CrashLeader(place, incarnation) if self.runs(place, incarnation) => {
+            Event::LosePower(place, incarnation) if self.runs(place, incarnation) => {
                 self.crash(place)
             }
             Event::Answered { place, incarnation, driver, answer }
@@ -406,16 +427,33 @@ impl Sim {
             Event::LogRead(place, incarnation, group, read) if self.runs(place, incarnation) => {
                 self.log_read(place, group, read)
             }
+            Event::Sweep(place, incarnation) if self.runs(place, incarnation) => self.sweep(place),
+            Event::Delayed(place, incarnation, effect) if self.runs(place, incarnation) => {
+                self.carry_delayed(place, effect)
+            }
             Event::Synced(..)
+            | Event::Sweep(..)
+            | Event::Delayed(..)
             | Event::LogRead(..)
             | Event::Apply(..)
             | Event::Maintain(..)
             | Event::FollowGroups(..)
-            | Event::CrashLeader(..)
+            | Event::LosePower(..)
             | Event::Answered { .. } => Ok(()),
             Event::Restart(place) => self.restart(place),
             Event::Client(client) => self.client_acts(client),
             Event::Transactor(client) => self.transactor_begins(client),
+            Event::ReuseId(commit) => self.reuse_id(commit),
+            Event::BackUp => self.back_up(),
+            Event::ChangeRights => self.change_rights(),
+            Event::PlanStepFault(fault) => {
+                self.fault_at_step = Some(fault);
+                Ok(())
+            }
+            Event::SkipDay => {
+                self.skip_day();
+                Ok(())
+            }
             Event::User(user) => self.user_acts(user),
             Event::Administrator => self.administrator_acts(),
             Event::TreeClient(client) => self.tree_client_acts(client),
@@ -551,6 +589,8 @@ impl Sim {
     /// Returns the first property that is violated as a result.
     pub fn heal(&mut self) -> Checked {
         self.faults_active = false;
+        self.fault_at_step = None;
+        self.step_faults.down_until.clear();
         self.network.heal();
         self.network.faults = LinkFaults::QUIET;
         for place in 0..self.stores.len() {

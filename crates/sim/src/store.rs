@@ -5,7 +5,7 @@
 
 use crate::member::{Member, Start};
 use crate::scenario::{InjectedFault, Scenario, SetupFault};
-use crate::sim::Driver;
+use crate::sim::Tasks;
 use crate::time::{Clock, Micros};
 use crate::tree_client::Line;
 use std::cell::RefCell;
@@ -108,8 +108,8 @@ pub struct Process {
     pub changing: BTreeMap<GroupId, Change>,
     /// The records of these groups, which wait for the log.
     pub group_records: Vec<(GroupId, Vec<Record>)>,
-    /// Running state machines of transactions, by id.
-    pub(crate) drivers: BTreeMap<u64, Driver>,
+    /// Its tasks of transactions.
+    pub(crate) tasks: Tasks,
     /// The connections of its clients of the tree.
     pub(crate) hub: RefCell<Hub<Line>>,
     /// Writes that wait for the log.
@@ -250,7 +250,7 @@ impl Store {
             left,
             changing: BTreeMap::new(),
             group_records: Vec::new(),
-            drivers: BTreeMap::new(),
+            tasks: Tasks::default(),
             hub: RefCell::default(),
             log_queue: Vec::new(),
             syncing: None,

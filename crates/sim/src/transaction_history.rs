@@ -1,154 +1,132 @@
-//! Operations of clients on several groups, with their responses: commits and reads. Each must be a
-//! single step in the order of all operations.
+//! What clients and operators asked of several groups at once, and what they were told.
 
 use crate::time::Micros;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{KeyValue, TransactionId};
-use synod_transaction::{Outcome, Spec};
+use synod_transaction::{Outcome, Snapshot, Spec};
 
-/// A commit or a read over several groups.
+/// A request to commit. One without parts asks for the outcome of an id.
 #[derive(Clone, Debug)]
-pub(crate) struct ClientTransaction {
-    /// Index of the client.
-    pub client: usize,
-    /// When the client sent the request.
-    pub invoked: Micros,
-    /// When the client received the response, if it did.
-    pub ended: Option<Micros>,
-    /// The request and the response.
-    pub client_request: TransactionRequest,
-}
-
-/// A request, and the response.
-#[derive(Clone, Debug)]
-pub(crate) enum TransactionRequest {
-    /// Commits a transaction.
-    Commit(Commit),
-    /// Reads a snapshot.
-    Snapshot(Snapshot),
-}
-
-/// A transaction to be committed.
-#[derive(Clone, Debug)]
-pub(crate) struct Commit {
-    /// What it read, and what it writes.
+pub(crate) struct CommitRequest {
+    /// Its conditions and writes.
     pub spec: Spec,
-    /// The log position at which each key was read.
-    pub read_at: BTreeMap<(GroupId, Bytes), LogIndex>,
-    /// The transaction ids under which its coordinator prepared it.
-    pub ids: Vec<TransactionId>,
-    /// The operations that proposed it as a single entry, if only one group participates.
-    pub alone: Vec<usize>,
-    /// The outcome that the client received, if it did.
-    pub response: Option<Outcome>,
+    /// The log position at which the client read the keys of its conditions.
+    pub read_at: BTreeMap<GroupId, LogIndex>,
+    /// When the client sent it.
+    pub invoked: Micros,
+    /// The requests of its coordinator to single groups.
+    pub operations: Vec<usize>,
+    /// When the client received which outcome.
+    pub response: Option<(Micros, Outcome)>,
 }
 
-/// A read of several groups.
+impl CommitRequest {
+    /// The outcome that the client received.
+    pub(crate) fn outcome(&self) -> Option<Outcome> {
+        self.response.map(|(_, outcome)| outcome)
+    }
+
+    /// The key of its id.
+    pub(crate) fn id(&self) -> Option<&Bytes> {
+        self.spec.id.as_ref().map(|id| &id.key)
+    }
+
+    /// Whether the response says that no copy of the request will commit from now on.
+    pub(crate) fn is_settled(&self) -> bool {
+        matches!(
+            self.outcome(),
+            Some(Outcome::Committed { .. } | Outcome::Failed { .. } | Outcome::IdTaken)
+        )
+    }
+}
+
+/// The keys that a client has read in each group, and the log position of that state.
+pub(crate) type Seen = BTreeMap<GroupId, (LogIndex, Snapshot)>;
+
+/// A read of several groups as of one moment.
 #[derive(Clone, Debug)]
-pub(crate) struct Snapshot {
-    /// For each group, the operations that read it, in the order they were requested.
-    pub operations: BTreeMap<GroupId, Vec<usize>>,
-    /// The values that the client received, if it did.
-    pub response: Option<BTreeMap<GroupId, KeysRead>>,
+pub(crate) struct ReadRequest {
+    /// The keys.
+    pub keys: BTreeMap<GroupId, Vec<Bytes>>,
+    /// When the client sent it.
+    pub invoked: Micros,
+    /// The requests of its task to single groups.
+    pub operations: Vec<usize>,
+    /// When the client received which keys.
+    pub response: Option<(Micros, Seen)>,
 }
 
-/// Keys and their values; `None` if absent.
-pub(crate) type KeysRead = Vec<(Bytes, Option<KeyValue>)>;
+/// The request for which a task works.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Requester {
+    /// The commit with this index.
+    Commit(usize),
+    /// The read with this index.
+    Read(usize),
+    /// None of a client.
+    Node,
+}
 
-/// All operations on several groups, in the order they were requested.
+/// A change of rights that has returned.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Withdrawal {
+    /// The group.
+    pub group: GroupId,
+    /// Older versions of its rights allow nothing any more.
+    pub version: u64,
+    /// When the change returned.
+    pub at: Micros,
+    /// The length of the group's log then.
+    pub index: LogIndex,
+}
+
+/// A backup that has succeeded.
+#[derive(Clone, Debug)]
+pub(crate) struct Backup {
+    /// When it ended.
+    pub at: Micros,
+    /// The log position of each group in it.
+    pub states: BTreeMap<GroupId, LogIndex>,
+}
+
+/// All operations on several groups, each kind in the order of its requests.
 #[derive(Default, Debug)]
 pub(crate) struct TransactionHistory {
-    transactions: Vec<ClientTransaction>,
+    pub commits: Vec<CommitRequest>,
+    pub reads: Vec<ReadRequest>,
+    pub withdrawals: Vec<Withdrawal>,
+    pub backups: Vec<Backup>,
+    /// The key spaces that were deleted, and when.
+    pub deleted: BTreeMap<GroupId, Micros>,
 }
 
 impl TransactionHistory {
-    /// Records a request, and returns its index.
-    pub(crate) fn invoke(
-        &mut self,
-        client: usize,
-        client_request: TransactionRequest,
-        now: Micros,
-    ) -> usize {
-        self.transactions.push(ClientTransaction {
-            client,
-            invoked: now,
-            ended: None,
-            client_request,
-        });
-        self.transactions.len() - 1
+    /// Records an operation by which a task works for a request.
+    pub(crate) fn note(&mut self, requester: Requester, operation: usize) {
+        match requester {
+            Requester::Commit(commit) => self.commits[commit].operations.push(operation),
+            Requester::Read(read) => self.reads[read].operations.push(operation),
+            Requester::Node => {}
+        }
     }
 
-    /// Returns all operations.
-    pub(crate) fn all(&self) -> &[ClientTransaction] {
-        &self.transactions
-    }
-
-    /// Returns the commits.
-    pub(crate) fn commits(&self) -> impl Iterator<Item = (&ClientTransaction, &Commit)> {
-        self.transactions.iter().filter_map(|client_transaction| {
-            match &client_transaction.client_request {
-                TransactionRequest::Commit(commit) => Some((client_transaction, commit)),
-                TransactionRequest::Snapshot(_) => None,
+    /// The indexes of the requests with each id.
+    pub(crate) fn by_id(&self) -> BTreeMap<&Bytes, Vec<usize>> {
+        let mut by_id: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (index, commit) in self.commits.iter().enumerate() {
+            if let Some(id) = commit.id() {
+                by_id.entry(id).or_default().push(index);
             }
-        })
+        }
+        by_id
     }
 
-    /// Records a transaction id that the coordinator of a commit uses.
-    pub(crate) fn named(&mut self, client_transaction: usize, id: TransactionId) {
-        if let TransactionRequest::Commit(commit) =
-            &mut self.transactions[client_transaction].client_request
-            && !commit.ids.contains(&id)
-        {
-            commit.ids.push(id);
-        }
-    }
-
-    /// Records that the coordinator of a commit proposes it as a single entry.
-    pub(crate) fn proposed_alone(&mut self, client_transaction: usize, operation: usize) {
-        if let TransactionRequest::Commit(commit) =
-            &mut self.transactions[client_transaction].client_request
-        {
-            commit.alone.push(operation);
-        }
-    }
-
-    /// Records an operation by which a read queries one of its groups.
-    pub(crate) fn read_group(
-        &mut self,
-        client_transaction: usize,
-        group: GroupId,
-        operation: usize,
-    ) {
-        if let TransactionRequest::Snapshot(snapshot) =
-            &mut self.transactions[client_transaction].client_request
-        {
-            snapshot.operations.entry(group).or_default().push(operation);
-        }
-    }
-
-    /// Records the outcome of a commit that the client receives.
-    pub(crate) fn committed(&mut self, client_transaction: usize, outcome: Outcome, now: Micros) {
-        let client_transaction = &mut self.transactions[client_transaction];
-        if let TransactionRequest::Commit(commit) = &mut client_transaction.client_request {
-            commit.response = Some(outcome);
-            // A client that does not know the outcome has not observed the end.
-            client_transaction.ended = (outcome != Outcome::Unknown).then_some(now);
-        }
-    }
-
-    /// Records the values that the client receives.
-    pub(crate) fn read(
-        &mut self,
-        client_transaction: usize,
-        response: BTreeMap<GroupId, KeysRead>,
-        now: Micros,
-    ) {
-        let client_transaction = &mut self.transactions[client_transaction];
-        if let TransactionRequest::Snapshot(snapshot) = &mut client_transaction.client_request {
-            snapshot.response = Some(response);
-            client_transaction.ended = Some(now);
-        }
+    /// The ids whose outcome no client knows.
+    pub(crate) fn unsettled_ids(&self) -> Vec<Bytes> {
+        let is_settled =
+            |requests: &[usize]| requests.iter().any(|it| self.commits[*it].is_settled());
+        let unsettled = self.by_id().into_iter().filter(|(_, requests)| !is_settled(requests));
+        unsettled.map(|(id, _)| id.clone()).collect()
     }
 }

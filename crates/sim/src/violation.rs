@@ -51,12 +51,13 @@ pub enum Property {
     Durability,
     /// A recording replays exactly.
     Replay,
-    /// A transaction over several groups takes effect in all of them or in none.
+    /// A transaction over several groups takes effect in all of them or in none, and is decided once. Its
+    /// client learns the right outcome, and its id has only one.
     Atomicity,
     /// One order of all operations on all groups explains every response and respects real time.
     StrictSerializability,
-    /// Timestamps are unique, and agree with real time and with the order of their transactions.
-    TimestampOrder,
+    /// A backup has a commit in all of its key spaces, or in none.
+    Backup,
     /// No two clients hold conflicting locks at the same time, and every holder has a claim.
     LockExclusion,
     /// Locks are granted in the order of their claims, and generations increase.
@@ -85,7 +86,7 @@ pub enum Property {
     /// A group goes to other hosts only after it has reached the ones before them, unless one of these is gone.
     OneMove,
     /// When all faults have ended, no intent outlives its transaction's lease by more than a few
-    /// seconds.
+    /// seconds, and no decision, vote or pause stays.
     IntentsEnd,
     /// Every committed chunk has a quorum's worth of copies, and all its copies when a member has handed it over.
     ChunkCopies,

@@ -22,7 +22,7 @@ Examples:
   synod sim --minutes 60                         new seeds for an hour
   synod sim --consensus raft --seed 98           repeat one run
   synod sim --canary                             test the checks: every run must report a violation
-  synod sim --transactions --seeds 0..1000       clients commit transactions over two groups
+  synod sim --transactions --seeds 0..1000       clients commit over several key spaces
   synod sim --locks --seeds 0..1000              clients use locks in every run
   synod sim --users --seeds 0..1000              users write while their rights change
   synod sim --zookeeper --seeds 0..1000          clients use ZooKeeper's protocol
@@ -46,7 +46,7 @@ pub(crate) struct SimFlags {
     /// Give clients wrong responses, which every run must report as a violation
     #[arg(long)]
     canary: bool,
-    /// Let clients also commit transactions over two groups
+    /// Let clients also commit transactions over several key spaces
     #[arg(long)]
     transactions: bool,
     /// Let clients use locks in every run, not just in one of eight

@@ -1,6 +1,6 @@
 //! Draws scenarios from seeds, and adapts them to the needs of tests.
 
-use super::{FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault};
+use super::{FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault, TransactionKinds};
 use crate::core::synod_core;
 use crate::network::LinkFaults;
 use crate::random::Random;
@@ -38,6 +38,8 @@ impl Scenario {
             workload: None,
             clients: random.between(3, 6) as usize,
             transactors: 0,
+            other_key_spaces: 3,
+            transaction_kinds: TransactionKinds::default(),
             lock_clients: 0,
             locks: 1,
             lock_clients_all_write: false,
@@ -249,8 +251,8 @@ impl Scenario {
         Self { created_groups, clients, fault_phase, sync_max, lock_clients: 0, ..base }
     }
 
-    /// Draws the scenario of a seed, with a second group of keys and clients that commit
-    /// transactions over both groups.
+    /// Draws the scenario of a seed, with two or three more key spaces and clients that commit
+    /// transactions over them.
     #[must_use]
     pub fn transactional(seed: u64, protocol: Protocol, stores: usize) -> Self {
         let mut random = Random::new(seed).split("transactors");
@@ -259,7 +261,7 @@ impl Scenario {
         let slow = base.sync_max >= SLOW_SYNC;
         let transactors = if slow { random.between(6, 9) } else { random.between(2, 4) } as usize;
         let fault_phase = if slow { 2 * base.fault_phase } else { base.fault_phase };
-        let lease = Duration::from_millis(*random.pick(&[300, 1_000, 5_000]));
+        let lease = Duration::from_millis(*random.pick(&[100, 300, 2_000]));
         // With a short timeout, clients give up on responses that still arrive later.
         let answer_timeout = Duration::from_millis(*random.pick(&[100, 400, 2_000]));
         let transactions =
@@ -268,6 +270,8 @@ impl Scenario {
         let lease_assumed = lease;
         let lock_clients = 0;
         Self {
+            other_key_spaces: random.between(2, 3),
+            transaction_kinds: draw_transaction_kinds(&mut random),
             transactors,
             lock_clients,
             transactions,
@@ -276,6 +280,16 @@ impl Scenario {
             sync_max,
             ..base
         }
+    }
+}
+
+fn draw_transaction_kinds(random: &mut Random) -> TransactionKinds {
+    TransactionKinds {
+        step_fault_odds: *random.pick(&[0, 40, 100, 300]),
+        outage: random.one_in(3),
+        deletions: *random.pick(&[0, 0, 0, 0, 1, 2]),
+        rights: random.one_in(2),
+        backups: random.one_in(2),
     }
 }
 

@@ -34,14 +34,14 @@ pub enum SetupFault {
     RepeatRequests,
     /// Recordings lose their last byte before they are replayed.
     CutRecordings,
-    /// Reads of several groups query one group after the other, but claim to be a snapshot.
-    ReadOneByOne,
+    /// A change of rights does not wait for the transactions that are prepared.
+    ForgetToDrain,
+    /// Backups read the key spaces without pausing them.
+    BackUpWithoutPause,
     /// Lock clients write the guarded key without comparing their sequencer.
     Unguarded,
     /// After the fault phase, clients that wait for a lock are not notified of anything.
     ForgetWaiters,
-    /// Some requests for a timestamp receive one that was already drawn.
-    TellTimestampsAgain,
     /// Reads return a wrong revision. Every run must detect this; if one does not, the checks are
     /// broken.
     Canary,
@@ -73,6 +73,21 @@ pub struct FaultKinds {
     /// A durable log is damaged: a bit flips, a file or the write of a sector is lost, or a write
     /// goes to the wrong place. The undamaged stores always include a quorum.
     pub rot: bool,
+}
+
+/// What happens to transactions over several groups, beside the faults of stores and links.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct TransactionKinds {
+    /// One step of a commit or a read in this many gets a fault; 0 for none.
+    pub step_fault_odds: u64,
+    /// A key space is down for a day.
+    pub outage: bool,
+    /// Up to so many key spaces are deleted.
+    pub deletions: usize,
+    /// An administrator changes the rights of key spaces.
+    pub rights: bool,
+    /// An operator takes backups.
+    pub backups: bool,
 }
 
 /// What an operator does during the fault phase.

@@ -78,9 +78,7 @@ impl Sim {
             let member = self.member(place, group).expect("it has just applied");
             let reader = member.keyspace.reader();
             let kept = member.keeper.applied(clock_now, &applied, own, || reader);
-            let locks = member.keeper.take_blocking_intents();
             kept.map_err(|fatal| self.broken(fatal.to_string()))?;
-            self.resolve_met(place, group, &locks)?;
             if let Some(workload) = self.workloads.get_mut(&group) {
                 workload.seen = workload.seen.max(applied.revision);
             }

@@ -1,15 +1,15 @@
 //! The clients: how they send requests, and receive the responses.
 
-use super::drivers::read_keys;
+use super::drivers::task_response;
 use super::{Checked, REQUEST_TIMEOUT, Sim, Waiting};
 use crate::history::{ClientRequest, Response};
 use crate::network::StoreIndex;
-use crate::scenario::{Scenario, SetupFault};
+use crate::scenario::SetupFault;
 use crate::schedule::Event;
 use bytes::Bytes;
 use synod_consensus::GroupId;
 use synod_group::{Consensus, Input, Outcome, Proposal, RequestId};
-use synod_mvcc::{Fatal, LeaseQuestion, LeaseTime, ReadError, Reader, Timestamp};
+use synod_mvcc::{Fatal, LeaseQuestion, LeaseTime, ReadError, Reader};
 
 impl Sim {
     pub(super) fn number(&mut self) -> RequestId {
@@ -54,8 +54,11 @@ impl Sim {
     }
 
     fn any_key_group(&mut self) -> GroupId {
-        let other = self.scenario.has_transactions() && self.choices.one_in(2);
-        if other { Scenario::SECOND_GROUP } else { GroupId::DEFAULT }
+        if !self.scenario.has_transactions() {
+            return GroupId::DEFAULT;
+        }
+        let groups = self.key_spaces();
+        *self.choices.pick(&groups)
     }
 
     /// Sends a client's request to a group on a running store.
@@ -88,18 +91,16 @@ impl Sim {
         self.waiting.insert((place, request), Waiting::Client { operation });
         let input = match client_request {
             ClientRequest::Command { command, .. } => {
-                let payload = command.encode();
+                let payload = command.encode_checked(self.rights.newest(group));
                 let proposal = Proposal { request, payload, deadline };
                 return self.submit_proposal(place, group, proposal, operation);
             }
             ClientRequest::Read(_) if self.reads_by_lease(place, group) => {
                 Input::ReadByLease { request, deadline }
             }
-            ClientRequest::Read(_)
-            | ClientRequest::Keys(_)
-            | ClientRequest::Record(_)
-            | ClientRequest::Timestamp
-            | ClientRequest::Look { .. } => Input::Read { request, deadline },
+            ClientRequest::Read(_) | ClientRequest::Query(_) | ClientRequest::Look { .. } => {
+                Input::Read { request, deadline }
+            }
             ClientRequest::Renew(lease) => {
                 Input::Ask { request, question: LeaseQuestion::Renew(lease).encode(), deadline }
             }
@@ -209,15 +210,8 @@ impl Sim {
             self.waiting.remove(&(place, request));
             return self.sessions_renewed(place, asked, answer);
         }
-        let response = match self.waiting.get(&(place, request)) {
-            Some(Waiting::Driver { .. }) => {
-                Timestamp::decode(answer).map(|drawn| Response::Timestamp(self.timestamp(drawn)))
-            }
-            _ => LeaseTime::decode(answer)
-                .map(|time| Response::Renewed(time.map(|time| time.granted_seconds))),
-        };
-        let response = response.map_err(|error| self.broken(error.to_string()))?;
-        self.end(place, request, response)
+        let time = LeaseTime::decode(answer).map_err(|error| self.broken(error.to_string()))?;
+        self.end(place, request, Response::Renewed(time.map(|time| time.granted_seconds)))
     }
 
     pub(crate) fn end(
@@ -243,7 +237,7 @@ impl Sim {
             Some(Waiting::Driver { driver, tag, operation }) => {
                 self.extend_trace(format!("{response:?}").as_bytes());
                 self.history.end(operation, response.clone(), self.now);
-                self.answer_driver(place, driver, tag, response);
+                self.answer_driver(place, driver, tag, task_response(response));
             }
             Some(Waiting::LockClient { operation, lock_client, turn }) => {
                 self.extend_trace(format!("{response:?}").as_bytes());
@@ -268,6 +262,7 @@ impl Sim {
             Some(Waiting::Administrator(step)) => {
                 return self.on_administrator_response(place, step, &response);
             }
+            Some(Waiting::RightsRequired) => self.on_rights_required(&response),
             Some(Waiting::GroupLeader { group }) => {
                 if response == Response::Ended(Outcome::ReadReady) {
                     return self.step_group(place, group);
@@ -295,6 +290,7 @@ impl Waiting {
             | Self::Operator { .. }
             | Self::User { .. }
             | Self::Administrator(_)
+            | Self::RightsRequired
             | Self::TreeClient { .. }
             | Self::Renewals { .. }
             | Self::GroupLeader { .. }
@@ -307,10 +303,7 @@ impl Waiting {
 fn read_state(reader: &Reader, client_request: &ClientRequest) -> Result<Response, Fatal> {
     let (index, revision) = (reader.applied(), reader.revision());
     Ok(match client_request {
-        ClientRequest::Keys(keys) => {
-            Response::Keys { index, revision, keys: read_keys(reader, keys)? }
-        }
-        ClientRequest::Record(id) => Response::Record { index, record: reader.transaction(*id)? },
+        ClientRequest::Query(query) => Response::Queried { index, response: query.answer(reader)? },
         ClientRequest::Read(range) => {
             let reply = match reader.range(range) {
                 Ok(reply) => Ok(reply),
@@ -319,10 +312,7 @@ fn read_state(reader: &Reader, client_request: &ClientRequest) -> Result<Respons
             };
             Response::Read { index, revision, reply }
         }
-        ClientRequest::Command { .. }
-        | ClientRequest::Renew(_)
-        | ClientRequest::Timestamp
-        | ClientRequest::Look { .. } => {
+        ClientRequest::Command { .. } | ClientRequest::Renew(_) | ClientRequest::Look { .. } => {
             unreachable!("the group confirms only reads")
         }
     })

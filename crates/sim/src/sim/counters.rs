@@ -27,6 +27,18 @@ pub struct Counters {
     pub cuts: u64,
     /// Committed transactions over several groups.
     pub transactions: u64,
+    /// Those of them that had three phases.
+    pub three_phase_commits: u64,
+    /// Clients that learned from an id that its commit had taken effect.
+    pub repeated_commits: u64,
+    /// Reads of several groups that succeeded.
+    pub snapshot_reads: u64,
+    /// Faults between two steps of a commit or a read.
+    pub step_faults: u64,
+    /// Key spaces that were down for a day.
+    pub outages: u64,
+    /// Backups of two or more key spaces.
+    pub backups: u64,
     /// Writes that replaced entries without truncating the log.
     pub overwrites: u64,
     /// Changes of membership that were confirmed to the operator.

@@ -3,32 +3,25 @@
 use super::{Checked, Sim};
 use crate::history::{ClientRequest, Response};
 use crate::network::StoreIndex;
-use crate::plan::Plan;
+use crate::plan::{CommitKind, Plan};
 use crate::time::MILLISECOND;
-use crate::transaction_history::TransactionRequest;
+use crate::transaction_history::Seen;
 use crate::violation::{Property, Violation};
 use bytes::Bytes;
 use synod_consensus::{GroupId, Role};
 use synod_group::Consensus;
-use synod_mvcc::{Command, IntentWrite, LeaseId, Put};
+use synod_mvcc::{Command, IntentWrite, Put};
 use synod_transaction::Outcome;
-
-/// Ends the coordinator of a directed run before one of its effects is carried out.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CoordinatorCrash {
-    /// Number of effects that are carried out before.
-    pub after_effects: u64,
-    /// Whether its store loses power with it.
-    pub with_store: bool,
-}
 
 /// How long a directed run waits for its requests, in microseconds.
 const DIRECTED_TIMEOUT: u64 = 60_000 * MILLISECOND;
+/// Number of election timeouts after which the store with the highest priority leads.
+const ELECTIONS: u64 = 8;
 
 impl Sim {
     /// Writes `key` in each of the groups in one transaction, through a store, without reading it.
     /// Waits until nothing more is done about the transaction, and returns the outcome that its
-    /// client received, if it did.
+    /// client received, if it did, and after how many microseconds.
     ///
     /// # Errors
     /// Returns the first violated property.
@@ -36,26 +29,20 @@ impl Sim {
         &mut self,
         place: StoreIndex,
         groups: &[GroupId],
+        kind: CommitKind,
         key: &str,
-        value: &str,
-    ) -> Result<Option<Outcome>, Violation> {
-        let put = |value: &str| IntentWrite::Put {
-            value: Bytes::from(value.to_owned()),
-            lease: LeaseId::NONE,
-        };
-        let write = |group: &GroupId| (*group, vec![(Bytes::from(key.to_owned()), put(value))]);
-        let plan = Plan { writes: groups.iter().map(write).collect(), ..Plan::default() };
-        let client_transaction = self.transaction_history.all().len();
-        self.transact(usize::MAX - 1, place, plan)?;
+    ) -> Result<Option<(Outcome, u64)>, Violation> {
+        let (began, index) = (self.now, self.transaction_history.commits.len());
+        let put = (Bytes::from(key.to_owned()), IntentWrite::put(format!("t{index}")));
+        let writes = groups.iter().map(|group| (*group, vec![put.clone()])).collect();
+        self.commit(None, place, Plan { writes, kind, ..Plan::default() }, &Seen::new())?;
         let limit = self.now.plus(DIRECTED_TIMEOUT);
         while self.is_transacting() && self.now < limit {
             let until = self.now.plus(MILLISECOND);
             self.run_until(until)?;
         }
-        match &self.transaction_history.all()[client_transaction].client_request {
-            TransactionRequest::Commit(commit) => Ok(commit.response),
-            TransactionRequest::Snapshot(_) => Ok(None),
-        }
+        let response = self.transaction_history.commits[index].response;
+        Ok(response.map(|(at, outcome)| (outcome, at.0 - began.0)))
     }
 
     /// Puts a key in each of the groups at once, through a store, and repeats what an intent
@@ -124,14 +111,13 @@ impl Sim {
         Some(done.ended?.0 - began)
     }
 
-    /// Runs for 30 s without clients. Returns the store that leads every group, if there is one.
+    /// Runs for some elections without clients. Returns the store that leads every group, if there is one.
     ///
     /// # Errors
     /// Returns the first violated property.
     pub fn leader_of_all(&mut self) -> Result<Option<StoreIndex>, Violation> {
         self.clients_active = false;
-        let until = self.now.plus(30_000 * MILLISECOND);
-        self.run_until(until)?;
+        self.wait(ELECTIONS * self.scenario.election_timeout.as_micros() as u64)?;
         let leads = |place: &StoreIndex| {
             let process = self.stores[*place].process.as_ref();
             process.is_some_and(|process| {

@@ -1,348 +1,365 @@
-//! State machines that commit transactions, resolve intents, and read several groups. They run in
-//! the process of a store, and end with it.
+//! Drives the tasks of `synod-transaction`. They run in the process of a store, and end with it.
 
 use super::{Checked, Sim, Waiting};
 use crate::history::{ClientRequest, Response};
 use crate::network::StoreIndex;
-use crate::scenario::SetupFault;
+use crate::plan::Plan;
 use crate::schedule::Event;
-use crate::transaction_history::KeysRead;
-use crate::violation::Violation;
-use bytes::Bytes;
-use synod_consensus::GroupId;
+use crate::transaction_history::Requester;
+use std::collections::BTreeMap;
+use synod_consensus::{GroupId, Instant};
 use synod_group::{Input, Proposal};
-use synod_mvcc::{
-    Command, KeyRange, Range, ReadError, Reader, Refusal, Timestamp, TimestampQuestion,
-    TransactionId,
-};
 use synod_transaction::{
-    Answer, Coordinator, Effect, IntentResolver, Machine, Outcome, SnapshotRead, Tag,
+    Answer, Config, Effect, IntentResolution, Lost, Machine, Outcome, Pause, Rejection, Request,
+    Response as TaskResponse, SWEEP_INTERVAL, Snapshots, Sweeper, Tag, Task,
 };
 
-/// A running state machine, and its client.
-pub(crate) enum Driver {
-    /// Commits a transaction.
-    Commit {
-        /// The state machine.
-        machine: Box<Coordinator>,
-        /// The client's operation.
-        client_transaction: usize,
-        /// Whether the client received the outcome. The remaining work continues without the
-        /// client.
-        responded: bool,
-    },
-    /// Resolves an intent.
-    ResolveIntent {
-        /// The state machine.
-        machine: Box<IntentResolver>,
-        /// What happens afterwards.
-        then: AfterResolution,
-    },
-    /// Reads a snapshot of several groups.
-    Read {
-        /// The state machine.
-        machine: Box<SnapshotRead>,
-        /// The client's operation.
-        client_transaction: usize,
-        /// The transaction of which the read is a part.
-        plan: crate::plan::Plan,
-    },
+/// Client index of the requests that tasks send.
+const DRIVER: usize = usize::MAX;
+
+/// A task, and what it is for.
+pub(super) enum Work {
+    /// Commits the request with this index, or asks for the outcome of its id.
+    Commit(Task<Outcome>, usize),
+    /// Carries out the read with this index, as the first step of a plan.
+    Read(Task<Snapshots>, usize, Plan),
+    /// Resolves an intent, which this operation of a client may have met.
+    Resolve(Task<IntentResolution>, Option<usize>),
+    /// Removes what transactions have left.
+    Sweep(Task<()>),
+    /// Ends a change of rights.
+    Drain(Task<IntentResolution>),
+    /// Begins a backup.
+    Pause(Task<Pause>),
+    /// Ends a backup.
+    Resume(Task<Vec<GroupId>>),
 }
 
-/// What happens after an intent was resolved.
-#[derive(Clone, Debug)]
-pub(crate) enum AfterResolution {
-    /// Repeats an operation that met the intent.
-    RepeatRequest {
-        /// The operation.
-        operation: usize,
-    },
-    /// A client starts its next transaction.
-    NextTransaction {
-        /// The client.
-        client: usize,
-    },
-    /// Nothing.
-    Nothing,
+/// The outcome of a [`Work`] of the same name; `None` if it died without one.
+enum Ended {
+    Commit(Option<Outcome>, usize),
+    Read(Option<Snapshots>, usize, Plan),
+    Resolve(Option<IntentResolution>, Option<usize>),
+    Sweep,
+    Drain(Option<IntentResolution>),
+    Pause(Option<Pause>),
+    Resume(Option<Vec<GroupId>>),
+}
+
+impl Work {
+    fn machine(&mut self) -> &mut dyn Machine {
+        match self {
+            Self::Commit(task, _) => task,
+            Self::Read(task, ..) => task,
+            Self::Resolve(task, _) | Self::Drain(task) => task,
+            Self::Sweep(task) => task,
+            Self::Pause(task) => task,
+            Self::Resume(task) => task,
+        }
+    }
+
+    /// Commits and reads have their outcome before they have cleaned up.
+    fn has_outcome(&mut self) -> bool {
+        match self {
+            Self::Commit(task, _) => task.outcome().is_some(),
+            Self::Read(task, ..) => task.outcome().is_some(),
+            _ => self.machine().is_done(),
+        }
+    }
+
+    fn ended(&self) -> Ended {
+        match self {
+            Self::Commit(task, commit) => Ended::Commit(task.outcome().copied(), *commit),
+            Self::Read(task, read, plan) => {
+                Ended::Read(task.outcome().cloned(), *read, plan.clone())
+            }
+            Self::Resolve(task, operation) => Ended::Resolve(task.outcome().copied(), *operation),
+            Self::Sweep(_) => Ended::Sweep,
+            Self::Drain(task) => Ended::Drain(task.outcome().copied()),
+            Self::Pause(task) => Ended::Pause(task.outcome().cloned()),
+            Self::Resume(task) => Ended::Resume(task.outcome().cloned()),
+        }
+    }
+
+    fn requester(&self) -> Requester {
+        match self {
+            Self::Commit(_, commit) => Requester::Commit(*commit),
+            Self::Read(_, read, _) => Requester::Read(*read),
+            _ => Requester::Node,
+        }
+    }
+}
+
+/// A running task.
+pub(super) struct Driver {
+    work: Work,
+    /// The transactor that waits for the outcome.
+    pub(super) client: Option<usize>,
+    has_reported: bool,
+    /// When the task must be ticked, by the clock of tasks.
+    due: Instant,
+    /// The task does nothing before this time, by the clock of its store.
+    pub(super) paused_until: Instant,
 }
 
 impl Driver {
-    pub(crate) fn machine(&mut self) -> &mut dyn Machine {
-        match self {
-            Self::Commit { machine, .. } => &mut **machine,
-            Self::ResolveIntent { machine, .. } => &mut **machine,
-            Self::Read { machine, .. } => &mut **machine,
-        }
-    }
-
-    /// Returns when the state machine must be ticked.
-    pub(crate) fn next_timeout(&self) -> synod_consensus::Instant {
-        match self {
-            Self::Commit { machine, .. } => machine.next_timeout(),
-            Self::ResolveIntent { machine, .. } => machine.next_timeout(),
-            Self::Read { machine, .. } => machine.next_timeout(),
-        }
-    }
-
-    fn client_transaction(&self) -> Option<usize> {
-        match self {
-            Self::Commit { client_transaction, .. } | Self::Read { client_transaction, .. } => {
-                Some(*client_transaction)
-            }
-            Self::ResolveIntent { .. } => None,
-        }
+    /// When the task must be ticked, by the clock of its store.
+    fn next_timeout(&self, skipped: u64) -> Instant {
+        Instant(self.due.0.saturating_sub(skipped)).max(self.paused_until)
     }
 }
 
+/// What a process does about transactions.
+#[derive(Default)]
+pub(crate) struct Tasks {
+    pub(super) drivers: BTreeMap<u64, Driver>,
+    /// One for each group that the store leads.
+    sweepers: BTreeMap<GroupId, Sweeper>,
+    /// Number of effects that are held back.
+    pub(super) delayed: usize,
+}
+
+impl Tasks {
+    /// When to tick next, by the clock of the store. That of tasks is ahead by `skipped`.
+    pub(super) fn next_timeout(&self, skipped: u64) -> Option<Instant> {
+        self.drivers.values().map(|driver| driver.next_timeout(skipped)).min()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.drivers.is_empty() && self.delayed == 0
+    }
+}
+
+/// An effect, and the task that waits for its answer.
+#[derive(Clone, Debug)]
+pub struct TaskEffect {
+    pub(super) driver: u64,
+    pub(super) requester: Requester,
+    pub(super) effect: Effect,
+}
+
 impl Sim {
-    /// Starts a state machine on a running store.
-    pub(crate) fn begin_driver(&mut self, place: StoreIndex, driver: Driver) -> Checked {
+    /// Returns the time that the tasks of a store see.
+    fn task_time(&self, place: StoreIndex) -> Instant {
+        Instant(self.stores[place].now(self.now).0 + self.step_faults.skipped)
+    }
+
+    pub(super) fn tasks(&mut self, place: StoreIndex) -> Option<&mut Tasks> {
+        self.stores[place].process.as_mut().map(|process| &mut process.tasks)
+    }
+
+    pub(super) fn driver(&mut self, place: StoreIndex, id: u64) -> Option<&mut Driver> {
+        self.tasks(place)?.drivers.get_mut(&id)
+    }
+
+    /// Returns a store for a task; `None` if the one that was drawn is down.
+    pub(super) fn place_for_task(&mut self) -> Option<StoreIndex> {
+        let place = self.choices.below(self.stores.len() as u64) as StoreIndex;
+        self.is_up(place).then_some(place)
+    }
+
+    /// Starts a task on a running store. `start` gets the settings, a seed and the time.
+    pub(super) fn begin_task(
+        &mut self,
+        place: StoreIndex,
+        client: Option<usize>,
+        start: impl FnOnce(Config, u64, Instant) -> Work,
+    ) -> Checked {
+        let (seed, now) = (self.choices.next(), self.task_time(place));
+        let work = start(self.scenario.transaction_config(), seed, now);
+        self.add_driver(place, client, work)
+    }
+
+    fn add_driver(&mut self, place: StoreIndex, client: Option<usize>, work: Work) -> Checked {
         self.next_driver += 1;
-        let id = self.next_driver;
-        let Some(process) = &mut self.stores[place].process else { return Ok(()) };
-        process.drivers.insert(id, driver);
+        let (id, due, paused_until) = (self.next_driver, Instant::NEVER, Instant(0));
+        let Some(tasks) = self.tasks(place) else { return Ok(()) };
+        tasks.drivers.insert(id, Driver { work, client, has_reported: false, due, paused_until });
         self.drive(place, id)
     }
 
-    fn driver(&mut self, place: StoreIndex, id: u64) -> Option<&mut Driver> {
-        self.stores[place].process.as_mut()?.drivers.get_mut(&id)
+    pub(super) fn sweep_later(&mut self, place: StoreIndex) {
+        let store = &self.stores[place];
+        let at = store.clock.when(store.now(self.now).after(SWEEP_INTERVAL));
+        self.schedule.add(at, Event::Sweep(place, store.incarnation));
     }
 
-    /// Passes an answer to a state machine.
+    /// Lets a store look for what transactions have left in the groups that it leads.
+    pub(super) fn sweep(&mut self, place: StoreIndex) -> Checked {
+        self.sweep_later(place);
+        self.scenario.key_groups().try_for_each(|group| self.sweep_group(place, group))
+    }
+
+    fn sweep_group(&mut self, place: StoreIndex, group: GroupId) -> Checked {
+        let sweeps = self.leads(place, group) && !self.knows_deleted(place, group);
+        let (config, now) = (self.scenario.transaction_config(), self.task_time(place));
+        let Some(process) = &mut self.stores[place].process else { return Ok(()) };
+        if !sweeps {
+            process.tasks.sweepers.remove(&group);
+            return Ok(());
+        }
+        let reader = process.member(group).keyspace.reader();
+        let sweeper = process.tasks.sweepers.entry(group).or_default();
+        match sweeper.look(config, || self.choices.next(), now, (group, &reader)) {
+            Ok(Some(task)) => self.add_driver(place, None, Work::Sweep(task)),
+            Ok(None) => Ok(()),
+            Err(fatal) => Err(self.broken(fatal.to_string())),
+        }
+    }
+
+    /// Passes an answer to a task, once that is not paused.
     pub(super) fn answered(&mut self, place: StoreIndex, id: u64, answer: Answer) -> Checked {
-        let now = self.stores[place].now(self.now);
+        let (now, clock) = (self.task_time(place), self.stores[place].clock);
         let Some(driver) = self.driver(place, id) else { return Ok(()) };
-        driver.machine().handle(now, answer);
+        let resumes = clock.when(driver.paused_until);
+        if resumes > self.now {
+            let incarnation = self.stores[place].incarnation;
+            self.schedule.add(resumes, Event::Answered { place, incarnation, driver: id, answer });
+            return Ok(());
+        }
+        self.driver(place, id).expect("it was just there").work.machine().handle(now, answer);
         self.drive(place, id)
     }
 
-    /// Ticks all state machines of a store that are due.
+    /// Ticks all tasks of a store that are due.
     pub(super) fn tick_drivers(&mut self, place: StoreIndex) -> Checked {
-        let now = self.stores[place].now(self.now);
-        let Some(process) = &mut self.stores[place].process else { return Ok(()) };
+        let (now, skipped) = (self.stores[place].now(self.now), self.step_faults.skipped);
+        let time = self.task_time(place);
+        let Some(tasks) = self.tasks(place) else { return Ok(()) };
         let mut due = Vec::new();
-        for (id, driver) in &mut process.drivers {
-            if driver.next_timeout() <= now {
-                driver.machine().tick(now);
+        for (id, driver) in &mut tasks.drivers {
+            if driver.next_timeout(skipped) <= now {
+                driver.work.machine().tick(time);
                 due.push(*id);
             }
         }
         due.into_iter().try_for_each(|id| self.drive(place, id))
     }
 
-    /// Carries out the effects of a state machine, and removes it if it has ended.
+    /// Reports the outcome of a task, carries out its effects, and removes it if it is done.
     fn drive(&mut self, place: StoreIndex, id: u64) -> Checked {
         let Some(driver) = self.driver(place, id) else { return Ok(()) };
-        let (effects, client_transaction) =
-            (driver.machine().take_effects(), driver.client_transaction());
-        self.report_outcome(place, id)?;
-        for effect in effects {
-            if self.crashes_coordinator(place, id)? {
-                return Ok(());
-            }
-            self.carry_effect(place, id, client_transaction, effect)?;
+        let (requester, machine) = (driver.work.requester(), driver.work.machine());
+        let (effects, is_done) = (machine.take_effects(), machine.is_done());
+        driver.due = machine.next_timeout();
+        if !driver.has_reported && driver.work.has_outcome() {
+            driver.has_reported = true;
+            let (ended, client) = (driver.work.ended(), driver.client.take());
+            self.task_ended(place, client, ended)?;
         }
-        if let Some(driver) = self.driver(place, id)
-            && driver.machine().is_done()
-        {
-            let process = self.stores[place].process.as_mut().expect("it has a driver");
-            let driver = process.drivers.remove(&id).expect("it was just there");
-            self.driver_ended(place, driver)?;
+        for effect in effects {
+            self.take_step(place, TaskEffect { driver: id, requester, effect })?;
+        }
+        if is_done {
+            self.stop_driver(place, id)?;
         }
         self.set_timer(place);
         Ok(())
     }
 
-    /// Reports the outcome to the client of a transaction as soon as it is known. The remaining
-    /// work continues.
-    fn report_outcome(&mut self, place: StoreIndex, id: u64) -> Checked {
-        let Some(Driver::Commit { machine, client_transaction, responded }) =
-            self.driver(place, id)
-        else {
+    /// Removes a task, done or not.
+    pub(super) fn stop_driver(&mut self, place: StoreIndex, id: u64) -> Checked {
+        let driver = self.tasks(place).and_then(|tasks| tasks.drivers.remove(&id));
+        driver.map_or(Ok(()), |driver| self.driver_stopped(place, &driver))
+    }
+
+    /// Tells those who waited for the tasks of a store that it went down.
+    pub(super) fn tasks_died(&mut self, place: StoreIndex, tasks: &Tasks) -> Checked {
+        self.readers_disconnected(place);
+        tasks.drivers.values().try_for_each(|driver| self.driver_stopped(place, driver))
+    }
+
+    fn driver_stopped(&mut self, place: StoreIndex, driver: &Driver) -> Checked {
+        if driver.has_reported {
             return Ok(());
-        };
-        let (Some(outcome), false) = (machine.outcome().copied(), *responded) else {
-            return Ok(());
-        };
-        *responded = true;
-        let client_transaction = *client_transaction;
-        self.commit_ended(client_transaction, outcome);
+        }
+        self.task_ended(place, driver.client, driver.work.ended())
+    }
+
+    fn task_ended(&mut self, place: StoreIndex, client: Option<usize>, ended: Ended) -> Checked {
+        match ended {
+            Ended::Read(Some(Ok(snapshots)), read, plan) => {
+                return self.snapshot_ended(client, place, read, snapshots, plan);
+            }
+            Ended::Resolve(Some(_), Some(operation)) => {
+                return self.repeat_request(place, operation);
+            }
+            Ended::Resolve(None, Some(operation)) => self.client_later(operation),
+            Ended::Commit(outcome, commit) => self.commit_ended(commit, outcome),
+            Ended::Drain(resolution) => self.drained(resolution),
+            Ended::Pause(pause) => self.paused(pause),
+            Ended::Resume(lasted) => self.resumed(lasted.unwrap_or_default()),
+            Ended::Read(..) | Ended::Resolve(_, None) | Ended::Sweep => {}
+        }
+        self.transactor_later(client);
         Ok(())
     }
 
-    fn commit_ended(&mut self, client_transaction: usize, outcome: Outcome) {
-        self.extend_trace(format!("{outcome:?}").as_bytes());
-        self.transaction_history.committed(client_transaction, outcome, self.now);
-        let client = self.transaction_history.all()[client_transaction].client;
-        self.transactor_later(client);
-    }
-
-    fn driver_ended(&mut self, place: StoreIndex, driver: Driver) -> Checked {
-        match driver {
-            Driver::Commit { .. } => Ok(()),
-            Driver::ResolveIntent { then, .. } => self.intent_resolved(place, then),
-            Driver::Read { machine, client_transaction, plan } => {
-                self.snapshot_ended(place, client_transaction, &machine, plan)
-            }
+    /// Carries out an effect on a running store.
+    pub(super) fn carry_effect(&mut self, place: StoreIndex, effect: TaskEffect) -> Checked {
+        let TaskEffect { driver, requester, effect: Effect { tag, group, request } } = effect;
+        if let Some(response) = self.local_response(place, group, &request)? {
+            self.answer_driver(place, driver, tag, response);
+            return Ok(());
         }
-    }
-
-    /// Ends the state machine before its next effect, if a directed run requests that. Returns
-    /// whether it did.
-    fn crashes_coordinator(&mut self, place: StoreIndex, id: u64) -> Result<bool, Violation> {
-        let Some(coordinator_crash) = &mut self.coordinator_crash else { return Ok(false) };
-        if coordinator_crash.after_effects > 0 {
-            coordinator_crash.after_effects -= 1;
-            return Ok(false);
-        }
-        let with_store = coordinator_crash.with_store;
-        self.coordinator_crash = None;
-        if with_store {
-            self.crash(place)?;
-        } else if let Some(process) = &mut self.stores[place].process {
-            process.drivers.remove(&id);
-        }
-        Ok(true)
-    }
-
-    fn carry_effect(
-        &mut self,
-        place: StoreIndex,
-        driver: u64,
-        client_transaction: Option<usize>,
-        effect: Effect,
-    ) -> Checked {
-        let tag = effect.tag();
-        let (group, client_request) = match effect {
-            Effect::Propose { group, command, .. } => {
-                (group, ClientRequest::Command { command, origin: None })
+        let (client_request, payload) = match request {
+            Request::Propose(command, check) => {
+                let payload = command.encode_checked(check);
+                (ClientRequest::Command { command, origin: None }, Some(payload))
             }
-            Effect::DrawTimestamp { .. } => (GroupId::META, ClientRequest::Timestamp),
-            Effect::ReadRecord { group, transaction, .. } => {
-                (group, ClientRequest::Record(transaction))
-            }
-            Effect::Read { group, keys, .. } => (group, ClientRequest::Keys(keys)),
+            Request::Query(query) => (ClientRequest::Query(query), None),
         };
-        let operation = self.history.invoke(DRIVER, group, client_request.clone(), self.now);
-        self.note_effect(client_transaction, group, operation, &client_request);
-        self.request_for_driver(place, driver, tag, operation)
-    }
-
-    /// Records which operations carry out a client's operation on several groups.
-    fn note_effect(
-        &mut self,
-        client_transaction: Option<usize>,
-        group: GroupId,
-        operation: usize,
-        client_request: &ClientRequest,
-    ) {
-        let Some(client_transaction) = client_transaction else { return };
-        match client_request {
-            ClientRequest::Command { command: Command::Prepare(prepare), .. } => {
-                self.transaction_history.named(client_transaction, prepare.transaction);
-            }
-            ClientRequest::Command { command: Command::Txn(_), .. } => {
-                self.transaction_history.proposed_alone(client_transaction, operation);
-            }
-            ClientRequest::Keys(_) => {
-                self.transaction_history.read_group(client_transaction, group, operation)
-            }
-            _ => {}
-        }
-    }
-
-    fn request_for_driver(
-        &mut self,
-        place: StoreIndex,
-        driver: u64,
-        tag: Tag,
-        operation: usize,
-    ) -> Checked {
-        let request = self.number();
-        let deadline =
-            self.stores[place].now(self.now).after(self.scenario.transactions.answer_timeout);
+        let operation = self.history.invoke(DRIVER, group, client_request, self.now);
+        self.transaction_history.note(requester, operation);
+        let (request, timeout) = (self.number(), self.scenario.transactions.answer_timeout);
+        let deadline = self.stores[place].now(self.now).after(timeout);
         self.waiting.insert((place, request), Waiting::Driver { driver, tag, operation });
-        let pending = &self.history.operations()[operation];
-        let group = pending.group;
-        let input = match pending.client_request.clone() {
-            ClientRequest::Command { command, .. } => {
-                let proposal = Proposal { request, payload: command.encode(), deadline };
-                return self.propose(place, group, proposal, operation);
+        match payload {
+            Some(payload) => {
+                self.propose(place, group, Proposal { request, payload, deadline }, operation)
             }
-            ClientRequest::Timestamp => {
-                let question = TimestampQuestion.encode();
-                Input::Ask { request, question, deadline }
-            }
-            _ => Input::Read { request, deadline },
-        };
-        self.input(place, group, input)
+            None => self.input(place, group, Input::Read { request, deadline }),
+        }
     }
 
-    /// Returns the timestamp that a request receives: the one that was drawn, unless a fault in the
-    /// test setup repeats the last one.
-    pub(super) fn timestamp(&mut self, drawn: Timestamp) -> Timestamp {
-        let again = self.scenario.setup_fault == SetupFault::TellTimestampsAgain;
-        let response =
-            self.last_timestamp.filter(|_| again && self.choices.one_in(4)).unwrap_or(drawn);
-        self.last_timestamp = Some(response);
-        response
+    /// Returns the response to a request that a store does not pass on to the group.
+    fn local_response(
+        &mut self,
+        place: StoreIndex,
+        group: GroupId,
+        request: &Request,
+    ) -> Result<Option<TaskResponse>, crate::Violation> {
+        if self.knows_deleted(place, group) {
+            return Ok(Some(TaskResponse::Lost(Lost::Rejected(Rejection::NoSuchGroup))));
+        }
+        match (request, self.member(place, group)) {
+            (Request::Query(query), Some(member)) if !query.needs_confirmation() => {
+                let response = query.answer(&member.keyspace.reader());
+                response.map(Some).map_err(|fatal| self.broken(fatal.to_string()))
+            }
+            _ => Ok(None),
+        }
     }
 
-    /// Schedules the answer to a request of a state machine.
+    /// Schedules the answer to a request of a task.
     pub(super) fn answer_driver(
         &mut self,
         place: StoreIndex,
         driver: u64,
         tag: Tag,
-        response: Response,
+        response: TaskResponse,
     ) {
-        let answer = answer_of(tag, response);
-        let incarnation = self.stores[place].incarnation;
-        let event = Event::Answered { place, incarnation, driver, answer };
-        self.schedule.add(self.now, event);
+        let (incarnation, answer) = (self.stores[place].incarnation, Answer { tag, response });
+        self.schedule.add(self.now, Event::Answered { place, incarnation, driver, answer });
     }
 }
 
-/// Client index of the requests that state machines send.
-pub(crate) const DRIVER: usize = usize::MAX;
-
-fn answer_of(tag: Tag, response: Response) -> Answer {
-    use synod_group::Outcome as Ended;
-    let lock = response.blocking_intent();
+/// Returns what a task learns of the response to its request.
+pub(super) fn task_response(response: Response) -> TaskResponse {
     match response {
-        Response::Applied { applied, .. } => Answer::Applied { tag, applied },
-        Response::Keys { revision, keys: Ok(keys), .. } => Answer::Keys { tag, revision, keys },
-        Response::Keys { keys: Err(_), .. } if lock.is_some() => {
-            Answer::BlockedByIntent { tag, owner: lock.expect("it was just seen") }
-        }
-        Response::Record { record, .. } => Answer::Record { tag, record },
-        Response::Timestamp(timestamp) => Answer::Timestamp { tag, timestamp },
-        Response::Ended(Ended::Refused(_)) => Answer::Refused { tag },
-        Response::Ended(Ended::Unknown(_)) => Answer::Unknown { tag },
-        _ => Answer::Failed { tag },
+        Response::Applied { applied, .. } => TaskResponse::Applied(applied),
+        Response::Queried { response, .. } => response,
+        Response::Ended(synod_group::Outcome::Refused(_)) => TaskResponse::Lost(Lost::Refused),
+        _ => TaskResponse::Lost(Lost::Unknown),
     }
-}
-
-/// Reads keys from one state.
-pub(super) fn read_keys(
-    reader: &Reader,
-    keys: &[Bytes],
-) -> Result<Result<KeysRead, Refusal>, synod_mvcc::Fatal> {
-    let mut read = KeysRead::new();
-    for key in keys {
-        match reader.range(&Range::of(KeyRange::single(key.clone()))) {
-            Ok(reply) => read.push((key.clone(), reply.keys.into_iter().next())),
-            Err(ReadError::Refused(refusal)) => return Ok(Err(refusal)),
-            Err(ReadError::Fatal(fatal)) => return Err(fatal),
-        }
-    }
-    Ok(Ok(read))
-}
-
-/// Draws a transaction id.
-pub(crate) fn draw_id(random: &mut crate::random::Random) -> TransactionId {
-    let mut id = [0; 16];
-    id[..8].copy_from_slice(&random.next().to_be_bytes());
-    id[8..].copy_from_slice(&random.next().to_be_bytes());
-    TransactionId(id)
 }

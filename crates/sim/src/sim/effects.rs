@@ -1,6 +1,6 @@
 //! Carries out what a simulated store's groups ask for, checks each step, and sets the store's timer.
 
-use super::{Checked, Driver, Sim, index_of};
+use super::{Checked, Sim, index_of};
 use crate::member::Member;
 use crate::network::StoreIndex;
 use crate::schedule::Event;
@@ -75,7 +75,7 @@ impl Sim {
     fn carry_out(&mut self, place: StoreIndex, group: GroupId, effects: GroupEffects) -> Checked {
         if let Some(soft_state) = effects.soft_state {
             let leads = soft_state.role == Role::Leader;
-            if self.scenario.maintains_leases(group)
+            if group != GroupId::META
                 && let Some(member) = self.member(place, group)
             {
                 member.keeper.leadership(leads.then_some(soft_state.ballot));
@@ -142,6 +142,9 @@ impl Sim {
         let bytes = encode_message(&outgoing.message);
         self.counters.sent_bytes += bytes.len() as u64;
         self.extend_trace(&bytes);
+        if self.is_down(group) {
+            return;
+        }
         for at in self.network.arrivals(self.now, place, to) {
             let bytes = bytes.clone();
             self.schedule.add(at, Event::Deliver { to, from: place, group, bytes });
@@ -155,8 +158,8 @@ impl Sim {
             .members
             .values()
             .map(|member| member.group().next_timeout().min(member.keeper.next_timeout()));
-        let drivers = process.drivers.values().map(Driver::next_timeout);
-        let Some(due) = timers.chain(drivers).min() else { return };
+        let tasks = process.tasks.next_timeout(self.step_faults.skipped);
+        let Some(due) = timers.chain(tasks).min() else { return };
         let at = store.clock.when(due).max(self.now.plus(1));
         if store.timer_at.is_none_or(|known| at < known || known <= self.now) {
             store.timer_at = Some(at);

@@ -2,7 +2,6 @@
 //! all faults have ended, no intent may outlive its transaction's lease by more than
 //! [`INTENT_SLACK`].
 
-use super::drivers::AfterResolution;
 use super::{Checked, Sim, Waiting};
 use crate::history::{ClientRequest, Response};
 use crate::network::StoreIndex;
@@ -10,11 +9,10 @@ use crate::time::{Micros, SECOND};
 use crate::violation::{Property, Violation};
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, LogIndex};
-use synod_mvcc::{IntentOwner, TransactionId};
+use synod_mvcc::TransactionId;
 
 /// How long an intent may outlive its lease without faults, in microseconds: for an election or
-/// two, in the group that issues timestamps and in those with keys, and for the intervals at which
-/// it is checked.
+/// two, in its group and in those that decide, and for the intervals at which it is checked.
 pub(crate) const INTENT_SLACK: u64 = 3 * SECOND;
 
 /// The state since all faults ended.
@@ -49,7 +47,7 @@ impl Sim {
         operation: usize,
         response: &Response,
     ) -> Checked {
-        let Some(lock) = response.blocking_intent() else {
+        let Some(owner) = response.blocking_intent() else {
             // The duration of the last request itself does not count.
             self.waited(place, operation, self.history.operations()[operation].invoked)?;
             self.intent_waits.waiting.remove(&operation);
@@ -58,13 +56,13 @@ impl Sim {
         };
         self.intent_waits.met += 1;
         match self.intent_waits.waiting.get(&operation) {
-            Some((known, _)) if *known == lock.transaction => {
+            Some((known, _)) if *known == owner => {
                 self.waited(place, operation, self.now)?;
             }
-            _ => _ = self.intent_waits.waiting.insert(operation, (lock.transaction, self.now)),
+            _ => _ = self.intent_waits.waiting.insert(operation, (owner, self.now)),
         }
         let group = self.history.operations()[operation].group;
-        self.resolve_intent(place, group, lock, AfterResolution::RepeatRequest { operation })
+        self.resolve_intent(place, (group, owner), None, Some(operation))
     }
 
     /// Records that all faults have ended. From now on, the time that clients wait for intents is
@@ -124,6 +122,10 @@ impl Sim {
     pub(super) fn repeat_request(&mut self, place: StoreIndex, operation: usize) -> Checked {
         let it = &self.history.operations()[operation];
         let (client, group) = (it.client, it.group);
+        if self.is_deleted(group) {
+            self.client_later(operation);
+            return Ok(());
+        }
         let client_request = match it.client_request.clone() {
             ClientRequest::Command { command, .. } => {
                 ClientRequest::Command { command, origin: None }
@@ -137,22 +139,10 @@ impl Sim {
         self.send_request(client, place, group, client_request)
     }
 
-    /// Resolves the intents that kept leases from ending, on the store that met them.
-    pub(super) fn resolve_met(
-        &mut self,
-        place: StoreIndex,
-        group: GroupId,
-        locks: &[IntentOwner],
-    ) -> Checked {
-        locks
-            .iter()
-            .try_for_each(|lock| self.resolve_intent(place, group, *lock, AfterResolution::Nothing))
-    }
-
-    /// Returns whether any state machine of a transaction is running, or waits for a response.
+    /// Returns whether any task of a transaction is running, or waits for a response.
     pub(crate) fn is_transacting(&self) -> bool {
         let at_work = |store: &crate::store::Store| {
-            store.process.as_ref().is_some_and(|process| !process.drivers.is_empty())
+            store.process.as_ref().is_some_and(|process| !process.tasks.is_idle())
         };
         self.stores.iter().any(at_work)
             || self.waiting.values().any(|it| matches!(it, Waiting::Driver { .. }))

@@ -1,4 +1,4 @@
-//! Maintenance of leases and timestamps by the leaders of simulated groups.
+//! Maintenance of leases by the leaders of simulated groups.
 
 use super::{Checked, REQUEST_TIMEOUT, Sim, Waiting};
 use crate::network::StoreIndex;
@@ -11,7 +11,7 @@ impl Sim {
     }
 
     pub(super) fn propose_for_keeper(&mut self, place: StoreIndex, group: GroupId) -> Checked {
-        if !self.scenario.maintains_leases(group) {
+        if group == GroupId::META {
             return Ok(());
         }
         let now = self.stores[place].now(self.now);
@@ -21,6 +21,10 @@ impl Sim {
         taken.map_err(|fatal| self.broken(fatal.to_string()))?;
         let Some(member) = self.member(place, group) else { return Ok(()) };
         let Some(command) = member.keeper.poll(now) else { return Ok(()) };
+        // Nobody resolves the intents of a deleted key space, so its expiries would never end.
+        if self.is_deleted(group) {
+            return Ok(());
+        }
         let deadline = now.after(REQUEST_TIMEOUT);
         let payload = command.encode();
         self.waiting.insert((place, request), Waiting::Keeper { group });

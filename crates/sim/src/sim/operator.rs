@@ -211,7 +211,7 @@ impl Sim {
             1 if faults.partition => self.part_halves(before, act),
             2 if faults.crash || faults.leader_crash => {
                 let incarnation = self.stores[place].incarnation;
-                self.schedule.add(self.now.plus(soon), Event::CrashLeader(place, incarnation));
+                self.schedule.add(self.now.plus(soon), Event::LosePower(place, incarnation));
             }
             _ => {}
         }

@@ -38,7 +38,7 @@ impl Sim {
         store.timer_at = None;
         self.written.retain(|(at, _), _| *at != place);
         self.disconnect_clients(place)?;
-        self.drivers_died(place, std::mem::take(&mut process.drivers));
+        self.tasks_died(place, &process.tasks)?;
         if self.scenario.setup_fault == SetupFault::WipeFirstDisk && place == 0 {
             self.wipe(place);
         }
@@ -76,6 +76,7 @@ impl Sim {
                 Some(Waiting::Administrator(step)) => {
                     self.on_administrator_response(place, step, &Response::ConnectionLost)?;
                 }
+                Some(Waiting::RightsRequired) => self.on_rights_required(&Response::ConnectionLost),
                 _ => {}
             }
         }
@@ -156,6 +157,9 @@ impl Sim {
         self.stores[place].disk_state.is_damaged = false;
         self.check_kept(place)?;
         self.maintain_later(place);
+        if self.scenario.has_transactions() {
+            self.sweep_later(place);
+        }
         if self.scenario.created_groups > 0 {
             self.follow_groups_later(place, 1);
         }

@@ -1,20 +1,32 @@
-//! Clients that commit transactions over several groups: they read a few keys, then write a few,
-//! and receive the outcome.
+//! Clients that commit transactions over several groups: they read a few keys, then write a few on
+//! the condition that those are unchanged. With an id, they repeat requests and ask for outcomes.
 
-use super::drivers::{AfterResolution, Driver, draw_id};
-use super::{Checked, Sim, Waiting};
+use super::drivers::Work;
+use super::{Checked, REQUEST_TIMEOUT, Sim, Waiting};
 use crate::history::{ClientRequest, Response};
 use crate::network::StoreIndex;
-use crate::plan::Plan;
-use crate::scenario::SetupFault;
+use crate::plan::{CommitKind, Plan};
 use crate::schedule::Event;
-use crate::transaction_history::{Commit, KeysRead, Snapshot, TransactionRequest};
+use crate::time::{MILLISECOND, SECOND};
+use crate::transaction_history::{CommitRequest, ReadRequest, Seen};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_consensus::{GroupId, LogIndex};
 use synod_group::Input;
-use synod_mvcc::{ReadCheck, Revision};
-use synod_transaction::{Coordinator, IntentResolver, Part, SnapshotOutcome, SnapshotRead, Spec};
+use synod_mvcc::{
+    CommitProtocol, Compare, CompareOperator, CompareTarget, KeyRange, LeaseId, Part, Revision,
+    TransactionId,
+};
+use synod_transaction::{
+    CommitId, Outcome, Query, Snapshot, Spec, Wanted, commit, read, resolve, settle_id,
+};
+
+/// The keys of ids. They precede the keys of other clients, whose deletions would include the usual prefix.
+const IDS: &str = "commits/";
+/// The wall clocks of two stores differ by up to this much, in microseconds.
+const WALL_CLOCK_SKEW_MAX: u64 = SECOND;
+/// Longest time until a client uses an id again, in microseconds.
+const REUSE_WITHIN: u64 = 100 * MILLISECOND;
 
 /// The reads of a transaction, one request for each group.
 #[derive(Clone, Debug)]
@@ -23,55 +35,38 @@ pub(crate) struct Reading {
     plan: Plan,
     /// The operations of this attempt. Responses to earlier attempts are ignored.
     operations: BTreeSet<usize>,
-    got: BTreeMap<GroupId, (LogIndex, KeysRead)>,
-    /// The snapshot that these reads claim to be, because of a fault in the test setup.
-    claimed_snapshot: Option<usize>,
+    seen: Seen,
 }
 
-/// What a transaction has read: the checks that it requires, and the log position at which each key
-/// was read.
-type ReadSet = (BTreeMap<GroupId, Vec<ReadCheck>>, BTreeMap<(GroupId, Bytes), LogIndex>);
-
 impl Sim {
-    pub(super) fn transactor_later(&mut self, client: usize) {
-        let pause = self.choices.between(500, 60_000);
-        self.schedule.add(self.now.plus(pause), Event::Transactor(client));
+    pub(super) fn transactor_later(&mut self, client: Option<usize>) {
+        if let Some(client) = client {
+            let pause = self.choices.between(500, 60_000);
+            self.schedule.add(self.now.plus(pause), Event::Transactor(client));
+        }
     }
 
     pub(super) fn transactor_begins(&mut self, client: usize) -> Checked {
         if !self.clients_active {
             return Ok(());
         }
-        let place = self.choices.below(self.stores.len() as u64) as StoreIndex;
-        if !self.is_up(place) {
-            self.schedule.add(self.now.plus(20_000), Event::Transactor(client));
+        let Some(place) = self.place_for_task() else {
+            self.transactor_later(Some(client));
             return Ok(());
-        }
-        let plan = self.planner.draw();
-        self.transact(client, place, plan)
-    }
-
-    /// Carries out a client's plan through a running store.
-    ///
-    /// # Errors
-    /// Returns the first violated property.
-    pub(crate) fn transact(&mut self, client: usize, place: StoreIndex, plan: Plan) -> Checked {
+        };
+        let plan = self.planner.draw(self.key_spaces());
         if plan.reads.is_empty() {
-            return self.commit(client, place, plan, ReadSet::default());
+            return self.commit(Some(client), place, plan, &Seen::new());
         }
-        let one_by_one = self.scenario.setup_fault == SetupFault::ReadOneByOne;
-        if plan.at_once && !one_by_one {
+        if plan.at_once {
             return self.read_at_once(client, place, plan);
         }
         let reads = plan.reads.clone();
-        let claimed_snapshot = one_by_one.then(|| self.begin_snapshot(client));
-        let (operations, got) = (BTreeSet::new(), BTreeMap::new());
-        let reading = Reading { place, plan, operations, got, claimed_snapshot };
+        let reading = Reading { place, plan, operations: BTreeSet::new(), seen: Seen::new() };
         self.readings.insert(client, reading);
-        for (group, keys) in reads {
-            self.request_keys(client, place, group, keys)?;
-        }
-        Ok(())
+        reads
+            .into_iter()
+            .try_for_each(|(group, keys)| self.request_keys(client, place, group, keys))
     }
 
     fn request_keys(
@@ -81,9 +76,9 @@ impl Sim {
         group: GroupId,
         keys: Vec<Bytes>,
     ) -> Checked {
-        let request = self.number();
-        let deadline = self.stores[place].now(self.now).after(super::REQUEST_TIMEOUT);
-        let operation = self.history.invoke(client, group, ClientRequest::Keys(keys), self.now);
+        let (request, query) = (self.number(), ClientRequest::Query(Query::Keys(keys)));
+        let deadline = self.stores[place].now(self.now).after(REQUEST_TIMEOUT);
+        let operation = self.history.invoke(client, group, query, self.now);
         if let Some(reading) = self.readings.get_mut(&client) {
             reading.operations.insert(operation);
         }
@@ -103,186 +98,215 @@ impl Sim {
         if !self.readings.get(&client).is_some_and(|it| it.operations.contains(&operation)) {
             return Ok(());
         }
-        if let Some(lock) = response.blocking_intent() {
-            self.readings.remove(&client);
-            return self.resolve_intent(
-                place,
-                group,
-                lock,
-                AfterResolution::NextTransaction { client },
-            );
+        let mut reading = self.readings.remove(&client).expect("it was just there");
+        if let Some(owner) = response.blocking_intent() {
+            return self.resolve_intent(place, (group, owner), Some(client), None);
         }
-        let Some(reading) = self.readings.get_mut(&client) else { return Ok(()) };
-        if let Some(client_transaction) = reading.claimed_snapshot {
-            self.transaction_history.read_group(client_transaction, group, operation);
-        }
-        let Response::Keys { index, keys: Ok(keys), .. } = response else {
-            self.readings.remove(&client);
-            self.transactor_later(client);
+        let Some((index, snapshot)) = response.keys() else {
+            self.transactor_later(Some(client));
             return Ok(());
         };
-        reading.got.insert(group, (*index, keys.clone()));
-        if reading.got.len() < reading.plan.reads.len() {
+        reading.seen.insert(group, (index, snapshot.clone()));
+        if reading.seen.len() < reading.plan.reads.len() {
+            self.readings.insert(client, reading);
             return Ok(());
         }
-        let reading = self.readings.remove(&client).expect("it was just there");
-        if let Some(client_transaction) = reading.claimed_snapshot {
-            let response = reading.got.iter().map(|(group, (_, keys))| (*group, keys.clone()));
-            self.transaction_history.read(client_transaction, response.collect(), self.now);
-        }
-        self.commit(client, reading.place, reading.plan, read_set(&reading.got))
+        self.commit(Some(client), place, reading.plan, &reading.seen)
     }
 
-    fn commit(&mut self, client: usize, place: StoreIndex, plan: Plan, read: ReadSet) -> Checked {
-        if plan.writes.is_empty() {
-            self.transactor_later(client);
-            return Ok(());
-        }
-        let spec = spec_of(plan, &read.0);
-        let commit = Commit {
-            spec: spec.clone(),
-            read_at: read.1,
-            ids: Vec::new(),
-            alone: Vec::new(),
-            response: None,
-        };
-        let client_transaction =
-            self.transaction_history.invoke(client, TransactionRequest::Commit(commit), self.now);
-        let (id, seed) = (draw_id(&mut self.choices), self.choices.next());
-        let now = self.stores[place].now(self.now);
-        let machine = Coordinator::new(self.scenario.transaction_config(), id, seed, spec, now);
-        let driver =
-            Driver::Commit { machine: Box::new(machine), client_transaction, responded: false };
-        self.begin_driver(place, driver)
+    /// Restarts the clients that were reading through a store that went down.
+    pub(super) fn readers_disconnected(&mut self, place: StoreIndex) {
+        let lost = self.readings.extract_if(.., |_, reading| reading.place == place);
+        let lost: Vec<usize> = lost.map(|(client, _)| client).collect();
+        lost.into_iter().for_each(|client| self.transactor_later(Some(client)));
     }
 
     fn read_at_once(&mut self, client: usize, place: StoreIndex, plan: Plan) -> Checked {
-        let client_transaction = self.begin_snapshot(client);
-        let now = self.stores[place].now(self.now);
-        let seed = self.choices.next();
-        let machine =
-            SnapshotRead::new(self.scenario.transaction_config(), seed, plan.reads.clone(), now);
-        self.begin_driver(
-            place,
-            Driver::Read { machine: Box::new(machine), client_transaction, plan },
-        )
-    }
-
-    fn begin_snapshot(&mut self, client: usize) -> usize {
-        let snapshot = Snapshot { operations: BTreeMap::new(), response: None };
-        self.transaction_history.invoke(client, TransactionRequest::Snapshot(snapshot), self.now)
+        let (keys, index) = (plan.reads.clone(), self.transaction_history.reads.len());
+        let wanted = |(group, keys)| (group, Wanted { keys, check: self.rights.newest(group) });
+        let wanted = keys.clone().into_iter().map(wanted).collect();
+        let request =
+            ReadRequest { keys, invoked: self.now, operations: Vec::new(), response: None };
+        self.transaction_history.reads.push(request);
+        self.begin_task(place, Some(client), |config, seed, now| {
+            Work::Read(read(config, seed, now, wanted), index, plan)
+        })
     }
 
     pub(super) fn snapshot_ended(
         &mut self,
+        client: Option<usize>,
         place: StoreIndex,
-        client_transaction: usize,
-        machine: &SnapshotRead,
+        read: usize,
+        snapshots: BTreeMap<GroupId, Snapshot>,
         plan: Plan,
     ) -> Checked {
-        let client = self.transaction_history.all()[client_transaction].client;
-        let Some(SnapshotOutcome::Read(read)) = machine.outcome() else {
+        self.extend_trace(format!("{snapshots:?}").as_bytes());
+        let mut seen = Seen::new();
+        for group in plan.reads.keys().copied() {
+            let shown = snapshots.get(&group).and_then(|it| self.shown_at(read, group, it));
+            let missing = || format!("a read returns {snapshots:?}, which {group:?} did not show");
+            let index = shown.ok_or_else(|| self.broken(missing()))?;
+            seen.insert(group, (index, snapshots[&group].clone()));
+        }
+        self.transaction_history.reads[read].response = Some((self.now, seen.clone()));
+        self.commit(client, place, plan, &seen)
+    }
+
+    /// Returns the log position at which a group showed a snapshot to a read.
+    fn shown_at(&self, read: usize, group: GroupId, snapshot: &Snapshot) -> Option<LogIndex> {
+        let operations = self.transaction_history.reads[read].operations.iter();
+        let operations = operations.map(|operation| &self.history.operations()[*operation]);
+        let mut shown =
+            operations.filter(|it| it.group == group).filter_map(|it| it.response.keys());
+        shown.rfind(|(_, shown)| *shown == snapshot).map(|(index, _)| index)
+    }
+
+    /// Commits the writes of a plan through a running store, if the keys are still as they were seen.
+    pub(super) fn commit(
+        &mut self,
+        client: Option<usize>,
+        place: StoreIndex,
+        plan: Plan,
+        seen: &Seen,
+    ) -> Checked {
+        if plan.writes.is_empty() {
             self.transactor_later(client);
             return Ok(());
-        };
-        let response: BTreeMap<GroupId, KeysRead> =
-            read.iter().map(|(group, snapshot)| (*group, snapshot.keys.clone())).collect();
-        self.extend_trace(format!("{response:?}").as_bytes());
-        self.transaction_history.read(client_transaction, response.clone(), self.now);
-        let at = |group| self.position_read(client_transaction, group);
-        let got = response.into_iter().map(|(group, keys)| (group, (at(group), keys))).collect();
-        self.commit(client, place, plan, read_set(&got))
+        }
+        let (kind, index) = (plan.kind, self.transaction_history.commits.len());
+        let spec = spec_of(plan, seen, index);
+        let read_at = seen.iter().map(|(group, (index, _))| (*group, *index)).collect();
+        self.send_commit(client, place, spec, read_at)?;
+        let other = (place + 1) % self.stores.len();
+        match kind {
+            CommitKind::Twice if self.is_up(other) => self.repeat_commit(other, index)?,
+            CommitKind::WithId if self.choices.one_in(2) => self.reuse_id_later(index),
+            _ => {}
+        }
+        Ok(())
     }
 
-    /// Returns the log position of a group's last response to a read of several groups.
-    fn position_read(&self, client_transaction: usize, group: GroupId) -> LogIndex {
-        let TransactionRequest::Snapshot(snapshot) =
-            &self.transaction_history.all()[client_transaction].client_request
-        else {
-            return LogIndex::ZERO;
-        };
-        let operations = snapshot.operations.get(&group).into_iter().flatten();
-        let seen = |operation: &usize| match self.history.operations()[*operation].response {
-            Response::Keys { index, keys: Ok(_), .. } => Some(index),
-            _ => None,
-        };
-        operations.rev().find_map(seen).unwrap_or_default()
+    /// Has a store check the rights of a commit, and coordinate it.
+    fn send_commit(
+        &mut self,
+        client: Option<usize>,
+        place: StoreIndex,
+        mut spec: Spec,
+        read_at: BTreeMap<GroupId, LogIndex>,
+    ) -> Checked {
+        for (group, part) in &mut spec.parts {
+            part.check = self.draw_rights(*group);
+        }
+        let skew = self.stores[place].clock.offset % WALL_CLOCK_SKEW_MAX;
+        spec.author.time_ms = ((self.now.0 + self.step_faults.skipped + skew) / MILLISECOND) as i64;
+        let index = self.note_commit(spec.clone(), read_at);
+        self.begin_task(place, client, |config, seed, now| {
+            Work::Commit(commit(config, seed, now, spec), index)
+        })
     }
 
-    /// Resolves an intent on the store that met it.
+    fn note_commit(&mut self, spec: Spec, read_at: BTreeMap<GroupId, LogIndex>) -> usize {
+        let (commits, invoked) = (&mut self.transaction_history.commits, self.now);
+        commits.push(CommitRequest {
+            spec,
+            read_at,
+            invoked,
+            operations: Vec::new(),
+            response: None,
+        });
+        commits.len() - 1
+    }
+
+    fn repeat_commit(&mut self, place: StoreIndex, index: usize) -> Checked {
+        let CommitRequest { spec, read_at, .. } = self.transaction_history.commits[index].clone();
+        self.send_commit(None, place, spec, read_at)
+    }
+
+    /// Records the outcome that a client receives, unless the coordinator has died.
+    pub(super) fn commit_ended(&mut self, index: usize, outcome: Option<Outcome>) {
+        self.extend_trace(format!("{outcome:?}").as_bytes());
+        let request = &mut self.transaction_history.commits[index];
+        request.response = outcome.map(|outcome| (self.now, outcome));
+        if request.id().is_some() && !request.is_settled() && self.choices.one_in(2) {
+            self.reuse_id_later(index);
+        }
+    }
+
+    fn reuse_id_later(&mut self, index: usize) {
+        self.schedule.add(self.now.plus(self.choices.below(REUSE_WITHIN)), Event::ReuseId(index));
+    }
+
+    /// Repeats a request with an id, asks for its outcome, or sends another request with that id.
+    pub(super) fn reuse_id(&mut self, index: usize) -> Checked {
+        let Some(place) = self.place_for_task().filter(|_| self.clients_active) else {
+            return Ok(());
+        };
+        let earlier = &self.transaction_history.commits[index];
+        let key = earlier.id().expect("only commits with an id are reused").clone();
+        match self.choices.below(5) {
+            0..2 if !earlier.spec.parts.is_empty() => self.repeat_commit(place, index),
+            2 => {
+                let plan =
+                    Plan { kind: CommitKind::WithId, ..self.planner.draw(self.key_spaces()) };
+                let mut spec = spec_of(plan, &Seen::new(), self.transaction_history.commits.len());
+                spec.id = spec.id.map(|id| CommitId { key, ..id });
+                self.send_commit(None, place, spec, BTreeMap::new())
+            }
+            _ => self.ask_outcome(place, key),
+        }
+    }
+
+    /// Asks a running store what became of the commit with an id.
+    pub(crate) fn ask_outcome(&mut self, place: StoreIndex, key: Bytes) -> Checked {
+        let id = CommitId { key, request: None, lease: LeaseId::NONE };
+        let spec = Spec { id: Some(id.clone()), ..Spec::default() };
+        let (index, check) =
+            (self.note_commit(spec, BTreeMap::new()), self.rights.newest(GroupId::DEFAULT));
+        self.begin_task(place, None, |config, seed, now| {
+            Work::Commit(settle_id(config, seed, now, id, check), index)
+        })
+    }
+
+    /// Resolves an intent on the store that met it. Then a transactor goes on, or an operation is repeated.
     pub(super) fn resolve_intent(
         &mut self,
         place: StoreIndex,
-        group: GroupId,
-        lock: synod_mvcc::IntentOwner,
-        then: AfterResolution,
+        (group, owner): (GroupId, TransactionId),
+        transactor: Option<usize>,
+        operation: Option<usize>,
     ) -> Checked {
-        let seed = self.choices.next();
-        let now = self.stores[place].now(self.now);
-        let machine =
-            IntentResolver::new(self.scenario.transaction_config(), seed, group, lock, now);
-        self.begin_driver(place, Driver::ResolveIntent { machine: Box::new(machine), then })
-    }
-
-    pub(super) fn intent_resolved(&mut self, place: StoreIndex, then: AfterResolution) -> Checked {
-        match then {
-            AfterResolution::Nothing => Ok(()),
-            AfterResolution::NextTransaction { client } => {
-                self.transactor_later(client);
-                Ok(())
-            }
-            AfterResolution::RepeatRequest { operation } => self.repeat_request(place, operation),
-        }
-    }
-
-    /// Restarts the clients whose state machines ended with their store.
-    pub(super) fn drivers_died(&mut self, place: StoreIndex, drivers: BTreeMap<u64, Driver>) {
-        for driver in drivers.into_values() {
-            let client = match driver {
-                Driver::Commit { client_transaction, responded: false, .. }
-                | Driver::Read { client_transaction, .. } => {
-                    Some(self.transaction_history.all()[client_transaction].client)
-                }
-                Driver::ResolveIntent {
-                    then: AfterResolution::NextTransaction { client }, ..
-                } => Some(client),
-                Driver::ResolveIntent {
-                    then: AfterResolution::RepeatRequest { operation },
-                    ..
-                } => {
-                    self.client_later(operation);
-                    None
-                }
-                _ => None,
-            };
-            client.into_iter().for_each(|client| self.transactor_later(client));
-        }
-        let lost = self.readings.extract_if(.., |_, reading| reading.place == place);
-        let lost: Vec<usize> = lost.map(|(client, _)| client).collect();
-        lost.into_iter().for_each(|client| self.transactor_later(client));
+        self.begin_task(place, transactor, |config, seed, now| {
+            Work::Resolve(resolve(config, seed, now, group, owner), operation)
+        })
     }
 }
 
-fn read_set(got: &BTreeMap<GroupId, (LogIndex, KeysRead)>) -> ReadSet {
-    let mut set = ReadSet::default();
-    for (group, (index, keys)) in got {
-        for (key, value) in keys {
-            let mod_revision = value.as_ref().map_or(Revision(0), |kv| kv.mod_revision);
-            let check = ReadCheck { key: key.clone(), mod_revision };
-            set.0.entry(*group).or_default().push(check);
-            set.1.insert((*group, key.clone()), *index);
-        }
-    }
-    set
-}
-
-fn spec_of(plan: Plan, reads: &BTreeMap<GroupId, Vec<ReadCheck>>) -> Spec {
+/// Returns the commit of a plan. Its `number` makes an id, and stands for the hash of the request.
+fn spec_of(plan: Plan, seen: &Seen, number: usize) -> Spec {
     let mut parts: BTreeMap<GroupId, Part> = BTreeMap::new();
-    for (group, reads) in reads {
-        parts.entry(*group).or_default().reads.clone_from(reads);
+    for (group, (_, snapshot)) in seen {
+        let unchanged = plan.reads[group].iter().zip(&snapshot.keys).map(|(key, found)| Compare {
+            range: KeyRange::single(key.clone()),
+            operator: CompareOperator::Equal,
+            target: CompareTarget::Mod(found.as_ref().map_or(Revision(0), |it| it.mod_revision)),
+        });
+        parts.entry(*group).or_default().conditions = unchanged.collect();
     }
     for (group, writes) in plan.writes {
         parts.entry(group).or_default().writes = writes;
     }
-    Spec::of(parts)
+    let has_id = matches!(plan.kind, CommitKind::WithId | CommitKind::Twice);
+    if has_id {
+        parts.entry(GroupId::DEFAULT).or_default();
+    }
+    let (mut spec, mut numbers) = (Spec::of(parts), 1..);
+    for checked in spec.parts.values_mut().rev() {
+        checked.condition_numbers = numbers.by_ref().take(checked.part.conditions.len()).collect();
+    }
+    if plan.kind == CommitKind::ThreePhase {
+        spec.protocol = CommitProtocol::ThreePhase;
+    }
+    let (key, request) = (format!("{IDS}{number}").into(), Some(number.to_string()));
+    Spec { id: has_id.then_some(CommitId { key, request, lease: LeaseId::NONE }), ..spec }
 }
