@@ -63,6 +63,10 @@ pub enum Property {
     Monotonic,
     /// Everything that a store asserts in a message or a count is on its disk.
     AssertedIsDurable,
+    /// A commit takes effect in all of its groups that were not deleted, or in none.
+    Atomicity,
+    /// What a coordinator may tell its client is what its groups do.
+    TrueResponse,
 }
 
 /// The reason why a search ended.

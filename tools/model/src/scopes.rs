@@ -4,6 +4,7 @@
 //! # Invariants
 //! A named scope obeys every rule. Tests disable rules.
 
+pub mod commit;
 pub mod durable;
 pub mod paxos;
 pub mod raft;
@@ -12,6 +13,8 @@ use crate::checker::{Outcome, search};
 use crate::durable::Durable;
 use crate::paxos::Paxos;
 use crate::raft::Raft;
+use crate::three_phase::{self, ThreePhase};
+use crate::two_phase::{self, TwoPhase};
 use crate::{durable as durable_model, paxos as paxos_model, raft as raft_model};
 use std::fmt::Debug;
 
@@ -24,6 +27,10 @@ pub enum AnyModel {
     Raft(Raft),
     /// Multi-Paxos with membership changes.
     Paxos(Paxos),
+    /// Two-phase commit.
+    TwoPhase(TwoPhase),
+    /// Three-phase commit.
+    ThreePhase(ThreePhase),
 }
 
 /// A named model.
@@ -57,6 +64,12 @@ impl Scope {
                 // Search for the consequences, not for the first log that differs.
                 model.checks_logs = false;
             }
+            AnyModel::TwoPhase(model) => {
+                model.without.push(*two_phase::Rule::ALL.iter().find(|it| named(it))?);
+            }
+            AnyModel::ThreePhase(model) => {
+                model.without.push(*three_phase::Rule::ALL.iter().find(|it| named(it))?);
+            }
         }
         Some(self)
     }
@@ -68,6 +81,8 @@ impl Scope {
             AnyModel::Durable(model) => search(model, states_max),
             AnyModel::Raft(model) => search(model, states_max),
             AnyModel::Paxos(model) => search(model, states_max),
+            AnyModel::TwoPhase(model) => search(model, states_max),
+            AnyModel::ThreePhase(model) => search(model, states_max),
         }
     }
 }
@@ -75,11 +90,11 @@ impl Scope {
 /// Returns the scopes that `cargo test` searches completely.
 #[must_use]
 pub fn small() -> Vec<Scope> {
-    [durable::small(), raft::small(), paxos::small()].concat()
+    [durable::small(), raft::small(), paxos::small(), commit::small()].concat()
 }
 
 /// Returns the scopes for longer searches.
 #[must_use]
 pub fn large() -> Vec<Scope> {
-    [durable::large(), raft::large(), paxos::large()].concat()
+    [durable::large(), raft::large(), paxos::large(), commit::large()].concat()
 }

@@ -5,7 +5,7 @@
 //! voters use joint memberships; the tests named `joint_changes_carry_the_rest` show that.
 
 use synod_model::checker::{End, Model, Property, search};
-use synod_model::{durable, paxos, raft, scopes};
+use synod_model::{durable, paxos, raft, scopes, three_phase, two_phase};
 
 /// A few times what any of these searches needs.
 const STATES_MAX: usize = 4_000_000;
@@ -156,4 +156,55 @@ fn paxos_of_the_rules_against_stray_memberships_one_carries_the_others() {
         let rules = [other, CutStrayMemberships];
         breaks(&without(rules), rules, Property::LeaderCompleteness, 13);
     }
+}
+
+#[test]
+fn two_phases_every_rule_is_needed() {
+    use Property::{Atomicity, TrueResponse};
+    use two_phase::Rule;
+    for (rule, property, steps) in [
+        (Rule::PrepareAll, Atomicity, 3),
+        (Rule::AbortBeforeProposal, TrueResponse, 6),
+        (Rule::RefuseClosed, TrueResponse, 6),
+        (Rule::StartInThePast, TrueResponse, 9),
+        (Rule::RemoveWhenResolved, Atomicity, 8),
+        (Rule::UnknownIfForgotten, TrueResponse, 9),
+    ] {
+        breaks(&scopes::commit::two_phases(2).without(rule), rule, property, steps);
+    }
+}
+
+#[test]
+fn three_phases_every_rule_is_needed() {
+    use Property::{Atomicity, TrueResponse};
+    use three_phase::Rule;
+    let ballots = scopes::commit::ballots(2, 2);
+    let (once, late) = (scopes::commit::everything(2, 1), scopes::commit::late_prepare());
+    let reduced = scopes::commit::reduced(1);
+    for (model, rule, property, steps) in [
+        (&ballots, Rule::PrepareAll, TrueResponse, 3),
+        (&ballots, Rule::AbortBeforeProposal, TrueResponse, 7),
+        (&ballots, Rule::Majority, TrueResponse, 8),
+        (&ballots, Rule::KeepPromises, TrueResponse, 11),
+        (&ballots, Rule::PromiseOnce, TrueResponse, 15),
+        (&ballots, Rule::AdoptHighest, TrueResponse, 15),
+        (&once, Rule::RemoveWhenResolved, TrueResponse, 14),
+        (&once, Rule::RaiseOwnFloor, TrueResponse, 14),
+        (&once, Rule::FloorRefusesBallotZero, TrueResponse, 14),
+        (&once, Rule::UnknownBelowFloor, TrueResponse, 14),
+        (&reduced, Rule::ApplyAccepts, Atomicity, 10),
+        (&reduced, Rule::ApplyKeepsPromises, Atomicity, 10),
+        (&scopes::commit::chosen_by_deleted(), Rule::ReducedBallotsWin, Atomicity, 7),
+        (&late, Rule::RaiseFloors, Atomicity, 10),
+        (&late, Rule::FloorRefusesPrepares, Atomicity, 12),
+    ] {
+        breaks(&model.clone().without(rule), rule, property, steps);
+    }
+}
+
+#[test]
+fn three_phases_the_deletion_of_most_voters_can_undo_what_the_client_was_told() {
+    let mut model = scopes::commit::ballots(3, 1);
+    (model.deletions, model.checks_response_without_majority) = (2, true);
+    breaks(&model, "a majority of the voters", Property::TrueResponse, 12);
 }

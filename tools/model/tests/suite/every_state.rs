@@ -8,7 +8,7 @@ use synod_model::scopes;
 const STATES_MAX: usize = 2_000_000;
 
 /// What the models can do: a kind of step that no search takes checks nothing.
-const KINDS: [(&str, &[&str]); 3] = [
+const KINDS: [(&str, &[&str]); 5] = [
     (
         "durable",
         &["Append", "Campaign", "Commit", "Crash", "Finish", "Lead", "Propose", "Report", "Vote"],
@@ -19,6 +19,30 @@ const KINDS: [(&str, &[&str]); 3] = [
         &[
             "Accept", "Campaign", "Change", "Choose", "Install", "Lead", "Learn", "Leave",
             "Propose", "Tell",
+        ],
+    ),
+    (
+        "2pc",
+        &[
+            "Commit", "Forget", "GiveUp", "Prepare", "Propose", "Refuse", "Resolve", "Settle",
+            "Start",
+        ],
+    ),
+    (
+        "3pc",
+        &[
+            "Accept",
+            "Apply",
+            "Begin",
+            "Delete",
+            "Drop",
+            "GiveUp",
+            "PreCommit",
+            "Prepare",
+            "Promise",
+            "RaiseFloor",
+            "Refuse",
+            "RemoveVote",
         ],
     ),
 ];
