@@ -97,6 +97,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/files.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("transactions", "10,000 transfers over key spaces, a znode and files while nodes are killed", (
+        ("cargo", "build", "--locked", "--release", "--bins", "--example", "transfers"),
+        (sys.executable, "clients/transactions.py"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("kills", "200 nodes killed under load, on each protocol", (
         suites("kill::"),
     ), (("SYNOD_KILLS", "200"),)),
@@ -163,10 +167,11 @@ CHECKS = (
         ("bench/compare-authentication.sh", "2", BENCH_DIRECTORY),
         ("bench/s3/compare.py", "--rounds=1", "--seconds=1", "--clients=4", "--sizes=4KiB,8MiB", "--names=2000",
          "--parts=100", "--stream-size=1MiB", f"--directory={BENCH_DIRECTORY}"),
+        ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),
         ("peers/run", "time", "1"),
-    ), sources=(*EVERYTHING_IN_RUST, "bench", "peers")),
+    ), sources=(*EVERYTHING_IN_RUST, "bench", "clients", "peers")),
 )
 
 

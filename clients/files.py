@@ -11,8 +11,6 @@ import random
 import shutil
 import signal
 import tempfile
-import time
-import traceback
 from collections.abc import Callable
 
 from files_backup import backups, backups_fail
@@ -24,7 +22,7 @@ from files_races import completions, conditions
 from files_repair import catch_up, full, paused, rot, slow
 from files_rights import links, rights
 from files_tools import HERE, TARGET, TOOLS
-from secure_cluster import Failed
+from secure_cluster import passes
 
 SCENARIOS: dict[str, Callable[[Run], None]] = {scenario.__name__.replace("_", "-"): scenario for scenario in (
     dev, clients, rights, links, conditions, completions, kills, members, recovery, slow, paused, catch_up, full, rot,
@@ -61,22 +59,10 @@ def progress_directory(arguments: argparse.Namespace) -> pathlib.Path:
     return TARGET / "checks" / f"files-progress-{digest.hexdigest()[:16]}"
 
 
-def passes(name: str, consensus: str, arguments: argparse.Namespace) -> bool:
-    print(f"{name}, {consensus}", flush=True)
-    began = time.monotonic()
+def run(name: str, consensus: str, arguments: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory() as directory:
-        try:
-            SCENARIOS[name](Run(os.path.abspath(arguments.synod), consensus, arguments.scale,
-                                random.Random(f"{arguments.seed} {consensus}"), pathlib.Path(directory),
-                                arguments.client))
-        except (Failed, SystemExit) as failure:
-            print(f"  FAILED: {failure}", flush=True)
-            return False
-        except Exception:
-            print(f"  FAILED: {traceback.format_exc()}", flush=True)
-            return False
-    print(f"  passed in {time.monotonic() - began:.0f} s", flush=True)
-    return True
+        SCENARIOS[name](Run(os.path.abspath(arguments.synod), consensus, arguments.scale,
+                            random.Random(f"{arguments.seed} {consensus}"), pathlib.Path(directory), arguments.client))
 
 
 def main() -> None:
@@ -90,7 +76,7 @@ def main() -> None:
             passed = progress / f"{name}-{consensus}"
             if arguments.resume and passed.exists():
                 print(f"{name}, {consensus}: passed before")
-            elif passes(name, consensus, arguments):
+            elif passes(f"{name}, {consensus}", lambda: run(name, consensus, arguments)):
                 passed.touch()
             else:
                 failed.append(f"{name} on {consensus}")

@@ -152,6 +152,18 @@ class FilesCluster(SecureCluster):
         for name, process in list(self.processes.items()):
             expect(process.poll() is None, f"{name} has ended with {process.returncode}")
 
+    @contextlib.contextmanager
+    def supervised(self) -> Iterator[None]:
+        """Ends all nodes afterwards, and prints their logs after a failure."""
+        try:
+            yield
+            self.expect_alive()
+        except (Exception, SystemExit):
+            self.print_logs()
+            raise
+        finally:
+            self.kill(*self.running())
+
 
 @dataclasses.dataclass(frozen=True)
 class Run:
@@ -177,14 +189,8 @@ class Run:
         """A cluster whose nodes have yet to be started. Prints their logs after a failure."""
         with tempfile.TemporaryDirectory(dir=self.directory) as directory:
             cluster = FilesCluster(pathlib.Path(directory), self.synod, self.consensus, size, has_tls, flags)
-            try:
+            with cluster.supervised():
                 yield cluster
-                cluster.expect_alive()
-            except (Exception, SystemExit):
-                cluster.print_logs()
-                raise
-            finally:
-                cluster.kill(*cluster.running())
 
     @contextlib.contextmanager
     def cluster(self, *flags: str, size: int = 3, has_tls: bool = False) -> Iterator[FilesCluster]:

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import shutil
+import site
 import subprocess
 import sys
 from typing import Any
@@ -22,6 +23,12 @@ def python_packages(environment: pathlib.Path, requirements: pathlib.Path) -> pa
     run([programs / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
          "--requirement", requirements])
     return programs
+
+
+def use_python_packages(environment: pathlib.Path, requirements: pathlib.Path) -> None:
+    """Installs packages into a virtual environment, and lets this process import them."""
+    python_packages(environment, requirements)
+    site.addsitedir(str(next(environment.glob("lib/python*/site-packages"))))
 
 
 def npm_program(place: pathlib.Path, program: pathlib.Path) -> Command:

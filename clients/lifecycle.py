@@ -11,11 +11,10 @@ import pathlib
 import re
 import shlex
 import signal
-import site
 import tempfile
 import time
 
-from installs import python_packages, release
+from installs import release, use_python_packages
 from lifecycle_data import KEY_SECRET_FILE, KINDS, Files
 from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
 
@@ -208,8 +207,7 @@ def main() -> None:
     arguments = parser.parse_args()
     # So that the nodes end with the check.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    environment = python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt").parent
-    site.addsitedir(str(next(environment.glob("lib/python*/site-packages"))))
+    use_python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt")
     synod, released = map(os.path.abspath, (arguments.synod, arguments.released or release(RELEASED, TARGET)))
     for consensus in [arguments.consensus] if arguments.consensus else ["raft", "paxos"]:
         check(consensus, synod, released)

@@ -15,6 +15,7 @@ from files_http import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Ga
 from secure_cluster import (
     CLIENT_PORT,
     PEER_PORT,
+    REFUSED,
     ROOT_USER,
     S3_PORT,
     ZOOKEEPER_PORT,
@@ -301,4 +302,61 @@ class Files(Kind):
         return {it for it in self.contents.values() if it.size > INLINE_BYTES_MAX and not marks_of_parts(it) <= held}
 
 
-KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files)
+class Commits(Kind):
+    """Commits with ids over three key spaces, each with its own user, from cluster version 3 on."""
+
+    places = ("", "in orders ", "in billing ")
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+
+    def logins(self, user: User) -> list[str]:
+        return [f"--keyspace-user={name}={':'.join(user)}" for name in (Orders.name, Billing.name) if user]
+
+    def commit(self, step: int, team_user: User = TEAM_ROOT) -> list[str]:
+        """Moves each key space's counter from the last step before this one to this one."""
+        earlier = [it for it in self.steps if it < step]
+        condition = f"value(commits/step) = {earlier[-1]}" if earlier else "version(commits/step) = 0"
+        return ["txn", f"--id=step-{step}", *self.logins(team_user), *(f"--if={it}{condition}" for it in self.places),
+                *(f"--then={it}put commits/step {step}" for it in self.places)]
+
+    def write(self, step: int) -> None:
+        if not self.steps:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            for prefix in ("commits/", "synod/commits/"):
+                self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", prefix)
+            self.expect_aborted(["txn", "--outcome=given-up"], self.cluster.running()[0])
+        self.cluster.run(*self.commit(step), user=APP)
+        self.steps.append(step)
+
+    def expect_aborted(self, words: list[str], node: str) -> None:
+        ended = self.cluster.attempt(*words, at=node, user=APP)
+        expect(ended.returncode == 1, f"{words} at {node} is not aborted: {ended.returncode}, {ended.stderr}")
+
+    def compare(self, node: str) -> None:
+        if not self.steps:
+            return
+        self.cluster.run("txn", f"--outcome=step-{self.steps[-1]}", at=node, user=APP)
+        repeated = self.cluster.read(*self.commit(self.steps[0]), at=node, user=APP)
+        expect(repeated["repeated"], f"{node} does not recognize the first commit: {repeated}")
+        self.expect_aborted(["txn", "--id=given-up", "--then=put commits/step 0"], node)
+        keys = self.cluster.read("txn", *self.logins(TEAM_ROOT), *(f"--read={it}commits/step" for it in self.places),
+                                 at=node, user=APP)["keys"]
+        found = [(it["value"], it["version"]) for it in keys]
+        expect(found == [(str(self.steps[-1]), len(self.steps))] * len(self.places), f"{node} has the steps {found}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            coming = self.steps[-1] + 1
+            for user, team_user in ((GUEST, TEAM_ROOT), (ROOT_USER, None), (ROOT_USER, ROOT_USER)):
+                self.cluster.is_refused(*self.commit(coming, team_user), at=node, user=user)
+            self.cluster.is_refused("txn", f"--outcome=step-{coming}", at=node, user=GUEST)
+        elif self.cluster.is_current(node) and self.cluster.read("cluster", "status", at=node)["version"] < 3:
+            ended = self.cluster.attempt(*self.commit(0), at=node)
+            expect(ended.returncode == REFUSED and "synod cluster upgrade" in ended.stderr,
+                   f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
+
+
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Commits)

@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import subprocess
 import time
+import traceback
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
@@ -41,6 +42,22 @@ def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.2)
+
+
+def passes(title: str, scenario: Callable[[], None]) -> bool:
+    """Runs a scenario, and prints how it has ended."""
+    print(title, flush=True)
+    began = time.monotonic()
+    try:
+        scenario()
+    except (Failed, SystemExit) as failure:
+        print(f"  FAILED: {failure}", flush=True)
+        return False
+    except Exception:
+        print(f"  FAILED: {traceback.format_exc()}", flush=True)
+        return False
+    print(f"  passed in {time.monotonic() - began:.0f} s", flush=True)
+    return True
 
 
 class SecureCluster:
@@ -135,6 +152,10 @@ class SecureCluster:
 
     def running(self) -> list[str]:
         return sorted(self.processes)
+
+    def is_current(self, name: str) -> bool:
+        """Whether a node runs the binary under test, and not a released one."""
+        return os.path.samefile(f"/proc/{self.processes[name].pid}/exe", self.synod)
 
     def command(self, *words: str, at: str | None = None, port: int = CLIENT_PORT, user: User = ROOT_USER,
                 binary: str | None = None) -> list[str]:

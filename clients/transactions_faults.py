@@ -1,0 +1,140 @@
+"""What becomes of prepared commits when their coordinator dies, a right is withdrawn, or a key space is deleted."""
+
+import contextlib
+import itertools
+import signal
+import time
+from collections.abc import Callable, Iterator
+
+from files_cluster import in_parallel
+from lifecycle_data import TEAM_ROOT, add_user
+from secure_cluster import eventually, expect
+from transactions_cluster import INTENTS, PORTS, CommitCluster, Run
+from transactions_load import PAIR, Load, get, retry, rewrite, until_caught
+
+# As in docs/guides/transactions.md.
+LEASE_SECONDS = 2
+# Twice the default election timeout.
+ELECTION_SECONDS = 1
+CLERK = ("clerk", "password of the clerk")
+PROTOCOLS = {"two phases": False, "three phases": True}
+# Coordinates, and leads no group: its loss needs no election.
+BYSTANDER = "n5"
+
+
+def list_all(load: Load, node: str) -> float:
+    """One request in each key space meets all intents."""
+    def listed_at(key_space: str) -> float:
+        return retry(lambda: load.cluster.connect(node, key_space).range(load.prefix))
+
+    return max(in_parallel(listed_at, PAIR, len(PAIR)))
+
+
+# Each returns the time at which the last of its requests to a node has succeeded.
+REQUESTS: dict[str, Callable[[Load, str], float]] = {
+    "gets": lambda load, node: load.unlocked_at(node, get),
+    "writes": lambda load, node: load.unlocked_at(node, rewrite),
+    "ranges": list_all,
+}
+
+
+def wait_after_kill(load: Load, asked: str, requests: Callable[[Load, str], float]) -> float | None:
+    cluster, hosts = load.cluster, load.cluster.hosts()
+    with load.running():
+        cluster.kill(load.node)
+        killed = time.monotonic()
+        has_intents = load.has_intents(hosts)
+        seconds = requests(load, asked) - killed
+    load.check_at(asked)
+    cluster.start(load.node)
+    cluster.await_key_spaces()
+    return seconds if has_intents else None
+
+
+def waits(run: Run) -> None:
+    """After `kill -9` of a coordinator, etcd's requests for its keys wait at most for the lease and an election."""
+    with run.cluster(PAIR) as cluster:
+        coordinators = itertools.cycle(cluster.members)
+        for (protocol, is_three_phase), (kind, requests) in itertools.product(PROTOCOLS.items(), REQUESTS.items()):
+            coordinator = next(coordinators)
+            asked = run.chance.choice([it for it in cluster.members if it != coordinator])
+            seconds = until_caught(lambda: wait_after_kill(Load(cluster, coordinator, is_three_phase), asked, requests))
+            run.say(f"{protocol}: {kind} at {asked} succeed {seconds:.1f} s after {coordinator} was killed")
+            limit = LEASE_SECONDS + ELECTION_SECONDS + run.slack_seconds
+            expect(seconds <= limit, f"{kind} have waited for more than {limit} s")
+        cluster.await_nothing_left()
+
+
+@contextlib.contextmanager
+def paused(cluster: CommitCluster, node: str) -> Iterator[None]:
+    cluster.processes[node].send_signal(signal.SIGSTOP)
+    yield
+    cluster.processes[node].send_signal(signal.SIGCONT)
+
+
+def close_key_space(cluster: CommitCluster, port: int) -> None:
+    for user in (TEAM_ROOT, CLERK):
+        add_user(cluster, user, port=port, user=None)
+    for words in ("user grant-role root root", "role add clerk", "user grant-role clerk clerk", "auth enable"):
+        cluster.run(*words.split(), port=port, user=None)
+
+
+def withdraw_right(cluster: CommitCluster, is_three_phase: bool, pauses: bool) -> int | None:
+    """Returns the number of commits before the withdrawal. A paused coordinator leaves its commits prepared."""
+    hosts, closed = cluster.hosts(), PAIR[0]
+    asked = hosts[closed][0]
+
+    def administer(words: str) -> None:
+        cluster.run(*words.split(), at=asked, port=PORTS[closed], user=TEAM_ROOT)
+
+    administer("role grant-permission clerk readwrite --prefix load/")
+    load = Load(cluster, BYSTANDER, is_three_phase, {closed: cluster.connect(BYSTANDER).log_in(closed, CLERK)})
+    root = cluster.connect(asked, closed, token=cluster.connect(asked).log_in(closed, TEAM_ROOT))
+    with load.running(), paused(cluster, BYSTANDER) if pauses else contextlib.nullcontext():
+        has_intents = cluster.gauge(INTENTS, closed, [asked]) > 0
+        administer("role revoke-permission clerk --prefix load/")
+        revision = root.revision("untouched")
+        expect(cluster.gauge(INTENTS, closed, [asked]) == 0, "a withdrawal returns while commits are prepared")
+    unexpected = [it for it in load.last_errors if it.status != 403]
+    expect(not unexpected, f"clients without the right get {unexpected}")
+    cluster.await_nothing_left()
+    load.check({closed: root, PAIR[1]: cluster.connect(asked, PAIR[1])})
+    expect(root.revision("untouched") == revision, "a commit has taken effect after its right was withdrawn")
+    return len(load.committed) if has_intents else None
+
+
+def rights(run: Run) -> None:
+    """The withdrawal of a right returns after the commits that were prepared with it. None takes effect later."""
+    with run.cluster(PAIR, empty=[BYSTANDER]) as cluster:
+        close_key_space(cluster, PORTS[PAIR[0]])
+        for (protocol, is_three_phase), pauses in itertools.product(PROTOCOLS.items(), (False, True)):
+            count = until_caught(lambda: withdraw_right(cluster, is_three_phase, pauses))
+            run.say(f"{protocol}, {'paused' if pauses else 'running'} coordinator: {count} commits, none afterwards")
+
+
+def delete_key_space(cluster: CommitCluster, is_three_phase: bool) -> int | None:
+    """One coordinator has died and another is at work. Returns the number of their commits."""
+    (kept, deleted), hosts = PAIR, cluster.hosts()
+    living, dying = Load(cluster, "n1", is_three_phase), Load(cluster, BYSTANDER, is_three_phase)
+    with living.running(), dying.running():
+        cluster.kill(BYSTANDER)
+        has_intents = dying.has_intents(hosts)
+        cluster.run("keyspace", "delete", deleted)
+    unexpected = [it for it in living.last_errors if deleted not in str(it)]
+    expect(not unexpected, f"commits to a deleted key space get {unexpected}")
+    cluster.await_nothing_left()
+    for load in (living, dying):
+        load.check({kept: cluster.connect("n2", kept)})
+    cluster.start(BYSTANDER)
+    cluster.create(deleted)
+    found = eventually(lambda: cluster.connect("n2", deleted).range("load/"))
+    expect(not found, f"a new key space has keys of the deleted one: {found}")
+    return len(living.committed) + len(dying.committed) if has_intents else None
+
+
+def deletion(run: Run) -> None:
+    """A key space is deleted while commits are prepared in it. They leave nothing behind in the other groups."""
+    with run.cluster(PAIR, empty=[BYSTANDER]) as cluster:
+        for protocol, is_three_phase in PROTOCOLS.items():
+            count = until_caught(lambda: delete_key_space(cluster, is_three_phase))
+            run.say(f"{protocol}: {count} commits, nothing is left")
