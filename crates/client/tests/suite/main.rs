@@ -6,5 +6,4 @@ mod locks;
 mod released;
 mod requests;
 mod services;
-mod transactions;
 mod trouble;

@@ -21,7 +21,6 @@ mod services;
 mod start;
 mod surroundings;
 mod tls;
-mod transactions;
 mod users;
 mod without_compute;
 mod zookeeper;
