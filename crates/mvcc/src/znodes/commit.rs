@@ -2,7 +2,7 @@
 
 use super::apply::write_effects;
 use super::draft::{TreeChanges, TreeDraft};
-use super::layout::path_of;
+use super::layout::{path_of, tree_keys};
 use crate::keyspace::{Draft, Outcome};
 use crate::{Author, IntentWrite, KeySpace, Part, Refusal};
 use bytes::Bytes;
@@ -37,6 +37,7 @@ impl KeySpace {
         author: &Author,
         part: &Part,
     ) -> Outcome<()> {
+        check_paths(part)?;
         let mut writes = znode_writes(part).peekable();
         if writes.peek().is_none() {
             return Ok(());
@@ -57,6 +58,13 @@ impl KeySpace {
         }
         Ok(write_effects(draft, changes)?)
     }
+}
+
+/// Refuses writes of keys that belong to the tree, but are no path.
+pub(super) fn check_paths(part: &Part) -> Result<(), Refusal> {
+    let (tree, reason) = (tree_keys(), synod_tree::Refusal::BadArguments);
+    let bad = part.writes.iter().position(|(key, _)| tree.contains(key) && path_of(key).is_none());
+    bad.map_or(Ok(()), |at| Err(Refusal::Znode { at, reason }))
 }
 
 /// The writes that change znodes, with their positions and paths.

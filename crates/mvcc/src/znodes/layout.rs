@@ -70,11 +70,10 @@ pub(super) fn key_of(path: &str) -> Bytes {
     [TREE_PREFIX, path.as_bytes()].concat().into()
 }
 
-/// The path of the znode whose data this key has.
+/// The path of the znode whose data this key has, if it is valid: `//a` would find the record of `/a`.
 #[must_use]
 pub fn path_of(key: &[u8]) -> Option<&str> {
-    let path = key.strip_prefix(TREE_PREFIX)?;
-    std::str::from_utf8(path).ok().filter(|path| path.starts_with('/'))
+    path::check(key.strip_prefix(TREE_PREFIX)?).ok()
 }
 
 /// The keys of all znodes.

@@ -1,6 +1,6 @@
 //! The reference model's tree: the rules of ZooKeeper with a map of paths, where children are counted by looking.
 
-use super::commit::{change_of, znode_writes};
+use super::commit::{change_of, check_paths, znode_writes};
 use super::layout::{key_of, path_of, tree_keys};
 use crate::reference_model::ReferenceModel;
 use crate::{
@@ -102,6 +102,7 @@ impl ReferenceModel {
     }
 
     pub(crate) fn found_tree_for(&mut self, author: &Author, part: &Part) -> Result<(), Refusal> {
+        check_paths(part)?;
         znode_writes(part).next().map_or(Ok(()), |_| self.found_tree(author.time_ms).map(drop))
     }
 
