@@ -30,15 +30,15 @@ impl Layout {
         self.keys_of(Kind::Intent, range)
     }
 
-    pub(super) fn prepared(&self, transaction: TransactionId) -> Bytes {
+    pub(crate) fn prepared(&self, transaction: TransactionId) -> Bytes {
         [self.start(Kind::Prepared, 0), transaction.0.into()].concat().into()
     }
 
-    pub(super) fn decision(&self, transaction: TransactionId) -> Bytes {
+    pub(crate) fn decision(&self, transaction: TransactionId) -> Bytes {
         [self.start(Kind::Decision, 0), transaction.0.into()].concat().into()
     }
 
-    pub(super) fn ledger(&self) -> Bytes {
+    pub(crate) fn ledger(&self) -> Bytes {
         self.start(Kind::Ledger, 0).into()
     }
 }

@@ -2,15 +2,18 @@
 
 use crate::common;
 use crate::common::generate::{command, put};
+use crate::common::transactions::{key, read, write};
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use synod_codec::DecodeError;
 use synod_consensus::GroupId;
 use synod_mvcc::{
-    Command, Fate, IntentWrite, LeaseId, Prepare, Put, ReadCheck, Revision, RightsCheck,
-    TXN_DEPTH_MAX, Timestamp, TransactionId, Txn, TxnOperation,
+    Attempt, Author, Command, Commit, CommitProtocol, Fate, IntentWrite, LeaseId, Part, Put,
+    Revision, RightsCheck, TXN_DEPTH_MAX, TransactionCommand, TransactionId, Txn, TxnOperation,
+    VoteStep,
 };
+use synod_tree::Identity;
 
 proptest! {
     #![proptest_config(common::config(2000))]
@@ -135,46 +138,56 @@ fn checked_commands_are_written_as_documented() {
 /// The commands of transactions over several groups, as `docs/format/command.md` has them.
 #[test]
 fn transactions_over_several_groups_are_written_as_documented() {
-    let transaction = TransactionId(*b"0123456789abcdef");
-    let (primary, participants) = (GroupId(1), vec![GroupId(1), GroupId(300)]);
-    let expires = Timestamp::of(1, 0);
-    let put = IntentWrite::Put { value: Bytes::from_static(b"vv"), lease: LeaseId(5) };
-    let prepare = Prepare {
-        transaction,
-        primary,
-        participants: participants.clone(),
-        expires,
-        reads: vec![ReadCheck { key: Bytes::from_static(b"r"), mod_revision: Revision(2) }],
-        writes: vec![
-            (Bytes::from_static(b"k"), put),
-            (Bytes::from_static(b"d"), IntentWrite::Delete),
-            (Bytes::from_static(b"g"), IntentWrite::Guard),
-        ],
+    const ID: &[u8] = b"0123456789abcdef";
+    const ATTEMPT: &[u8] = b"0123456789abcdef\x01\x07\x02\x10\xac\x02";
+    const PART: &[u8] = b"\x01\x01\x01r\x01\x03\x04\x01\x01\x01p\x01\x03\x00\
+                          \x03\x01k\x01\x0a\x02vv\x01d\x02\x01g\x03";
+    let id = TransactionId(ID.try_into().unwrap());
+    let (protocol, participants) = (CommitProtocol::ThreePhase, vec![GroupId(16), GroupId(300)]);
+    let attempt = Attempt { transaction: id, protocol, start: 7, participants };
+    let put = IntentWrite::Put { value: key("vv"), lease: LeaseId(5) };
+    let writes =
+        vec![(key("k"), put), (key("d"), IntentWrite::Delete), (key("g"), IntentWrite::Guard)];
+    let part = Part { conditions: vec![read("r", 2)], preconditions: vec![read("p", 0)], writes };
+    let author = Author { time_ms: 3, identities: vec![Identity::Digest("a:x".into())] };
+    let deciding =
+        Commit { part: part.clone(), author: Some(author), attempt: Some(attempt.clone()) };
+    let alone = Commit {
+        part: Part { writes: vec![write("k", "")], ..Part::default() },
+        ..Commit::default()
     };
-    assert_eq!(
-        Command::Prepare(prepare).encode().as_ref(),
-        b"\x01\x090123456789abcdef\x01\x02\x01\xac\x02\0\0\x04\0\0\0\0\0\
-          \x01\x01r\x04\x03\x01k\x01\x0a\x02vv\x01d\x02\x01g\x03"
-    );
-    let fate = Fate::Committed(Timestamp::of(2, 3));
-    let decide = Command::Decide { transaction, fate, primary, participants, expires };
-    assert_eq!(
-        decide.encode().as_ref(),
-        b"\x01\x0a0123456789abcdef\x01\x03\0\x08\0\0\0\0\0\
-          \x01\x02\x01\xac\x02\0\0\x04\0\0\0\0\0"
-    );
-    let resolve = Command::Resolve { transaction, fate: Fate::Aborted };
-    assert_eq!(resolve.encode().as_ref(), b"\x01\x0b0123456789abcdef\x02");
-    let forget = Command::Forget { transaction };
-    assert_eq!(forget.encode().as_ref(), b"\x01\x0c0123456789abcdef");
-    let reserve = Command::ReserveTimestamps { through_ms: 3000 };
-    assert_eq!(reserve.encode().as_ref(), b"\x01\x0d\xb8\x17");
+    let vote = |step| TransactionCommand::Vote { attempt: attempt.clone(), ballot: 9, step };
+    let samples: [(TransactionCommand, &[&[u8]]); 12] = [
+        (TransactionCommand::Prepare(attempt.clone(), part), &[b"\x01", ATTEMPT, PART]),
+        (
+            TransactionCommand::Commit(deciding),
+            &[b"\x02", PART, b"\x01\x06\x01\x03\x03a:x\x01", ATTEMPT],
+        ),
+        (TransactionCommand::Commit(alone), &[b"\x02\0\0\x01\x01k\x01\0\0\0\0"]),
+        (TransactionCommand::Settle { transaction: id, start: 300 }, &[b"\x03\xac\x02", ID]),
+        (TransactionCommand::Resolve(id, Fate::Committed), &[b"\x04", ID, b"\x01"]),
+        (vote(VoteStep::Promise), &[b"\x05\x09", ATTEMPT]),
+        (vote(VoteStep::Accept(Fate::Committed)), &[b"\x06\x01\x09", ATTEMPT]),
+        (vote(VoteStep::Apply(Fate::Aborted)), &[b"\x07\x00\x09", ATTEMPT]),
+        (TransactionCommand::RaiseFloor(300), &[b"\x08\xac\x02"]),
+        (TransactionCommand::Forget(vec![id, id]), &[b"\x09\x02", ID, ID]),
+        (TransactionCommand::Pause(id), &[b"\x0a", ID]),
+        (TransactionCommand::Resume(id), &[b"\x0b", ID]),
+    ];
+    for (command, fields) in samples {
+        let bytes = Bytes::from([b"\x01\x14", &fields.concat()[..]].concat());
+        let command = Command::from(command);
+        assert_eq!(command.encode(), bytes, "{command:?}");
+        assert_eq!(Command::decode(bytes), Ok(command));
+    }
 }
 
 #[test]
-fn timestamps_beyond_the_last_are_refused() {
-    let last = Command::ReserveTimestamps { through_ms: Timestamp::MILLIS_MAX };
-    assert_eq!(Command::decode(last.encode()), Ok(last));
-    let beyond = Bytes::from_static(b"\x01\x0d\x80\x80\x80\x80\x80\x80\x10");
-    assert!(matches!(Command::decode(beyond), Err(DecodeError::Invalid(_))));
+fn reserved_tags_and_unknown_steps_of_transactions_are_refused() {
+    for tag in 9..=13 {
+        let reserved = Command::decode(Bytes::from(vec![1, tag, 0]));
+        assert_eq!(reserved, Err(DecodeError::UnknownTag("command", tag.into())));
+    }
+    let later = Command::decode(Bytes::from_static(&[1, 20, 12]));
+    assert_eq!(later, Err(DecodeError::UnknownTag("command of a transaction", 12)));
 }

@@ -5,13 +5,16 @@
 
 use crate::common::recorder::Recorder;
 use crate::common::store::{Store, put};
+use crate::common::transactions::{
+    ID, OTHER, part, prepare_of, read, resolve, three_phase, two_phase, write,
+};
 use bytes::Bytes;
 use std::sync::Arc;
-use synod_consensus::{GroupId, Origin, StoreId};
+use synod_consensus::{Origin, StoreId};
 use synod_mvcc::{
-    Command, Compare, CompareOperator, CompareTarget, Delete, Fate, IntentWrite, KeyRange,
-    KeySpaceOptions, LeaseId, Prepare, Put, Range, RangeEnd, ReadCheck, Revision, Timestamp,
-    TransactionId, Txn, TxnOperation,
+    Command, Commit, Compare, CompareOperator, CompareTarget, Delete, Fate, KeyRange,
+    KeySpaceOptions, LeaseId, Put, Range, RangeEnd, Revision, TransactionCommand, Txn,
+    TxnOperation, VoteStep,
 };
 
 /// A store that remembers no current values, so that every lookup is seen.
@@ -192,61 +195,79 @@ fn without_intents_nobody_asks_for_any() {
 #[test]
 fn with_intents_elsewhere_a_key_costs_a_lookup_and_a_range_a_scan() {
     let (engine, mut store) = store();
-    store.apply(&Command::Prepare(prepare("z"))).result.unwrap();
+    store.apply(&prepare()).result.unwrap();
     assert_calls(&calls_of_requests(&engine, &mut store), WITH_INTENTS_ELSEWHERE);
 }
 
 #[test]
 fn once_the_last_intent_is_gone_nobody_asks_any_more() {
     let (engine, mut store) = store();
-    store.apply(&Command::Prepare(prepare("z"))).result.unwrap();
-    let aborted = Command::Resolve { transaction: TransactionId([1; 16]), fate: Fate::Aborted };
-    store.apply(&aborted).result.unwrap();
+    store.apply(&prepare()).result.unwrap();
+    store.apply(&resolve(Fate::Aborted)).result.unwrap();
     assert_calls(&calls_of_requests(&engine, &mut store), WITHOUT_INTENTS);
 }
 
-fn prepare(key: &'static str) -> Prepare {
-    let value = Bytes::from_static(b"value");
-    Prepare {
-        transaction: TransactionId([1; 16]),
-        primary: GroupId(1),
-        participants: vec![GroupId(1), GroupId(2)],
-        expires: Timestamp::of(9, 0),
-        reads: vec![ReadCheck { key: Bytes::from_static(b"y"), mod_revision: Revision(0) }],
-        writes: vec![(Bytes::from(key), IntentWrite::Put { value, lease: LeaseId::NONE })],
-    }
+fn prepare() -> Command {
+    prepare_of(ID, vec![read("y", 0)], vec![write("z", "value")])
 }
 
 #[test]
 fn what_a_transaction_itself_asks_is_bounded_by_its_keys() {
     let (engine, mut store) = store();
-    let transaction = TransactionId([1; 16]);
-    let fate = Fate::Committed(Timestamp::of(10, 0));
-    let (primary, participants) = (GroupId(1), vec![GroupId(1), GroupId(2)]);
-    let expires = Timestamp::of(9, 0);
-    let commands = [
-        ("prepare", Command::Prepare(prepare("z"))),
-        ("decide", Command::Decide { transaction, fate, primary, participants, expires }),
-        ("resolve", Command::Resolve { transaction, fate }),
-        ("forget", Command::Forget { transaction }),
-        ("reserve", Command::ReserveTimestamps { through_ms: 10 }),
-    ];
-    engine.take();
-    let mut calls = Vec::new();
-    for (name, command) in commands {
-        store.apply(&command).result.unwrap();
-        calls.push((name, engine.take()));
-    }
-    let expected = [
-        ("prepare", "view, get transaction, write +intent +intent +transaction +state"),
+    let commit = |name, attempt| {
+        let part = part(vec![read("y", 0)], vec![write(name, "value")]);
+        TransactionCommand::Commit(Commit { part, author: None, attempt }).into()
+    };
+    let step = VoteStep::Accept(Fate::Committed);
+    let vote = TransactionCommand::Vote { attempt: three_phase(OTHER, 0), ballot: 0, step };
+    let commands: [(_, Command, _); 9] = [
+        (
+            "prepare",
+            prepare(),
+            "view, get ledger, get prepared, write +intent +intent +prepared +state",
+        ),
+        (
+            "resolve",
+            resolve(Fate::Committed),
+            "view, get prepared, get intent, get intent, \
+             write -intent -intent +version +event -prepared +state",
+        ),
+        ("resolve again", resolve(Fate::Committed), "view, get prepared, write +state"),
+        ("commit alone", commit("a", None), "write +version +event +state"),
         (
             "decide",
-            "view, get transaction, get intent, get intent, \
-                    write -intent -intent +version +event +transaction +state",
+            commit("b", Some(two_phase(ID, 0))),
+            "view, get ledger, get decision, get ledger, \
+             write +version +event +decision +ledger +state",
         ),
-        ("resolve", "view, get transaction, write +state"),
-        ("forget", "view, get transaction, write -transaction +state"),
-        ("reserve", "view, get timestamps, write +timestamps +state"),
+        (
+            "settle",
+            TransactionCommand::Settle { transaction: ID, start: 0 }.into(),
+            "view, get decision, write +state",
+        ),
+        ("vote", vote.into(), "view, get ledger, get decision, write +decision +ledger +state"),
+        (
+            "forget",
+            TransactionCommand::Forget(vec![ID, OTHER]).into(),
+            "view, get ledger, get decision, get decision, write -decision -decision +ledger +state",
+        ),
+        ("pause", TransactionCommand::Pause(ID).into(), "view, get ledger, write +ledger +state"),
     ];
-    assert_calls(&calls, &expected);
+    engine.take();
+    for (name, command, calls) in commands {
+        store.apply(&command).result.unwrap();
+        assert_eq!(engine.take(), calls, "{name}");
+    }
+}
+
+/// The leader of every group looks twice a second.
+#[test]
+fn a_look_for_records_scans_nothing_while_there_are_none() {
+    let (engine, store) = store();
+    let reader = store.reader();
+    engine.take();
+    assert!(
+        reader.all_prepared().unwrap().is_empty() && reader.all_decisions().unwrap().is_empty()
+    );
+    assert_eq!(engine.take(), "get ledger");
 }

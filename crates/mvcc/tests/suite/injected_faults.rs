@@ -23,7 +23,7 @@ fn run(fault: Option<KeySpaceFault>, steps: &[Step], requests: &[Act]) -> Verdic
         rig.take(step)?;
         let is_entry = matches!(
             step,
-            Step::Apply(_) | Step::ApplyChecked(..) | Step::ApplyNothing | Step::PrepareFresh(_)
+            Step::Apply(_) | Step::ApplyChecked(..) | Step::ApplyNothing | Step::ApplyFresh(_)
         );
         if is_entry {
             healthy.take(step)?;
@@ -113,4 +113,9 @@ fn a_deleted_key_that_is_still_counted_is_found() {
 #[test]
 fn a_prepare_that_does_not_check_what_was_read_is_found() {
     assert!(finds(Some(KeySpaceFault::PrepareIgnoresReads)));
+}
+
+#[test]
+fn a_commit_after_its_abort_is_found() {
+    assert!(finds(Some(KeySpaceFault::CommitAfterSettling)));
 }

@@ -6,8 +6,8 @@ use crate::common::store::put;
 use crate::common::transactions::*;
 use bytes::Bytes;
 use synod_mvcc::{
-    Command, Compare, CompareOperator, CompareTarget, Delete, IntentWrite, KeyRange, LeaseEnd,
-    LeaseId, Put, Range, Reply, Revision, Txn, TxnOperation,
+    Command, Compare, CompareOperator, CompareTarget, Delete, Fate, IntentWrite, KeyRange,
+    LeaseEnd, LeaseId, Put, Range, Reply, Revision, Txn, TxnOperation,
 };
 
 #[test]
@@ -33,7 +33,7 @@ fn an_intent_stops_whoever_would_read_or_write_its_key() {
     let stale = store.reader().range_stale(&Range::of(KeyRange::single(key("b"))));
     assert_eq!(stale.unwrap().keys[0].value, "old");
     let before = store.reader();
-    store.apply(&decide(COMMITTED)).result.unwrap();
+    store.apply(&resolve(Fate::Committed)).result.unwrap();
     assert_eq!(values(&before, KeyRange::all()), blocked(), "as the reader's state was");
     let after = values(&store.reader(), KeyRange::single(key("b")));
     assert_eq!(after, Ok(vec![(key("b"), key("new"))]));
@@ -80,7 +80,7 @@ fn a_guard_lets_reads_pass_and_stops_writes() {
     assert!(store.apply(&Command::Txn(read_only("b"))).result.is_ok());
     assert_eq!(store.apply(&Command::Put(put("b", "x"))).result, blocked());
     assert_eq!(store.apply(&delete(KeyRange::all())).result, blocked());
-    store.apply(&decide(COMMITTED)).result.unwrap();
+    store.apply(&resolve(Fate::Committed)).result.unwrap();
     assert_eq!(store.reader().revision(), Revision(2));
     assert!(store.apply(&Command::Put(put("b", "x"))).result.is_ok());
 }
@@ -120,10 +120,10 @@ fn a_lease_is_not_ended_under_an_intent() {
         let leases = vec![lease, LeaseId(8)];
         let expire =
             Command::LeaseExpire { epoch: 0, granted_through: 9, leases, lingered: Vec::new() };
-        let (leases, blocked) = (vec![LeaseId(8)], vec![owner_of(ID)]);
+        let (leases, blocked) = (vec![LeaseId(8)], vec![ID]);
         let ended = Ok(Reply::LeaseEnd(LeaseEnd { ended: leases, blocked, ..LeaseEnd::default() }));
         assert_eq!(store.apply(&expire).result, ended, "the others end");
-        store.apply(&decide(COMMITTED)).result.unwrap();
+        store.apply(&resolve(Fate::Committed)).result.unwrap();
         let ended = Ok(Reply::LeaseEnd(LeaseEnd { ended: vec![lease], ..LeaseEnd::default() }));
         assert_eq!(store.apply(&expire).result, ended, "the next time");
     }
@@ -138,6 +138,6 @@ fn a_committed_key_is_attached_to_its_lease() {
     let attaches = IntentWrite::Put { value: Bytes::new(), lease };
     store.apply(&prepare(vec![(key("a"), attaches), write("b", "")])).result.unwrap();
     assert_eq!(store.reader().lease_keys(lease).unwrap(), [key("b")]);
-    store.apply(&decide(COMMITTED)).result.unwrap();
+    store.apply(&resolve(Fate::Committed)).result.unwrap();
     assert_eq!(store.reader().lease_keys(lease).unwrap(), [key("a")], "and b is detached");
 }

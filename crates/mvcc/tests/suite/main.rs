@@ -4,6 +4,7 @@ mod common;
 
 mod command_codec;
 mod counts;
+mod decisions;
 mod engine_calls;
 mod etcd_rules;
 mod history;
@@ -17,3 +18,4 @@ mod snapshot;
 mod transactions;
 mod tree;
 mod watch;
+mod znode_commits;

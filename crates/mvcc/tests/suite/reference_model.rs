@@ -8,8 +8,12 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
+use std::collections::BTreeMap;
 use synod_mvcc::reference_model::ReferenceModel;
-use synod_mvcc::{Applied, Command, Fate, KeySpace, KeySpaceOptions, LeaseId, Refusal, Reply};
+use synod_mvcc::{
+    Applied, Command, KeySpace, KeySpaceOptions, LeaseId, Refusal, Reply, Settlement,
+    TransactionCommand, TransactionReply, VoteStep,
+};
 use synod_storage::MemoryEngine;
 
 /// Large caches, tiny ones, and none.
@@ -92,97 +96,93 @@ proptest! {
     }
 }
 
-/// What the random runs must reach, or they would say nothing about it.
-#[derive(Default, Debug, PartialEq)]
-struct Reached {
-    prepared: bool,
-    committed_with_events: bool,
-    aborted: bool,
-    poisoned: bool,
-    resolved_with_events: bool,
-    forgotten: bool,
-    put_blocked: bool,
-    delete_blocked: bool,
-    txn_blocked: bool,
-    revoke_blocked: bool,
-    expiry_blocked: bool,
-    linger_began: bool,
-    linger_ended: bool,
-    linger_revoked: bool,
-    linger_refused_a_put: bool,
-    linger_too_long: bool,
-    read_changed: bool,
-    came_late: bool,
-    not_prepared: bool,
+/// What the random runs must reach, or they would say nothing about it, and whether an entry has reached it.
+type Cases = Vec<(&'static str, bool)>;
+
+fn cases_of_keys(command: &Command, before: &ReferenceModel, applied: &Applied) -> Cases {
+    let result = &applied.result;
+    let blocked = matches!(result, Err(Refusal::BlockedByIntent(_)));
+    let end = match (command, result) {
+        (Command::LeaseExpire { .. }, Ok(Reply::LeaseEnd(end))) => end.clone(),
+        _ => synod_mvcc::LeaseEnd::default(),
+    };
+    let puts_lingering = matches!(command, Command::Put(put) if lingers(before, put.lease));
+    let revokes_lingering =
+        matches!(command, Command::LeaseRevoke { lease } if lingers(before, *lease));
+    vec![
+        ("put blocked", blocked && matches!(command, Command::Put(_))),
+        ("delete blocked", blocked && matches!(command, Command::Delete(_))),
+        ("txn blocked", blocked && matches!(command, Command::Txn(_))),
+        ("revoke blocked", blocked && matches!(command, Command::LeaseRevoke { .. })),
+        ("expiry blocked", !end.blocked.is_empty()),
+        ("linger began", !end.lingering.is_empty()),
+        ("linger ended", end.ended.iter().any(|lease| lingers(before, *lease))),
+        ("linger revoked", revokes_lingering && result.is_ok()),
+        ("linger refused a put", puts_lingering && *result == Err(Refusal::LeaseNotFound)),
+        ("linger too long", *result == Err(Refusal::LingerTooLong)),
+    ]
 }
 
-impl Reached {
-    const ALL: Self = Self {
-        prepared: true,
-        committed_with_events: true,
-        aborted: true,
-        poisoned: true,
-        resolved_with_events: true,
-        forgotten: true,
-        put_blocked: true,
-        delete_blocked: true,
-        txn_blocked: true,
-        revoke_blocked: true,
-        expiry_blocked: true,
-        linger_began: true,
-        linger_ended: true,
-        linger_revoked: true,
-        linger_refused_a_put: true,
-        linger_too_long: true,
-        read_changed: true,
-        came_late: true,
-        not_prepared: true,
+fn cases_of_transactions(
+    command: &TransactionCommand,
+    (before, after): (&ReferenceModel, &ReferenceModel),
+    result: &Result<Reply, Refusal>,
+) -> Cases {
+    let is_prepare = matches!(command, TransactionCommand::Prepare(..));
+    let is_commit = matches!(command, TransactionCommand::Commit(_));
+    let is_resolve = matches!(command, TransactionCommand::Resolve(..));
+    let has_written = after.revision() > before.revision();
+    let has_freed = after.intents() < before.intents();
+    let (old, new) = (before.ledger(), after.ledger());
+    let reply = match result {
+        Ok(Reply::Transaction(reply)) => *reply,
+        _ => TransactionReply::Done,
     };
-
-    fn note(&mut self, command: &Command, before: &ReferenceModel, applied: &Applied) {
-        let changed = applied.revision > before.revision();
-        let result = &applied.result;
-        let blocked = matches!(result, Err(Refusal::BlockedByIntent(_)));
-        match command {
-            Command::Put(put) => {
-                self.put_blocked |= blocked;
-                self.linger_refused_a_put |=
-                    lingers(before, put.lease) && *result == Err(Refusal::LeaseNotFound);
-            }
-            Command::LeaseGrant { .. } => {
-                self.linger_too_long |= *result == Err(Refusal::LingerTooLong);
-            }
-            Command::Delete(_) => self.delete_blocked |= blocked,
-            Command::Txn(_) => self.txn_blocked |= blocked,
-            Command::LeaseRevoke { lease } => {
-                self.revoke_blocked |= blocked;
-                self.linger_revoked |= lingers(before, *lease) && result.is_ok();
-            }
-            Command::LeaseExpire { .. } => {
-                let Ok(Reply::LeaseEnd(end)) = result else { return };
-                self.expiry_blocked |= !end.blocked.is_empty();
-                self.linger_began |= !end.lingering.is_empty();
-                self.linger_ended |= end.ended.iter().any(|lease| lingers(before, *lease));
-            }
-            Command::Prepare(_) => {
-                self.prepared |= result.is_ok();
-                self.read_changed |= *result == Err(Refusal::ReadChanged);
-                self.came_late |= matches!(result, Err(Refusal::TransactionDecided(_)));
-            }
-            Command::Decide { transaction, fate, .. } => {
-                let known = before.transaction(*transaction).is_some();
-                self.committed_with_events |= changed;
-                self.aborted |= known && *result == Ok(Reply::Decided { fate: Fate::Aborted });
-                self.poisoned |= !known && *fate == Fate::Aborted;
-                self.not_prepared |= *result == Err(Refusal::NotPrepared);
-            }
-            Command::Resolve { .. } => self.resolved_with_events |= changed,
-            Command::Forget { transaction } => {
-                self.forgotten |= before.transaction(*transaction).is_some() && result.is_ok();
-            }
-            _ => {}
-        }
-    }
+    let refused = |is_step: fn(u64, VoteStep) -> bool| {
+        matches!((command, reply), (TransactionCommand::Vote { ballot, step, .. }, TransactionReply::Voted(vote))
+            if !vote.is_granted && is_step(*ballot, *step))
+    };
+    let is_below_floor =
+        matches!(reply, TransactionReply::Voted(vote) if vote.is_below_floor && vote.promised == 0);
+    let blocked = matches!(result, Err(Refusal::BlockedByIntent(_)));
+    let failed = matches!(result, Err(Refusal::ConditionFailed { at: 1.. }));
+    let closed = matches!(result, Err(Refusal::Closed { .. }));
+    vec![
+        ("prepared", after.intents() > before.intents()),
+        ("prepare blocked", is_prepare && blocked),
+        ("prepare failed", is_prepare && failed),
+        ("prepare below the floor", is_prepare && closed),
+        ("prepare paused", *result == Err(Refusal::Paused)),
+        ("prepare in its own pause", is_prepare && result.is_ok() && !old.pauses.is_empty()),
+        ("precondition failed", *result == Err(Refusal::PreconditionFailed)),
+        ("committed alone", is_commit && has_written && new == old),
+        ("decided", is_commit && has_written && new.decisions > old.decisions),
+        ("commit blocked", is_commit && blocked),
+        ("commit failed", is_commit && failed),
+        ("commit came late", is_commit && closed),
+        ("resolved with events", is_resolve && has_written),
+        ("resolved without events", is_resolve && has_freed && !has_written),
+        (
+            "settled as committed",
+            matches!(reply, TransactionReply::Settled(Settlement::Committed(_))),
+        ),
+        ("settled as aborted", reply == TransactionReply::Settled(Settlement::Aborted)),
+        ("settled as forgotten", reply == TransactionReply::Settled(Settlement::Forgotten)),
+        ("applied with events", !is_resolve && has_freed && has_written),
+        ("promise refused", refused(|_, step| step == VoteStep::Promise)),
+        (
+            "accept refused",
+            refused(|ballot, step| ballot > 0 && matches!(step, VoteStep::Accept(_))),
+        ),
+        ("apply refused", refused(|_, step| matches!(step, VoteStep::Apply(_)))),
+        (
+            "pre-commit below the floor",
+            is_below_floor && refused(|_, step| step != VoteStep::Promise),
+        ),
+        ("decision removed", new.forgotten > old.forgotten),
+        ("vote removed", new.decisions < old.decisions && new.floor > old.floor),
+        ("resumed", reply == TransactionReply::Resumed { has_lasted: true }),
+    ]
 }
 
 fn lingers(model: &ReferenceModel, lease: LeaseId) -> bool {
@@ -192,11 +192,8 @@ fn lingers(model: &ReferenceModel, lease: LeaseId) -> bool {
 #[test]
 fn random_runs_reach_everything_that_a_prepared_write_can_meet() {
     let mut runner = TestRunner::deterministic();
-    let mut reached = Reached::default();
+    let mut reached = BTreeMap::<&str, bool>::new();
     for _ in 0..4000 {
-        if reached == Reached::ALL {
-            break;
-        }
         let steps = vec(step(), 80).new_tree(&mut runner).expect("steps are never refused");
         let mut rig = Rig::new(KeySpaceOptions::default());
         for step in &steps.current() {
@@ -205,9 +202,18 @@ fn random_runs_reach_everything_that_a_prepared_write_can_meet() {
             if rig.space.applied() > applied
                 && let Some((command, applied)) = rig.last_applied()
             {
-                reached.note(&command, &before, applied);
+                let cases = match &command {
+                    Command::Transaction(command) => {
+                        cases_of_transactions(command, (&before, &rig.model), &applied.result)
+                    }
+                    _ => cases_of_keys(&command, &before, applied),
+                };
+                cases.into_iter().for_each(|(case, is)| *reached.entry(case).or_default() |= is);
             }
         }
+        if reached.values().all(|is| *is) {
+            return;
+        }
     }
-    assert_eq!(reached, Reached::ALL);
+    panic!("{reached:#?}");
 }

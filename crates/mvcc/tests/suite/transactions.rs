@@ -1,22 +1,43 @@
-//! This group's part of cross-group transactions, rule by rule: prepare, decide, resolve, forget.
+//! This group's part of cross-group transactions, rule by rule: prepare, commit and resolve.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+use crate::common::rig::{GROUP, copy};
 use crate::common::store::Store;
 use crate::common::transactions::*;
 use bytes::Bytes;
 use std::sync::Arc;
-use synod_consensus::GroupId;
 use synod_mvcc::{
-    Command, Event, Fate, Importer, IntentWrite, KEY_BYTES_MAX, KeyRange, KeySpace, LeaseId,
-    ReadCheck, Refusal, Removal, Reply, Revision, Timestamp, TransactionId, TransactionRecord,
-    TransactionState, WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream,
+    Command, Commit, Compare, Event, Fate, Importer, IntentWrite, KEY_BYTES_MAX, KeyRange, LeaseId,
+    Ledger, Part, Refusal, Removal, Revision, RevisionPolicy, RightsCheck, SnapshotChunk,
+    SnapshotState, TransactionCommand, TransactionId, VoteStep, WatchLimits, WatchMessage,
+    WatchPoll, WatchRequest, WatchStream,
 };
 use synod_storage::{Engine, MemoryEngine};
 
+fn commit(part: Part) -> Command {
+    TransactionCommand::Commit(Commit { part, ..Commit::default() }).into()
+}
+
+fn prepare_part(part: Part) -> Command {
+    TransactionCommand::Prepare(two_phase(ID, 0), part).into()
+}
+
+fn apply_vote() -> Command {
+    let (attempt, step) = (three_phase(ID, 0), VoteStep::Apply(Fate::Committed));
+    TransactionCommand::Vote { attempt, ballot: 0, step }.into()
+}
+
 #[test]
-fn a_commit_is_one_revision_and_one_watch_message_in_the_order_of_its_keys() {
-    for ending in [decide(COMMITTED), Command::Resolve { transaction: ID, fate: COMMITTED }] {
+fn a_part_is_one_revision_and_one_watch_message() {
+    let writes =
+        vec![write("c", "3"), (key("b"), IntentWrite::Delete), write("d", "4"), write("a", "1")];
+    let part = part(vec![read("e", 0)], writes);
+    for (is_prepared, ending, order) in [
+        (true, resolve(Fate::Committed), ["a", "b", "c", "d"]),
+        (true, apply_vote(), ["a", "b", "c", "d"]),
+        (false, commit(part.clone()), ["c", "b", "d", "a"]),
+    ] {
         let mut store = store();
         store.put("b", "old");
         store.put("d", "old");
@@ -31,14 +52,9 @@ fn a_commit_is_one_revision_and_one_watch_message_in_the_order_of_its_keys() {
                 WatchPoll::Idle => return None,
             }
         };
-        let writes = vec![
-            write("c", "3"),
-            (key("b"), IntentWrite::Delete),
-            write("d", "4"),
-            write("a", "1"),
-        ];
-        let reads = vec![read("e", 0)];
-        assert_eq!(store.apply(&prepare_of(ID, reads, writes)).result, Ok(Reply::Prepared));
+        if is_prepared {
+            store.apply(&prepare_part(part.clone())).result.unwrap();
+        }
         assert_eq!(next(&mut stream, &store), None, "a prepare is no event");
         assert_eq!(store.reader().revision(), Revision(3));
         assert_eq!(store.apply(&ending).revision, Revision(4));
@@ -49,9 +65,9 @@ fn a_commit_is_one_revision_and_one_watch_message_in_the_order_of_its_keys() {
         let told: Vec<_> = events.iter().map(|told| told.0.clone()).collect();
         assert!(told.iter().all(|event| event.revision() == Revision(4)));
         let keys: Vec<_> = told.iter().map(|event| event.key().clone()).collect();
-        assert_eq!(keys, ["a", "b", "c", "d"].map(key));
+        assert_eq!(keys, order.map(key));
         assert!(matches!(&told[1], Event::Delete { .. }));
-        let Event::Put(kv) = &told[3] else { panic!("it was put") };
+        let Some(Event::Put(kv)) = told.iter().find(|it| it.key() == "d") else { panic!() };
         assert_eq!((kv.create_revision, kv.version), (Revision(3), 2));
         assert_eq!(store.reader().intents(), 0);
     }
@@ -67,9 +83,9 @@ fn revisions_stay_dense() {
         assert_eq!(store.apply(&command).revision, Revision(revision), "a prepare takes none");
         store.put("x", "between");
         revision += 1;
-        let fate = if round % 3 == 0 { Fate::Aborted } else { COMMITTED };
+        let fate = if round % 3 == 0 { Fate::Aborted } else { Fate::Committed };
         revision += i64::from(fate != Fate::Aborted);
-        let applied = store.apply(&Command::Resolve { transaction, fate });
+        let applied = store.apply(&TransactionCommand::Resolve(transaction, fate).into());
         assert_eq!(applied.revision, Revision(revision));
     }
     let reader = store.reader();
@@ -84,193 +100,173 @@ fn a_commit_that_changes_nothing_takes_no_revision() {
     let mut store = store();
     store.put("a", "1");
     let writes = vec![(key("a"), IntentWrite::Guard), (key("b"), IntentWrite::Delete)];
-    store.apply(&prepare(writes)).result.unwrap();
-    let applied = store.apply(&decide(COMMITTED));
-    assert_eq!(
-        (applied.revision, applied.result),
-        (Revision(2), Ok(Reply::Decided { fate: COMMITTED }))
-    );
+    let part = part(Vec::new(), writes);
+    for command in [prepare_part(part.clone()), resolve(Fate::Committed), commit(part)] {
+        let applied = store.apply(&command);
+        assert_eq!((applied.revision, applied.result.is_ok()), (Revision(2), true));
+    }
 }
 
 #[test]
-fn a_refused_prepare_changes_nothing() {
+fn a_refused_part_changes_nothing() {
     let mut store = store();
     store.put("a", "1");
     store.apply(&prepare_of(OTHER, vec![read("g", 0)], vec![write("o", "1")])).result.unwrap();
     let long = Bytes::from(vec![b'k'; KEY_BYTES_MAX + 1]);
+    let on_long = Compare { range: KeyRange::single(long.clone()), ..read("a", 0) };
     let no_lease = IntentWrite::Put { value: Bytes::new(), lease: LeaseId(9) };
-    let b = || write("b", "2");
+    let (b, in_the_way) = (|| write("b", "2"), Refusal::BlockedByIntent(OTHER));
+    let presuming = |compare, part| Part { preconditions: vec![compare], ..part };
     let cases = [
-        (vec![read("a", 1)], vec![b()], Refusal::ReadChanged),
-        (vec![read("a", 0)], vec![b()], Refusal::ReadChanged),
-        (vec![read("c", 2)], vec![b()], Refusal::ReadChanged),
-        (vec![read("o", 0)], vec![b()], Refusal::BlockedByIntent(owner_of(OTHER))),
-        (vec![read("g", 0)], vec![b()], Refusal::BlockedByIntent(owner_of(OTHER))),
-        (vec![], vec![b(), write("o", "2")], Refusal::BlockedByIntent(owner_of(OTHER))),
-        (
-            vec![],
-            vec![b(), (key("g"), IntentWrite::Delete)],
-            Refusal::BlockedByIntent(owner_of(OTHER)),
-        ),
-        (vec![], vec![b(), (key("c"), no_lease)], Refusal::LeaseNotFound),
-        (vec![], vec![b(), b()], Refusal::DuplicateKey),
-        (vec![], vec![b(), (long.clone(), IntentWrite::Delete)], Refusal::KeyTooLong),
-        (vec![ReadCheck { key: long, mod_revision: Revision(0) }], vec![], Refusal::KeyTooLong),
+        (part(vec![read("a", 1)], vec![b()]), Refusal::ConditionFailed { at: 0 }),
+        (part(vec![read("a", 2), read("a", 0)], vec![b()]), Refusal::ConditionFailed { at: 1 }),
+        (part(vec![read("c", 2), read("a", 0)], vec![b()]), Refusal::ConditionFailed { at: 0 }),
+        (presuming(read("a", 0), part(vec![read("a", 0)], vec![b()])), Refusal::PreconditionFailed),
+        (presuming(read("o", 0), part(vec![], vec![b()])), in_the_way),
+        (part(vec![read("a", 0), read("o", 0)], vec![b()]), in_the_way),
+        (part(vec![], vec![b(), write("o", "2")]), in_the_way),
+        (part(vec![], vec![b(), (key("g"), IntentWrite::Delete)]), in_the_way),
+        (part(vec![], vec![b(), (key("c"), no_lease)]), Refusal::LeaseNotFound),
+        (part(vec![], vec![b(), b()]), Refusal::DuplicateKey),
+        (part(vec![], vec![b(), (long, IntentWrite::Delete)]), Refusal::KeyTooLong),
+        (part(vec![on_long], vec![]), Refusal::KeyTooLong),
     ];
     let before = everything(&store);
-    for (reads, writes, refusal) in cases {
-        assert_eq!(store.apply(&prepare_of(ID, reads, writes)).result, Err(refusal));
-        assert_eq!(everything(&store), before);
+    for (part, refusal) in cases {
+        for command in [prepare_part(part.clone()), commit(part)] {
+            assert_eq!(store.apply(&command).result, Err(refusal), "{command:?}");
+            assert_eq!(everything(&store), before);
+        }
     }
     let known = store.apply(&prepare_of(OTHER, vec![], vec![b()]));
-    assert_eq!(
-        known.result,
-        Err(Refusal::BlockedByIntent(owner_of(OTHER))),
-        "it is prepared already"
-    );
+    assert_eq!(known.result, Err(in_the_way), "it is prepared already");
+    let guarded = part(vec![read("g", 0)], vec![b()]);
+    assert_eq!(store.apply(&prepare_part(guarded.clone())).result, Err(in_the_way));
     assert_eq!(everything(&store), before);
+    assert!(store.apply(&commit(guarded)).result.is_ok(), "a commit needs no guard of its own");
 }
 
 #[test]
-fn what_was_read_is_checked_even_if_it_is_written_as_well() {
+fn a_condition_is_checked_even_if_its_key_is_written_as_well() {
     let mut store = store();
     store.put("a", "1");
     let changed = prepare_of(ID, vec![read("a", 1)], vec![write("a", "2")]);
-    assert_eq!(store.apply(&changed).result, Err(Refusal::ReadChanged));
-    let fresh = prepare_of(ID, vec![read("a", 2)], vec![write("a", "2")]);
-    assert_eq!(store.apply(&fresh).result, Ok(Reply::Prepared));
+    assert_eq!(store.apply(&changed).result, Err(Refusal::ConditionFailed { at: 0 }));
+    store.apply(&prepare_of(ID, vec![read("a", 2)], vec![write("a", "2")])).result.unwrap();
     assert_eq!(store.reader().intents(), 1);
     assert!(!store.reader().intent(b"a").unwrap().unwrap().write.is_guard());
 }
 
 #[test]
-fn an_abort_leaves_no_trace_but_its_record_and_none_elsewhere() {
+fn a_precondition_leaves_no_guard() {
+    let mut store = store();
+    let part = Part { preconditions: vec![read("a", 0)], ..part(vec![], vec![write("b", "1")]) };
+    store.apply(&prepare_part(part)).result.unwrap();
+    assert!(store.put("a", "1").result.is_ok());
+}
+
+#[test]
+fn a_part_needs_current_rights_and_its_end_needs_none() {
+    let mut store = store();
+    store.apply(&prepare(vec![write("a", "1")])).result.unwrap();
+    store.apply(&Command::RequireRights { version: 5 }).result.unwrap();
+    let writes = || vec![write("b", "1")];
+    for command in [prepare_of(OTHER, vec![], writes()), commit(part(vec![], writes()))] {
+        let refused = store.apply_checked(&command, RightsCheck::at(4));
+        assert_eq!(refused.result, Err(Refusal::OldRights { required: 5 }));
+    }
+    assert_eq!(store.apply(&resolve(Fate::Committed)).revision, Revision(2));
+}
+
+#[test]
+fn an_abort_leaves_no_trace() {
     let mut store = store();
     store.put("a", "1");
     let before = everything(&store);
     store.apply(&prepare(vec![write("a", "2"), write("b", "2")])).result.unwrap();
-    let aborted = Fate::Aborted;
-    assert_eq!(store.apply(&decide(aborted)).result, Ok(Reply::Decided { fate: aborted }));
-    let record = store.reader().transaction(ID).unwrap().unwrap();
-    assert_eq!(record.state, TransactionState::Aborted);
-    assert_eq!(record.keys, Vec::<Bytes>::new());
-    assert_eq!(store.apply(&Command::Forget { transaction: ID }).result, Ok(Reply::Forgotten));
-    assert_eq!(everything(&store), before);
-    store.apply(&prepare(vec![write("a", "2"), write("b", "2")])).result.unwrap();
-    let resolve = Command::Resolve { transaction: ID, fate: aborted };
-    assert_eq!(store.apply(&resolve).result, Ok(Reply::Resolved { changed: true }));
-    assert_eq!(everything(&store), before);
-    assert_eq!(store.apply(&resolve).result, Ok(Reply::Resolved { changed: false }));
-}
-
-#[test]
-fn a_prepare_that_comes_after_the_abort_is_refused() {
-    let mut store = store();
-    let aborted = Fate::Aborted;
-    assert_eq!(store.apply(&decide(aborted)).result, Ok(Reply::Decided { fate: aborted }));
-    let record = TransactionRecord {
-        state: TransactionState::Aborted,
-        primary: GroupId(1),
-        participants: vec![GroupId(1), GroupId(2)],
-        expires: EXPIRES,
-        keys: Vec::new(),
-    };
-    assert_eq!(store.reader().transaction(ID).unwrap(), Some(record.clone()));
-    let late = store.apply(&prepare(vec![write("a", "1")]));
-    assert_eq!(late.result, Err(Refusal::TransactionDecided(aborted)));
-    assert_eq!(store.reader().transaction(ID).unwrap(), Some(record));
-    assert_eq!(store.reader().intents(), 0);
-}
-
-#[test]
-fn the_first_decision_stands() {
-    for (first, second) in [(COMMITTED, Fate::Aborted), (Fate::Aborted, COMMITTED)] {
-        let mut store = store();
-        store.apply(&prepare(vec![write("a", "1")])).result.unwrap();
-        store.apply(&decide(first)).result.unwrap();
-        let before = everything(&store);
-        for fate in [second, first, Fate::Committed(Timestamp::of(99, 0))] {
-            assert_eq!(store.apply(&decide(fate)).result, Ok(Reply::Decided { fate: first }));
-            let resolved = store.apply(&Command::Resolve { transaction: ID, fate });
-            assert_eq!(resolved.result, Ok(Reply::Resolved { changed: false }));
-            assert_eq!(everything(&store), before);
-        }
+    for fate in [Fate::Aborted, Fate::Aborted, Fate::Committed] {
+        store.apply(&resolve(fate)).result.unwrap();
+        assert_eq!(everything(&store), before);
     }
 }
 
 #[test]
-fn nothing_is_committed_or_forgotten_that_is_not_prepared_or_decided() {
+fn nothing_is_committed_twice_or_without_a_prepare() {
     let mut store = store();
-    let before = everything(&store);
-    assert_eq!(store.apply(&decide(COMMITTED)).result, Err(Refusal::NotPrepared));
-    let resolve = Command::Resolve { transaction: ID, fate: COMMITTED };
-    assert_eq!(store.apply(&resolve).result, Ok(Reply::Resolved { changed: false }));
-    assert_eq!(store.apply(&Command::Forget { transaction: ID }).result, Ok(Reply::Forgotten));
-    assert_eq!(everything(&store), before);
     store.apply(&prepare(vec![write("a", "1")])).result.unwrap();
-    assert_eq!(store.apply(&Command::Forget { transaction: ID }).result, blocked());
-    assert!(store.reader().transaction(ID).unwrap().is_some());
+    store.apply(&resolve(Fate::Committed)).result.unwrap();
+    store.apply(&prepare_of(OTHER, vec![], vec![write("a", "2")])).result.unwrap();
+    let before = everything(&store);
+    let forget = TransactionCommand::Forget(vec![ID, OTHER]).into();
+    for command in [resolve(Fate::Committed), resolve(Fate::Aborted), apply_vote(), forget] {
+        store.apply(&command).result.unwrap();
+        assert_eq!(everything(&store), before, "{command:?}");
+    }
+}
+
+/// Leaves every kind of record: a decision, an intent on `a`, a guard on `c`, a pause, and a ledger.
+fn leave_records(store: &mut Store) {
+    let part = part(Vec::new(), vec![write("a", "old")]);
+    let decision = Commit { part, author: None, attempt: Some(two_phase(OTHER, 0)) };
+    for command in [
+        TransactionCommand::Commit(decision).into(),
+        prepare_of(ID, vec![read("c", 0)], vec![write("a", "new")]),
+        TransactionCommand::Pause(OTHER).into(),
+        TransactionCommand::RaiseFloor(42).into(),
+    ] {
+        store.apply(&command).result.unwrap();
+    }
 }
 
 #[test]
-fn intents_survive_a_restart_and_a_snapshot() {
-    let engine = MemoryEngine::new();
-    let mut store = Store::on(Arc::new(engine.clone()));
-    store.put("a", "old");
-    store.apply(&prepare_of(ID, vec![read("c", 0)], vec![write("a", "new")])).result.unwrap();
-    store.apply(&Command::ReserveTimestamps { through_ms: 42 }).result.unwrap();
-    engine.flush().unwrap();
-    let mut store = store.restart();
-    assert_eq!(store.put("a", "x").result, blocked());
-    let exported = store.reader();
-    let other: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
-    let mut importer = Importer::new(Arc::clone(&other), GroupId(1), 1).unwrap();
-    let mut after = None;
-    loop {
-        let chunk = exported.export_chunk(after.as_ref(), 50).unwrap();
-        importer.add_chunk(chunk.bytes).unwrap();
-        after = chunk.resume_after;
-        if after.is_none() {
-            break;
-        }
-    }
-    importer.finish().unwrap();
-    let mut copy = Store::on(other);
-    assert_eq!(copy.reader().hash_everything(), exported.hash_everything());
-    assert_eq!(copy.reader().timestamps_reserved_ms(), Ok(42));
-    assert_eq!(copy.put("c", "x").result, blocked(), "the guard came along");
+fn intents_and_records_survive_a_restart_and_a_snapshot() {
+    let mut store = store();
+    leave_records(&mut store);
+    let before = everything(&store);
+    let (mut store, other) = (store.restart(), MemoryEngine::new());
+    copy(&store.reader(), &other, 1, 50);
+    let mut copy = Store::on(Arc::new(other));
+    assert_eq!(copy.reader().hash_everything(), store.reader().hash_everything());
     for store in [&mut store, &mut copy] {
-        let applied = store.apply(&decide(COMMITTED));
-        assert_eq!(applied.result, Ok(Reply::Decided { fate: COMMITTED }));
+        assert_eq!(everything(store), before);
+        assert_eq!(store.put("a", "x").result, blocked());
+        assert_eq!(store.put("c", "x").result, blocked(), "the guard came along");
+        store.apply(&resolve(Fate::Committed)).result.unwrap();
         assert_eq!(values(&store.reader(), KeyRange::all()), Ok(vec![(key("a"), key("new"))]));
     }
 }
 
 #[test]
-fn dropping_a_generation_takes_everything_of_transactions_along() {
-    let engine = MemoryEngine::new();
-    let mut store = Store::on(Arc::new(engine.clone()));
-    store.apply(&prepare(vec![write("a", "1")])).result.unwrap();
-    store.apply(&Command::ReserveTimestamps { through_ms: 42 }).result.unwrap();
-    drop(store);
-    Removal::new(GroupId(1), 1).finish(&engine, 2).unwrap();
-    let empty = engine.view();
-    let everything = (std::ops::Bound::Unbounded, std::ops::Bound::Unbounded);
-    assert!(empty.scan(everything).next().is_none());
-    let fresh = KeySpace::open(Arc::new(engine), GroupId(1), 1).unwrap();
-    assert_eq!(fresh.reader().transactions().unwrap(), []);
+fn a_new_cluster_begins_without_intents_records_and_ledger() {
+    let mut store = store();
+    leave_records(&mut store);
+    let exported = store.reader().export_chunk(None, usize::MAX).unwrap();
+    let mut chunk = SnapshotChunk::decode(exported.bytes).unwrap();
+    let (last, state) = chunk.records.pop().unwrap();
+    let state = SnapshotState::of_record(&last, state).unwrap();
+    chunk.records.retain(|(key, _)| !SnapshotState::leaves_out(key));
+    let policy = RevisionPolicy { skipped: 0, compact: false };
+    chunk.records.push(state.continue_by(policy).unwrap().record());
+    let engine = Arc::new(MemoryEngine::new());
+    let mut importer = Importer::new(engine.clone(), GROUP, 1).unwrap();
+    importer.add(chunk).unwrap();
+    importer.finish().unwrap();
+
+    let mut restored = Store::on(engine);
+    let reader = restored.reader();
+    assert_eq!(values(&reader, KeyRange::all()), Ok(vec![(key("a"), key("old"))]));
+    assert_eq!((reader.intents(), reader.ledger()), (0, Ok(Ledger::default())));
+    assert_eq!((reader.intent(b"a"), reader.intent(b"c")), (Ok(None), Ok(None)));
+    assert_eq!((reader.prepared(ID), reader.decision(OTHER)), (Ok(None), Ok(None)));
+    assert!(restored.apply(&prepare(vec![write("a", "1"), write("c", "1")])).result.is_ok());
 }
 
 #[test]
-fn windows_of_timestamps_never_overlap() {
-    let mut store = store();
-    let mut reserve = |through_ms| match store.apply(&Command::ReserveTimestamps { through_ms }) {
-        applied if applied.revision == Revision(1) => applied.result.unwrap(),
-        applied => panic!("it took a revision: {applied:?}"),
-    };
-    let window = |from_ms, through_ms| Reply::TimestampsReserved { from_ms, through_ms };
-    assert_eq!(reserve(3000), window(0, 3000));
-    assert_eq!(reserve(2000), window(3000, 3000), "none");
-    assert_eq!(reserve(3000), window(3000, 3000), "none");
-    assert_eq!(reserve(9000), window(3000, 9000));
+fn dropping_a_generation_takes_everything_of_transactions_along() {
+    let engine = MemoryEngine::new();
+    leave_records(&mut Store::on(Arc::new(engine.clone())));
+    Removal::new(GROUP, 1).finish(&engine, 2).unwrap();
+    let empty = engine.view();
+    let everything = (std::ops::Bound::Unbounded, std::ops::Bound::Unbounded);
+    assert!(empty.scan(everything).next().is_none());
 }

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 use crate::common;
-use crate::common::generate::tree_command;
+use crate::common::generate::{tree_command, tree_commit};
 use crate::common::rig::{Rig, Step, same, step};
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -35,6 +35,18 @@ proptest! {
         check(compare_changes(&rig))?;
         rig.collect_all_garbage();
         check(rig.compare())?;
+    }
+
+    #[test]
+    fn commits_found_and_change_the_tree_as_in_its_model(
+        steps in vec(prop_oneof![3 => tree_commit().prop_map(Step::Apply), 1 => step()], 1..40),
+    ) {
+        let mut rig = Rig::new(KeySpaceOptions::default());
+        for step in &steps {
+            check(rig.take(step))?;
+        }
+        check(rig.compare())?;
+        check(compare_changes(&rig))?;
     }
 
     #[test]

@@ -3,8 +3,8 @@
 mod transactions;
 mod tree;
 
-pub use transactions::prepare;
-pub use tree::tree_command;
+pub use transactions::with_part;
+pub use tree::{tree_command, tree_commit};
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -161,7 +161,8 @@ pub fn command() -> impl Strategy<Value = Command> {
         1 => (1u64..3).prop_map(|store| Command::LessorEpoch {
             claimant: Origin { store: StoreId(store), incarnation: 1, sequence: 1 },
         }),
-        2 => prepare().prop_map(Command::Prepare),
-        6 => transactions::ending(),
+        3 => with_part().prop_map(Command::from),
+        9 => transactions::without_part().prop_map(Command::from),
     ]
+    .boxed()
 }

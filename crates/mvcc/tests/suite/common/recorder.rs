@@ -45,8 +45,9 @@ fn kind_of(key: &[u8]) -> String {
         Some(0x20) => "version".to_owned(),
         Some(0x30) => "event".to_owned(),
         Some(0x40) => "intent".to_owned(),
-        Some(0x41) => "transaction".to_owned(),
-        Some(0x50) => "timestamps".to_owned(),
+        Some(0x41) => "prepared".to_owned(),
+        Some(0x42) => "decision".to_owned(),
+        Some(0x43) => "ledger".to_owned(),
         Some(0x7f) => "state".to_owned(),
         _ => "anything".to_owned(),
     }

@@ -1,13 +1,14 @@
 //! A key space on an engine that crashes, and its reference model, driven by the same log.
 
-use super::generate::{command, prepare, range, txn};
+use super::generate::{command, range, txn, with_part};
 use proptest::prelude::*;
 use std::sync::Arc;
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, LogIndex, Origin};
 use synod_mvcc::reference_model::ReferenceModel;
 use synod_mvcc::{
-    Applied, Command, GarbageCollection, Importer, KeyCounting, KeyRange, KeySpace, KeySpaceFault,
-    KeySpaceOptions, Prepare, Range, ReadError, Reader, Removal, Revision, RightsCheck, Txn,
+    Applied, Command, Commit, CompareOperator, CompareTarget, GarbageCollection, Importer,
+    KeyCounting, KeyRange, KeySpace, KeySpaceFault, KeySpaceOptions, Range, ReadError, Reader,
+    Removal, Revision, RightsCheck, TransactionCommand, Txn,
 };
 use synod_storage::{Engine, Generation, MemoryEngine};
 
@@ -20,8 +21,8 @@ pub enum Step {
     ApplyNothing,
     /// Apply a command that was checked with the rights of this version.
     ApplyChecked(Command, u64),
-    /// Apply a prepare of a transaction that has read what is there now.
-    PrepareFresh(Prepare),
+    /// Apply a prepare or commit of a transaction that has read what is there now.
+    ApplyFresh(TransactionCommand),
     Flush,
     Crash,
     CollectGarbage(usize),
@@ -35,7 +36,7 @@ pub fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         24 => command().prop_map(Step::Apply),
         1 => Just(Step::ApplyNothing),
-        4 => prepare().prop_map(Step::PrepareFresh),
+        4 => with_part().prop_map(Step::ApplyFresh),
         2 => Just(Step::Flush),
         2 => Just(Step::Crash),
         4 => (1usize..6).prop_map(Step::CollectGarbage),
@@ -112,7 +113,7 @@ impl Rig {
             Step::Apply(command) => self.apply(command),
             Step::ApplyChecked(command, version) => self.apply_checked(command, *version),
             Step::ApplyNothing => self.apply_nothing(),
-            Step::PrepareFresh(prepare) => self.apply(&self.refreshed(prepare)),
+            Step::ApplyFresh(command) => self.apply(&self.refreshed(command.clone())),
             Step::Flush => {
                 self.engine.flush().unwrap();
                 Ok(())
@@ -160,13 +161,18 @@ impl Rig {
         Some((command, applied.as_ref()?))
     }
 
-    fn refreshed(&self, prepare: &Prepare) -> Command {
-        let mut prepare = prepare.clone();
+    fn refreshed(&self, mut command: TransactionCommand) -> Command {
         let live = self.model.keys_at(self.model.revision());
-        for read in &mut prepare.reads {
-            read.mod_revision = live.get(&read.key).map_or(Revision(0), |kv| kv.mod_revision);
+        if let TransactionCommand::Prepare(_, part)
+        | TransactionCommand::Commit(Commit { part, .. }) = &mut command
+        {
+            for compare in part.conditions.iter_mut().chain(&mut part.preconditions) {
+                let read = live.get(&compare.range.start).map_or(Revision(0), |kv| kv.mod_revision);
+                (compare.operator, compare.target) =
+                    (CompareOperator::Equal, CompareTarget::Mod(read));
+            }
         }
-        Command::Prepare(prepare)
+        command.into()
     }
 
     fn apply_nothing(&mut self) -> Verdict {
@@ -216,13 +222,7 @@ impl Rig {
         same("the epoch", &reader.lessor_epoch(), &model.lessor_epoch())?;
         same("the claimant", &reader.lessor_claimant(), &model.lessor_claimant())?;
         same("the leases", &reader.leases().unwrap(), &model.leases())?;
-        same("the transactions", &reader.transactions().unwrap(), &model.transactions())?;
-        for (id, record) in model.transactions() {
-            same("a transaction", &reader.transaction(id).unwrap(), &Some(record))?;
-        }
-        same("how many intents there are", &reader.intents(), &model.intents())?;
-        let reserved_ms = reader.timestamps_reserved_ms().unwrap();
-        same("the reserved timestamps", &reserved_ms, &model.timestamps_reserved_ms())?;
+        self.compare_transactions(&reader)?;
         let newest = Range::of(KeyRange::all());
         same("the newest", &refusal_only(reader.range(&newest)), &model.range(&newest))?;
         for info in model.leases() {
@@ -242,6 +242,29 @@ impl Rig {
             same("a count", &refusal_only(reader.range(&count)), &model.range(&count))?;
         }
         self.compare_events(&reader)
+    }
+
+    fn compare_transactions(&self, reader: &Reader) -> Verdict {
+        let model = &self.model;
+        same("how many intents there are", &reader.intents(), &model.intents())?;
+        same("the ledger", &reader.ledger().unwrap(), &model.ledger())?;
+        same("what is prepared", &reader.all_prepared().unwrap(), &model.all_prepared())?;
+        same("the decisions", &reader.all_decisions().unwrap(), &model.all_decisions())?;
+        for record in model.all_prepared() {
+            same(
+                "a prepare",
+                &reader.prepared(record.attempt.transaction).unwrap(),
+                &Some(record),
+            )?;
+        }
+        for record in model.all_decisions() {
+            same(
+                "a decision",
+                &reader.decision(record.attempt.transaction).unwrap(),
+                &Some(record),
+            )?;
+        }
+        Ok(())
     }
 
     fn compare_events(&self, reader: &Reader) -> Verdict {

@@ -5,15 +5,14 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_mvcc::{
-    Command, Delete, Fate, IntentWrite, KeyRange, LeaseId, Prepare, Range, RangeEnd, ReadCheck,
-    ReadError, Reader, Refusal, Revision, Timestamp, TransactionId,
+    Attempt, Command, CommitProtocol, Compare, CompareOperator, CompareTarget, Delete, Fate,
+    IntentWrite, KeyRange, Part, Range, RangeEnd, ReadError, Reader, Refusal, Revision,
+    TransactionCommand, TransactionId,
 };
 use synod_storage::MemoryEngine;
 
 pub const ID: TransactionId = TransactionId([1; 16]);
 pub const OTHER: TransactionId = TransactionId([2; 16]);
-pub const EXPIRES: Timestamp = Timestamp::of(9, 0);
-pub const COMMITTED: Fate = Fate::Committed(Timestamp::of(10, 3));
 
 pub fn store() -> Store {
     Store::on(Arc::new(MemoryEngine::new()))
@@ -24,44 +23,46 @@ pub fn key(name: &'static str) -> Bytes {
 }
 
 pub fn write(name: &'static str, value: &'static str) -> (Bytes, IntentWrite) {
-    (key(name), IntentWrite::Put { value: key(value), lease: LeaseId::NONE })
+    (key(name), IntentWrite::put(value))
 }
 
-pub fn read(name: &'static str, mod_revision: i64) -> ReadCheck {
-    ReadCheck { key: key(name), mod_revision: Revision(mod_revision) }
+/// The condition that a key was last written in this revision.
+pub fn read(name: &'static str, mod_revision: i64) -> Compare {
+    let target = CompareTarget::Mod(Revision(mod_revision));
+    Compare { range: KeyRange::single(key(name)), operator: CompareOperator::Equal, target }
+}
+
+pub fn part(conditions: Vec<Compare>, writes: Vec<(Bytes, IntentWrite)>) -> Part {
+    Part { conditions, writes, ..Part::default() }
+}
+
+pub fn two_phase(transaction: TransactionId, start: u64) -> Attempt {
+    let participants = vec![GroupId(16), GroupId(17)];
+    Attempt { transaction, protocol: CommitProtocol::TwoPhase, start, participants }
+}
+
+pub fn three_phase(transaction: TransactionId, start: u64) -> Attempt {
+    Attempt { protocol: CommitProtocol::ThreePhase, ..two_phase(transaction, start) }
 }
 
 pub fn prepare_of(
     transaction: TransactionId,
-    reads: Vec<ReadCheck>,
+    conditions: Vec<Compare>,
     writes: Vec<(Bytes, IntentWrite)>,
 ) -> Command {
-    let (primary, participants) = (GroupId(1), vec![GroupId(1), GroupId(2)]);
-    Command::Prepare(Prepare {
-        transaction,
-        primary,
-        participants,
-        expires: EXPIRES,
-        reads,
-        writes,
-    })
+    TransactionCommand::Prepare(two_phase(transaction, 0), part(conditions, writes)).into()
 }
 
 pub fn prepare(writes: Vec<(Bytes, IntentWrite)>) -> Command {
     prepare_of(ID, Vec::new(), writes)
 }
 
-pub fn decide(fate: Fate) -> Command {
-    let (primary, participants) = (GroupId(1), vec![GroupId(1), GroupId(2)]);
-    Command::Decide { transaction: ID, fate, primary, participants, expires: EXPIRES }
-}
-
-pub fn owner_of(transaction: TransactionId) -> TransactionId {
-    TransactionId { transaction, primary: GroupId(1), expires: EXPIRES }
+pub fn resolve(fate: Fate) -> Command {
+    TransactionCommand::Resolve(ID, fate).into()
 }
 
 pub fn blocked<T>() -> Result<T, Refusal> {
-    Err(Refusal::BlockedByIntent(owner_of(ID)))
+    Err(Refusal::BlockedByIntent(ID))
 }
 
 pub fn within(start: &'static str, end: &'static str) -> KeyRange {
@@ -85,6 +86,7 @@ pub fn values(reader: &Reader, range: KeyRange) -> Result<Vec<(Bytes, Bytes)>, R
 pub fn everything(store: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     let reader = store.reader();
     let keys = reader.range_stale(&Range::of(KeyRange::all())).unwrap();
-    let held = (reader.intents(), reader.transactions().unwrap(), reader.leases().unwrap());
-    (reader.revision(), keys, held, reader.intent(b"a").unwrap(), reader.intent(b"b").unwrap())
+    let records = (reader.all_prepared(), reader.all_decisions(), reader.ledger());
+    let intents = (reader.intents(), reader.intent(b"a"), reader.intent(b"b"));
+    (reader.revision(), keys, records, intents, reader.leases())
 }

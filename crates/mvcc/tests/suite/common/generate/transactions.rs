@@ -1,29 +1,39 @@
-//! Random parts of cross-group transactions. There are few different ones, so that they conflict,
+//! Random steps of cross-group transactions. There are few different ones, so that they conflict,
 //! repeat, arrive late and contradict each other.
 
-use super::{key, lease, revision, value};
+use super::{compare, key, lease, value};
 use bytes::Bytes;
 use proptest::collection::vec;
+use proptest::option;
 use proptest::prelude::*;
 use synod_consensus::GroupId;
 use synod_mvcc::{
-    Command, Fate, IntentWrite, LeaseId, Prepare, ReadCheck, Revision, Timestamp, TransactionId,
+    Attempt, Author, Commit, CommitProtocol, Compare, CompareOperator, CompareTarget, Fate,
+    IntentWrite, KeyRange, LeaseId, Part, TransactionCommand, TransactionId, VoteStep,
 };
 
 fn transaction() -> impl Strategy<Value = TransactionId> {
     (0u8..4).prop_map(|number| TransactionId([number; 16]))
 }
 
-fn timestamp() -> impl Strategy<Value = Timestamp> {
-    (0u64..5, 0u32..3).prop_map(|(ms, counter)| Timestamp::of(ms, counter))
+fn start() -> impl Strategy<Value = u64> {
+    prop_oneof![40 => 0u64..5, 1 => Just(u64::MAX)]
 }
 
-fn group() -> impl Strategy<Value = GroupId> {
-    (1u64..4).prop_map(GroupId)
+fn attempt() -> impl Strategy<Value = Attempt> {
+    let protocol = prop_oneof![Just(CommitProtocol::TwoPhase), Just(CommitProtocol::ThreePhase)];
+    (transaction(), protocol, start(), vec((16u64..19).prop_map(GroupId), 0..3)).prop_map(
+        |(transaction, protocol, start, participants)| Attempt {
+            transaction,
+            protocol,
+            start,
+            participants,
+        },
+    )
 }
 
 fn fate() -> impl Strategy<Value = Fate> {
-    prop_oneof![2 => timestamp().prop_map(Fate::Committed), 1 => Just(Fate::Aborted)]
+    prop_oneof![2 => Just(Fate::Committed), 1 => Just(Fate::Aborted)]
 }
 
 fn write() -> impl Strategy<Value = IntentWrite> {
@@ -35,48 +45,76 @@ fn write() -> impl Strategy<Value = IntentWrite> {
     ]
 }
 
-fn read() -> impl Strategy<Value = ReadCheck> {
-    let mod_revision = prop_oneof![3 => Just(Revision(0)), 2 => revision()];
-    (key(), mod_revision).prop_map(|(key, mod_revision)| ReadCheck { key, mod_revision })
+/// Mostly one that holds while the key is young or absent.
+fn condition(key: BoxedStrategy<Bytes>) -> impl Strategy<Value = Compare> {
+    let is_young = key.prop_map(|key| Compare {
+        range: KeyRange::single(key),
+        operator: CompareOperator::Less,
+        target: CompareTarget::Version(2),
+    });
+    prop_oneof![3 => is_young, 1 => compare()]
 }
 
 /// Mostly with each written key once, as it has to be.
-fn writes() -> impl Strategy<Value = Vec<(Bytes, IntentWrite)>> {
-    (vec((key(), write()), 0..4), prop::bool::weighted(0.95)).prop_map(|(mut writes, once)| {
-        if once {
-            writes.sort_by(|a, b| a.0.cmp(&b.0));
-            writes.dedup_by(|a, b| a.0 == b.0);
-            writes.reverse();
-        }
+fn writes(key: BoxedStrategy<Bytes>) -> impl Strategy<Value = Vec<(Bytes, IntentWrite)>> {
+    (vec((key, write()), 0..4), prop::bool::weighted(0.95)).prop_map(|(mut writes, once)| {
+        let mut seen = std::collections::BTreeSet::new();
+        writes.retain(|(key, _)| seen.insert(key.clone()) || !once);
         writes
     })
 }
 
-pub fn prepare() -> impl Strategy<Value = Prepare> {
-    (transaction(), group(), vec(group(), 0..3), timestamp(), vec(read(), 0..3), writes()).prop_map(
-        |(transaction, primary, participants, expires, reads, writes)| Prepare {
-            transaction,
-            primary,
-            participants,
-            expires,
-            reads,
+/// Boxed, since the values of nested strategies would overflow the stack of a build without optimization.
+fn part(key: BoxedStrategy<Bytes>) -> BoxedStrategy<Part> {
+    let precondition = option::weighted(0.3, condition(key.clone()));
+    (vec(condition(key.clone()), 0..3), precondition, writes(key))
+        .prop_map(|(conditions, precondition, writes)| Part {
+            conditions,
+            preconditions: precondition.into_iter().collect(),
             writes,
-        },
-    )
+        })
+        .boxed()
 }
 
-/// Everything but prepares.
-pub fn ending() -> impl Strategy<Value = Command> {
-    let participants = vec(group(), 0..3);
+/// A prepare or a commit on these keys.
+pub fn with_part_on(
+    key: BoxedStrategy<Bytes>,
+    author: BoxedStrategy<Option<Author>>,
+    (prepares, commits): (u32, u32),
+) -> impl Strategy<Value = TransactionCommand> {
+    let commit = (part(key.clone()), author, option::of(attempt()));
     prop_oneof![
-        4 => (transaction(), fate(), group(), participants, timestamp()).prop_map(
-            |(transaction, fate, primary, participants, expires)| Command::Decide {
-                transaction, fate, primary, participants, expires,
-            }
-        ),
-        4 => (transaction(), fate())
-            .prop_map(|(transaction, fate)| Command::Resolve { transaction, fate }),
-        3 => transaction().prop_map(|transaction| Command::Forget { transaction }),
-        1 => (0u64..9).prop_map(|through_ms| Command::ReserveTimestamps { through_ms }),
+        prepares => (attempt(), part(key))
+            .prop_map(|(attempt, part)| TransactionCommand::Prepare(attempt, part)),
+        commits => commit.prop_map(|(part, author, attempt)| {
+            TransactionCommand::Commit(Commit { part, author, attempt })
+        }),
     ]
+    .boxed()
+}
+
+/// A prepare or a commit without znodes.
+pub fn with_part() -> impl Strategy<Value = TransactionCommand> {
+    with_part_on(key().boxed(), option::of(Just(Author::default())).boxed(), (2, 1))
+}
+
+/// Everything but prepares and commits.
+pub fn without_part() -> impl Strategy<Value = TransactionCommand> {
+    let step = prop_oneof![
+        Just(VoteStep::Promise),
+        fate().prop_map(VoteStep::Accept),
+        fate().prop_map(VoteStep::Apply),
+    ];
+    prop_oneof![
+        8 => (transaction(), fate()).prop_map(|(id, fate)| TransactionCommand::Resolve(id, fate)),
+        8 => (attempt(), 0u64..3, step)
+            .prop_map(|(attempt, ballot, step)| TransactionCommand::Vote { attempt, ballot, step }),
+        3 => (transaction(), start())
+            .prop_map(|(transaction, start)| TransactionCommand::Settle { transaction, start }),
+        3 => vec(transaction(), 0..4).prop_map(TransactionCommand::Forget),
+        1 => start().prop_map(TransactionCommand::RaiseFloor),
+        1 => transaction().prop_map(TransactionCommand::Pause),
+        3 => transaction().prop_map(TransactionCommand::Resume),
+    ]
+    .boxed()
 }

@@ -1,11 +1,14 @@
 //! Random commands of clients of the tree: few sessions, and few znodes.
 
-use super::{command, lease};
+use super::transactions::with_part_on;
+use super::{command, key, lease};
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use synod_mvcc::{AttachKind, Command, Put, SessionAttach, SweptZnode, TreeBatch, TreeRequest};
+use synod_mvcc::{
+    AttachKind, Author, Command, Put, SessionAttach, SweptZnode, TreeBatch, TreeRequest,
+};
 use synod_tree::{AclEntry, Change, Create, Identity, Import, Kind, Znode};
 
 fn path() -> impl Strategy<Value = Bytes> {
@@ -57,17 +60,20 @@ fn change() -> impl Strategy<Value = Change> {
     ]
 }
 
+fn identities() -> impl Strategy<Value = Vec<Identity>> {
+    prop_oneof![
+        2 => Just(Vec::new()),
+        1 => Just(vec![Identity::Digest("ann:x".into())]),
+        1 => Just(vec![Identity::Super]),
+    ]
+}
+
 fn batch() -> impl Strategy<Value = TreeBatch> {
     let request = prop_oneof![
         2 => change().prop_map(TreeRequest::One),
         1 => vec(change(), 0..5).prop_map(TreeRequest::All),
     ];
-    let identities = prop_oneof![
-        2 => Just(Vec::new()),
-        1 => Just(vec![Identity::Digest("ann:x".into())]),
-        1 => Just(vec![Identity::Super]),
-    ];
-    (lease(), 1u64..3, 1u64..30, 0i64..9, identities, vec(request, 1..4)).prop_map(
+    (lease(), 1u64..3, 1u64..30, 0i64..9, identities(), vec(request, 1..4)).prop_map(
         |(session, attachment, number, time_ms, identities, requests)| TreeBatch {
             session,
             attachment,
@@ -122,6 +128,20 @@ fn import() -> impl Strategy<Value = Import> {
     })
 }
 
+/// Mostly a commit of znodes and other keys; also prepares and commits that may not touch the tree.
+pub fn tree_commit() -> impl Strategy<Value = Command> {
+    const ODD: [&[u8]; 3] = [b"zk://a", b"zk:/\xff", b"zk:/zookeeper/config"];
+    let key = prop_oneof![
+        8 => path().prop_map(|path| Bytes::from([b"zk:", &path[..]].concat())),
+        1 => prop::sample::select(&ODD[..]).prop_map(Bytes::from_static),
+        2 => key(),
+    ];
+    let author =
+        (0i64..9, identities()).prop_map(|(time_ms, identities)| Author { time_ms, identities });
+    with_part_on(key.boxed(), option::weighted(0.9, author).boxed(), (1, 12))
+        .prop_map(Command::from)
+}
+
 /// A command of the tree, or any other one.
 pub fn tree_command() -> impl Strategy<Value = Command> {
     let key = prop::sample::select(&["zk:/", "zk:/a", "zk:", "zk:0"][..]);
@@ -129,6 +149,7 @@ pub fn tree_command() -> impl Strategy<Value = Command> {
         2 => (0i64..9).prop_map(|time_ms| Command::FoundTree { time_ms }),
         4 => vec(attach(), 0..3).prop_map(Command::AttachSessions),
         16 => batch().prop_map(Command::Tree),
+        8 => tree_commit(),
         4 => vec(import(), 0..3).prop_map(Command::ImportTree),
         4 => vec(swept(), 0..3).prop_map(Command::SweepTree),
         1 => key.prop_map(|key| Command::Put(Put { key: key.into(), ..Put::default() })),
