@@ -250,6 +250,54 @@ mod tests {
         }
     }
 
+    /// As `docs/format/peer.md` has them.
+    #[test]
+    fn messages_are_written_as_documented() {
+        let id = &ID.0[..];
+        let resume = Request::Propose(TransactionCommand::Resume(ID).into(), RightsCheck::NONE);
+        let requests: [(Request, u8, &[&[u8]]); 5] = [
+            (resume, 16, &[b"\x01\x14\x0b", id]),
+            (Request::Query(Query::Prepared(ID)), 18, &[id]),
+            (Request::Query(Query::AllPrepared), 19, &[]),
+            (Request::Query(Query::Fate(ID, 3)), 20, &[id, b"\x03"]),
+            (Request::Query(Query::Keys(vec!["a".into()])), 21, &[b"\x01\x01a"]),
+        ];
+        for (request, tag, fields) in requests {
+            let bytes = [&[tag, 17, 0, 0, 0, 0, 0, 0, 0][..], &fields.concat()].concat();
+            assert_eq!(request.encode(GroupId(17)), bytes, "{request:?}");
+        }
+        let applied = |result: Result<TransactionReply, Refusal>| {
+            Response::Applied(Applied {
+                revision: Revision(3),
+                result: result.map(Reply::Transaction),
+            })
+        };
+        let accepted = Some((4, Fate::Committed));
+        let vote = VoteReply { is_granted: true, promised: 5, accepted, is_below_floor: false };
+        let (key, value, revision) = ("k".into(), "v".into(), Revision(9));
+        let kv = KeyValue { key, value, mod_revision: revision, version: 1, ..KeyValue::default() };
+        let keys = vec![Some(kv), None];
+        let snapshot = Snapshot { revision, last_change: Revision(8), required_rights: 2, keys };
+        let responses: [(Response, &[u8]); 10] = [
+            (applied(Ok(TransactionReply::Resumed { has_lasted: true })), b"\x10\x06\x01\x04"),
+            (applied(Ok(TransactionReply::Voted(vote))), b"\x10\x06\x03\x01\x05\0\x01\x04\x01"),
+            (applied(Err(Refusal::NotPermitted)), b"\x10\x06\x04\x05"),
+            (applied(Err(Refusal::OldRights { required: 2 })), b"\x10\x06\x06\x02"),
+            (applied(Err(Refusal::ConditionFailed { at: 1 })), b"\x10\x06\x07\x01"),
+            (applied(Err(Refusal::Closed { start: 9 })), b"\x10\x06\x08\x09"),
+            (Response::Found(Found::Start(7)), b"\x11\x07"),
+            (Response::Found(Found::Fate(Some(Fate::Aborted))), b"\x14\x02"),
+            (
+                Response::Found(Found::Keys(Ok(snapshot))),
+                b"\x15\x12\x10\x02\x02\x01\x01k\x01v\0\x12\x02\0\0",
+            ),
+            (Response::Lost(Lost::Rejected(Rejection::DiskFull)), b"\x17\x04"),
+        ];
+        for (response, bytes) in responses {
+            assert_eq!(response.encode(), bytes, "{response:?}");
+        }
+    }
+
     proptest! {
         #[test]
         fn arbitrary_bytes_never_panic(kind in 15..25_u8, raw: Vec<u8>) {

@@ -1,12 +1,10 @@
-//! Random runs of transactions, reads and resolvers with losses, late proposals, dead coordinators
-//! and expired leases.
+//! Random runs of commits, reads, pauses, resolvers and sweepers, with losses, late proposals, dead coordinators, clocks
+//! that jump, changes of rights, and deleted groups.
 //!
-//! Some transactions count: they read a counter in each group and write its successor to both.
-//! Others take turns: they set a key in one group only if the key in the other is absent, which
-//! exposes a commit that blocks too few keys and a read that checks too little. Every read must
-//! find equal counters, and never both of the keys.
-
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+//! Some commits count: they read a counter in each group and write its successor to all. Some write a key in all groups
+//! without a condition. Others take turns: they set a key in one group only if the key in another is absent, which exposes
+//! a commit that blocks too few keys and a read that checks too little. Every read and every backup must find equal
+//! values in all groups, and never both of the keys.
 
 use crate::world::choose::{Choose, Dice, Tape};
 use crate::world::*;
@@ -14,299 +12,450 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_consensus::GroupId;
-use synod_mvcc::{IntentWrite, KeyValue, Revision};
+use synod_mvcc::{Command, CommitProtocol, IntentWrite, Part, Revision, RightsCheck};
 use synod_transaction::{
-    Config, Machine, Outcome, Part, Snapshot, SnapshotOutcome, Spec, TRANSACTION_LEASE,
-    TransactionFault,
+    IntentResolution, Lost, Outcome, Pause, Snapshot, Snapshots, Spec, TRANSACTION_LEASE,
+    TransactionFault, pause, resume,
 };
 
-/// Transactors at a time.
-const TRANSACTORS: usize = 3;
+/// Clients at a time.
+const CLIENTS: usize = 3;
 
 /// Events per run before faults stop.
-const STEPS: usize = 250;
+const STEPS: usize = 400;
 
-#[derive(Clone, Copy)]
+/// The counter, the key without conditions, and the key of the turn.
+const KEYS: [&str; 3] = ["n", "k", "turn"];
+
+/// The groups in which commits write.
+const SHAPES: [&[GroupId]; 4] = [
+    &[LEFT, RIGHT],
+    &[DEFAULT, LEFT, RIGHT],
+    &[LEFT, RIGHT, THIRD],
+    &[LEFT, RIGHT, THIRD, GroupId(19)],
+];
+
+/// The values of [`KEYS`] in one group.
+type Values = [Option<String>; 3];
+
 enum Job {
     Idle,
-    Reading { actor: usize },
-    Committing { actor: usize },
+    /// The counter was known to be this high when the read began.
+    Reading(Handle<Snapshots>, u64),
+    Committing(usize),
+    Pausing(Handle<Pause>),
+    /// A backup reads one group with each event.
+    Copying(Pause, Vec<Values>),
+    Resuming(Handle<Vec<GroupId>>, Vec<Values>),
 }
 
-/// A counting transaction, with the outcome that its client got if its coordinator has died.
-struct Counted {
-    actor: usize,
+/// A request that writes its value in all groups.
+struct Written {
     value: String,
-    told: Option<Outcome>,
+    is_counting: bool,
+    spec: Spec,
+    /// The version of the rights that allowed it.
+    rights: u64,
+    /// Those of its copies, and those who asked for its outcome.
+    clients: Vec<Handle<Outcome>>,
+}
+
+/// A change of rights in a group.
+struct Withdrawal {
+    group: GroupId,
+    version: u64,
+    drain: Handle<IntentResolution>,
+    /// The revision of the group when the change returned.
+    returned_at: Option<Revision>,
+}
+
+/// What goes wrong in a run, beyond the usual.
+#[derive(Clone, Copy, Default)]
+struct Setup {
+    fault: Option<TransactionFault>,
+    /// Injects a fault: clients omit the conditions on what they have read.
+    conceals_reads: bool,
+    deletes_groups: bool,
 }
 
 struct Run {
-    config: Config,
-    /// Injects a fault: transactions omit the keys that they have read.
-    conceal_reads: bool,
+    setup: Setup,
+    shape: &'static [GroupId],
     world: World,
-    jobs: [Job; TRANSACTORS],
-    counted: Vec<Counted>,
-    transactions: u8,
-    snapshots: usize,
+    written: Vec<Written>,
+    withdrawals: Vec<Withdrawal>,
+    /// The highest counter that a client was told of.
+    counted: u64,
+    tally: Tally,
 }
 
-/// What a run did.
-#[derive(Default, Debug)]
-struct Tally {
-    committed: usize,
-    aborted: usize,
-    unknown: usize,
-    snapshots: usize,
-}
+/// How often runs reached each case.
+type Tally = BTreeMap<&'static str, u64>;
 
-fn number(kv: Option<&KeyValue>) -> u64 {
-    let text = kv.map_or("0", |kv| std::str::from_utf8(&kv.value).unwrap());
-    text.split('/').next().unwrap().parse().unwrap()
+fn number(value: Option<&str>) -> u64 {
+    value.map_or(0, |value| value.split('/').next().unwrap().parse().unwrap())
 }
 
 impl Run {
-    fn new(injected_fault: Option<TransactionFault>) -> Self {
-        Self {
-            config: Config { injected_fault, ..Config::default() },
-            conceal_reads: false,
-            world: World::new(),
-            jobs: [Job::Idle; TRANSACTORS],
-            counted: Vec::new(),
-            transactions: 0,
-            snapshots: 0,
-        }
+    fn new(setup: Setup, choose: &mut impl Choose) -> Self {
+        let shape = SHAPES[choose.choose(SHAPES.len())];
+        let mut world = World::of(shape);
+        world.config.injected_fault = setup.fault;
+        let (written, withdrawals) = (Vec::new(), Vec::new());
+        Self { setup, shape, world, written, withdrawals, counted: 0, tally: Tally::new() }
+    }
+
+    fn note(&mut self, case: &'static str) {
+        *self.tally.entry(case).or_default() += 1;
     }
 
     fn step(&mut self, choose: &mut impl Choose) {
         let world = &mut self.world;
         let (asked, answers, late) = (world.asked.len(), world.answers.len(), world.late.len());
-        match choose.choose(40) {
-            0..=15 if asked > 0 => world.carry_out(choose.choose(asked)),
-            16..=28 if answers > 0 => world.deliver(choose.choose(answers)),
-            29 if asked > 0 => world.lose(choose.choose(asked)),
-            30 if asked > 0 => world.refuse(choose.choose(asked)),
-            31 if answers > 0 => world.lose_answer(choose.choose(answers)),
-            32 | 33 if late > 0 => world.carry_out_late(choose.choose(late)),
-            34 if late > 0 => drop(world.late.remove(choose.choose(late))),
-            35 => self.stop_one(choose),
-            36 => self.resolve_one(choose),
-            37 => {
-                let group = [LEFT, RIGHT][choose.choose(2)];
-                world.put(group, "noise", "").expect("no intent blocks it");
+        match choose.choose(80) {
+            0..=32 if asked > 0 => world.carry_out(choose.choose(asked)),
+            0..=65 if answers > 0 => world.deliver(choose.choose(answers)),
+            0..=65 if asked > 0 => world.exchange(choose.choose(asked)),
+            66 if asked > 0 => world.lose(choose.choose(asked)),
+            67 if asked > 0 => drop(world.fail(choose.choose(asked), Lost::Refused)),
+            68 if answers > 0 => world.lose_answer(choose.choose(answers)),
+            69 | 70 if late > 0 => world.carry_out_late(choose.choose(late)),
+            71..=75 => self.disturb(choose),
+            _ if asked + answers > 0 => world.pass(Duration::from_millis(choose.choose(20) as u64)),
+            _ => _ = world.pass_to_next_timeout(),
+        }
+    }
+
+    fn disturb(&mut self, choose: &mut impl Choose) {
+        let world = &mut self.world;
+        let living = world.groups.living();
+        let group = living[choose.choose(living.len())];
+        match choose.choose(24) {
+            0..=2 => world.stop(world.actors() - 1 - choose.choose(world.actors().min(4))),
+            3..=5 => _ = world.drain(group),
+            6..=8 => world.sweep(group),
+            9..=12 => self.sweep_at_once(group),
+            13 => world.pass(TRANSACTION_LEASE),
+            14 if !world.late.is_empty() => drop(world.late.remove(0)),
+            15 => world.groups.lagging = Some(world.groups.reader(DEFAULT)),
+            16 => _ = world.groups.put(group, "noise", "").expect("no intent blocks it"),
+            17..=19 => self.ask_again(choose),
+            20 => self.withdraw_rights(group),
+            21..=23 if self.setup.deletes_groups && self.written.len() > 1 => {
+                world.groups.deleted.extend(Some(group).filter(|it| ![DEFAULT, LEFT].contains(it)));
             }
-            38 if choose.choose(8) == 0 => world.pass(TRANSACTION_LEASE),
-            _ if asked + answers > 0 && choose.choose(8) > 0 => {
-                world.pass(Duration::from_millis(choose.choose(20) as u64));
-            }
-            _ => {
-                world.pass_to_next_timeout();
+            _ => world.groups.lagging = None,
+        }
+    }
+
+    /// A leader whose clock races ends intents and removes records.
+    fn sweep_at_once(&mut self, group: GroupId) {
+        let lease = std::mem::take(&mut self.world.config.lease);
+        self.world.sweep_hastily(group);
+        self.world.config.lease = lease;
+    }
+
+    /// Sends another copy of the last request with an id, or asks for its outcome.
+    fn ask_again(&mut self, choose: &mut impl Choose) {
+        if let Some(last) = self.written.iter_mut().rfind(|it| it.spec.id.is_some()) {
+            last.clients.push(match choose.choose(2) {
+                0 => self.world.commit(last.spec.clone()),
+                _ => self.world.settle_id(&last.value),
+            });
+        }
+    }
+
+    fn withdraw_rights(&mut self, group: GroupId) {
+        let version = self.withdrawals.len() as u64 + 1;
+        self.world.groups.apply(group, Command::RequireRights { version }).unwrap();
+        let drain = self.world.drain(group);
+        self.withdrawals.push(Withdrawal { group, version, drain, returned_at: None });
+    }
+
+    /// Notes what clients were told with the last event.
+    fn observe(&mut self) {
+        for it in self.withdrawals.iter_mut().filter(|it| it.returned_at.is_none()) {
+            let has_returned = it.drain.told() == Some(IntentResolution::Resolved);
+            it.returned_at = has_returned.then(|| self.world.groups.reader(it.group).revision());
+        }
+        for written in self.written.iter().filter(|it| it.is_counting) {
+            if written.clients.iter().any(|it| matches!(it.told(), Some(Outcome::Committed { .. })))
+            {
+                self.counted = self.counted.max(number(Some(&written.value)));
             }
         }
     }
 
-    fn stop_one(&mut self, choose: &mut impl Choose) {
-        let actor = choose.choose(self.world.actors.len());
-        if let Some(counted) = self.counted.iter_mut().find(|counted| counted.actor == actor) {
-            counted.told = counted.told.or(checks::told(&self.world, actor));
-        }
-        self.world.stop(actor);
-    }
-
-    fn resolve_one(&mut self, choose: &mut impl Choose) {
-        let group = [LEFT, RIGHT][choose.choose(2)];
-        let blocking_intents = self.world.blocking_intents(group);
-        if !blocking_intents.is_empty() {
-            self.world.resolve(
-                self.config,
-                group,
-                blocking_intents[choose.choose(blocking_intents.len())],
-            );
-        }
-    }
-
-    /// Advances all transactors.
-    fn work(&mut self, choose: &mut impl Choose) -> Result<(), String> {
-        for slot in 0..TRANSACTORS {
-            self.jobs[slot] = match self.jobs[slot] {
-                Job::Idle => {
-                    let wanted = [(LEFT, "n"), (LEFT, "turn"), (RIGHT, "n"), (RIGHT, "turn")];
-                    Job::Reading { actor: self.world.read(self.config, &wanted) }
+    /// Advances a client.
+    fn work(&mut self, job: Job, choose: &mut impl Choose) -> Result<Job, String> {
+        let world = &mut self.world;
+        Ok(match job {
+            Job::Idle if choose.choose(8) == 0 => {
+                let groups = self.shape.iter().copied().filter(|it| *it != DEFAULT).collect();
+                Job::Pausing(world.start(|config, seed, now| pause(config, seed, now, groups)))
+            }
+            Job::Idle => Job::Reading(world.read(self.shape, &KEYS), self.counted),
+            Job::Reading(read, counted) => match read.told() {
+                Some(Ok(found)) => {
+                    self.check_read(&found, counted)?;
+                    self.commit(choose, &found)
                 }
-                Job::Reading { actor } => match &self.world.actors[actor] {
-                    Actor::Read(read) => match read.outcome() {
-                        None => Job::Reading { actor },
-                        Some(SnapshotOutcome::Read(found)) => {
-                            let found = found.clone();
-                            self.snapshots += 1;
-                            check_whole(&found)?;
-                            self.transact(choose, &found)
-                        }
-                        Some(_) => Job::Idle,
-                    },
-                    _ => Job::Idle,
-                },
-                Job::Committing { actor } => match self.world.actors[actor].coordinator() {
-                    Some(coordinator) if !coordinator.is_done() => Job::Committing { actor },
-                    _ => Job::Idle,
-                },
+                None if world.is_running(read.actor) => Job::Reading(read, counted),
+                _ => Job::Idle,
+            },
+            Job::Committing(actor) if world.is_running(actor) => job,
+            Job::Committing(_) => Job::Idle,
+            Job::Pausing(paused) if world.is_running(paused.actor) => Job::Pausing(paused),
+            Job::Pausing(paused) => {
+                paused.told().map_or(Job::Idle, |it| Job::Copying(it, Vec::new()))
+            }
+            Job::Copying(pause, mut copy) if copy.len() < self.shape.len() => {
+                copy.push(KEYS.map(|key| world.groups.peek(self.shape[copy.len()], key)));
+                Job::Copying(pause, copy)
+            }
+            Job::Copying(pause, copy) => Job::Resuming(
+                world.start(|config, seed, now| resume(config, seed, now, pause)),
+                copy,
+            ),
+            Job::Resuming(it, copy) if world.is_running(it.actor) => Job::Resuming(it, copy),
+            Job::Resuming(lasted, copy) => {
+                let lasted = lasted.told().unwrap_or_default();
+                if self.shape.iter().all(|group| *group == DEFAULT || lasted.contains(group)) {
+                    self.note("backup");
+                    is_whole(&copy)?;
+                }
+                Job::Idle
+            }
+        })
+    }
+
+    fn check_read(
+        &mut self,
+        found: &BTreeMap<GroupId, Snapshot>,
+        counted: u64,
+    ) -> Result<(), String> {
+        let values_of = |snapshot: &Snapshot| {
+            let text = |at: usize| {
+                Some(str::from_utf8(&snapshot.keys[at].as_ref()?.value).unwrap().into())
             };
+            std::array::from_fn(text)
+        };
+        let values: Vec<Values> = found.values().map(values_of).collect();
+        is_whole(&values)?;
+        let counter = number(values[0][0].as_deref());
+        if counter < counted {
+            return Err(format!("read {counter} after a client was told of {counted}"));
         }
+        self.counted = self.counted.max(counter);
+        self.note("read");
         Ok(())
     }
 
-    fn transact(&mut self, choose: &mut impl Choose, found: &BTreeMap<GroupId, Snapshot>) -> Job {
-        if self.transactions == u8::MAX {
-            return Job::Idle;
+    fn commit(&mut self, choose: &mut impl Choose, found: &BTreeMap<GroupId, Snapshot>) -> Job {
+        let counter = found[&LEFT].keys[0].as_ref().map(|kv| str::from_utf8(&kv.value).unwrap());
+        let value = format!("{}/{}", number(counter) + 1, self.world.actors());
+        let kind = choose.choose(6);
+        let mut spec = match kind {
+            0..=2 => count(found, &value),
+            3 => blind_in(self.shape, &value),
+            4 => take_turn(found, LEFT, RIGHT),
+            _ => take_turn(found, RIGHT, LEFT),
+        };
+        match choose.choose(5) {
+            0 | 1 => spec.protocol = CommitProtocol::ThreePhase,
+            2 | 3 => spec = with_id(spec, &value, "request"),
+            _ => {}
         }
-        self.transactions += 1;
-        let kind = choose.choose(4);
-        let value =
-            format!("{}/{}", number(found[&LEFT].keys[0].1.as_ref()) + 1, self.transactions);
-        let mut spec = if kind < 2 { count(found, &value) } else { take_turn(found, kind == 2) };
-        if self.conceal_reads {
-            spec.parts.values_mut().for_each(|part| part.reads.clear());
+        // The clocks of the nodes differ.
+        spec.author.time_ms = choose.choose(3) as i64 * 40;
+        let rights = self.withdrawals.len() as u64;
+        for checked in spec.parts.values_mut() {
+            checked.check = RightsCheck::at(rights);
+            checked.part.conditions.retain(|_| !self.setup.conceals_reads);
         }
-        let actor = self.world.transact(self.config, self.transactions, spec);
-        if kind < 2 {
-            self.counted.push(Counted { actor, value, told: None });
+        let copies = if spec.id.is_some() { 1 + choose.choose(2) } else { 1 };
+        let clients: Vec<_> = (0..copies).map(|_| self.world.commit(spec.clone())).collect();
+        let job = Job::Committing(clients[0].actor);
+        if kind <= 3 {
+            self.written.push(Written { value, is_counting: kind < 3, spec, rights, clients });
         }
-        Job::Committing { actor }
+        job
     }
 
-    fn check(&mut self) -> Result<Tally, String> {
-        let honest = Config { injected_fault: None, ..self.config };
-        self.world.run_until_done();
-        self.world.resolve_all(honest);
-        while !self.world.late.is_empty() {
-            self.world.carry_out_late(0);
-            self.world.resolve_all(honest);
+    fn check(mut self) -> Result<Tally, String> {
+        self.world.clean_up()?;
+        for written in std::mem::take(&mut self.written) {
+            self.check_written(&written)?;
         }
-        let mut tally = Tally { snapshots: self.snapshots, ..Tally::default() };
-        for counted in &self.counted {
-            let told = counted.told.or(checks::told(&self.world, counted.actor));
-            checks::is_atomic(&self.world, &counted.value, told)?;
-            match told {
-                Some(Outcome::Committed { .. }) => tally.committed += 1,
-                Some(Outcome::Aborted(_)) => tally.aborted += 1,
-                Some(Outcome::Unknown) | None => tally.unknown += 1,
-            }
-        }
-        self.counters_are_equal()?;
-        Ok(tally)
-    }
-
-    /// Checks that each counter equals its number of commits, so that no commit overwrote another.
-    fn counters_are_equal(&mut self) -> Result<(), String> {
-        for group in [LEFT, RIGHT] {
-            let reached = self
-                .world
-                .peek(group, "n")
-                .map_or(0, |(value, _)| value.split('/').next().unwrap().parse().unwrap());
-            let history = self.world.groups[&group].history();
-            let counts = history.iter().filter(|event| event.key() == "n").count();
-            if counts != reached {
+        for group in self.shape.iter().filter(|group| !self.world.groups.deleted.contains(group)) {
+            // Each counter equals its number of commits, so no commit overwrote another.
+            let reached = number(self.world.groups.peek(*group, "n").as_deref());
+            let counts =
+                self.world.groups.events(*group).iter().filter(|it| it.key() == "n").count();
+            if counts as u64 != reached {
                 return Err(format!("group {group} counted to {reached} in {counts} commits"));
             }
+        }
+        Ok(self.tally)
+    }
+
+    fn check_written(&mut self, written: &Written) -> Result<(), String> {
+        let Written { value, spec, rights, clients, .. } = written;
+        let groups = &self.world.groups;
+        let has_three_phases =
+            spec.protocol == CommitProtocol::ThreePhase && !spec.parts.contains_key(&DEFAULT);
+        // What a majority of the voters has accepted is deleted with them.
+        let is_undone = has_three_phases && groups.deleted.len() > self.shape.len() / 2;
+        let told: Vec<_> = clients.iter().filter(|_| !is_undone).map(Handle::told).collect();
+        checks::is_atomic(groups, (self.shape, value), &told)?;
+        for it in self.withdrawals.iter().filter(|it| it.version > *rights) {
+            let last = groups.writes_of(it.group, value).pop();
+            if it.returned_at.is_some() && last > it.returned_at {
+                return Err(format!("{value} was written after its right was withdrawn"));
+            }
+        }
+        if is_undone {
+            self.note("majority deleted");
+        }
+        for told in told {
+            self.note(match told {
+                Some(Outcome::Committed { is_repeated: true, .. }) => "repeated",
+                Some(Outcome::Committed { .. }) if has_three_phases => "three phases",
+                Some(Outcome::Committed { .. }) => "two phases",
+                Some(Outcome::Failed { condition: 0, .. }) => "id aborted",
+                Some(Outcome::Failed { .. }) => "failed",
+                Some(Outcome::Aborted(..) | Outcome::IdTaken) => "aborted",
+                Some(Outcome::Unknown) | None => "unknown",
+            });
         }
         Ok(())
     }
 }
 
-fn check_whole(found: &BTreeMap<GroupId, Snapshot>) -> Result<(), String> {
-    let [left, right] = [LEFT, RIGHT].map(|group| &found[&group].keys);
-    if left[0].1.as_ref().map(|kv| &kv.value) != right[0].1.as_ref().map(|kv| &kv.value) {
-        return Err(format!("read a mix: {:?} and {:?}", left[0], right[0]));
+fn is_whole(groups: &[Values]) -> Result<(), String> {
+    if groups.iter().any(|values| values[..2] != groups[0][..2]) {
+        return Err(format!("read a mix: {groups:?}"));
     }
-    if left[1].1.is_some() && right[1].1.is_some() {
+    if groups.iter().filter(|values| values[2].is_some()).count() > 1 {
         return Err("read two that must take turns".into());
     }
     Ok(())
 }
 
-fn reads(snapshot: &Snapshot, index: usize) -> Vec<synod_mvcc::ReadCheck> {
-    let (key, kv) = &snapshot.keys[index];
-    let mod_revision = kv.as_ref().map_or(Revision(0), |kv| kv.mod_revision);
-    vec![synod_mvcc::ReadCheck { key: key.clone(), mod_revision }]
+/// Requires that a key is still as it was read.
+fn as_read(snapshot: &Snapshot, at: usize, mut part: Part) -> Part {
+    let revision = snapshot.keys[at].as_ref().map_or(Revision(0), |kv| kv.mod_revision);
+    part.conditions.push(unchanged(KEYS[at], revision));
+    part
 }
 
 fn count(found: &BTreeMap<GroupId, Snapshot>, value: &str) -> Spec {
-    let part = |group| Part { reads: reads(&found[&group], 0), writes: vec![put("n", value)] };
-    Spec::of([LEFT, RIGHT].map(|group| (group, part(group))))
+    Spec::of(found.iter().map(|(group, it)| (*group, as_read(it, 0, putting("n", value)))))
 }
 
 /// Sets the own key if the other is absent, or ends the own turn. The other key is only guarded.
-fn take_turn(found: &BTreeMap<GroupId, Snapshot>, left: bool) -> Spec {
-    let (own, other) = if left { (LEFT, RIGHT) } else { (RIGHT, LEFT) };
-    let mut parts = [own, other]
-        .map(|group| (group, Part { reads: reads(&found[&group], 1), writes: Vec::new() }));
-    if found[&own].keys[1].1.is_some() {
-        parts[0].1.writes.push((bytes("turn"), IntentWrite::Delete));
-    } else if found[&other].keys[1].1.is_none() {
-        parts[0].1.writes.push(put("turn", "mine"));
-    }
-    Spec::of(parts)
+fn take_turn(found: &BTreeMap<GroupId, Snapshot>, own: GroupId, other: GroupId) -> Spec {
+    let change = match (&found[&own].keys[2], &found[&other].keys[2]) {
+        (Some(_), _) => {
+            Part { writes: vec![(bytes("turn"), IntentWrite::Delete)], ..Part::default() }
+        }
+        (None, None) => putting("turn", "mine"),
+        (None, Some(_)) => Part::default(),
+    };
+    let parts = [(own, change), (other, Part::default())];
+    Spec::of(parts.map(|(group, part)| (group, as_read(&found[&group], 2, part))))
 }
 
-fn run(run: Run, choose: &mut impl Choose) -> Result<Tally, String> {
-    let mut run = run;
+fn run(setup: Setup, choose: &mut impl Choose) -> Result<Tally, String> {
+    let mut run = Run::new(setup, choose);
+    let mut jobs = [const { Job::Idle }; CLIENTS];
     for _ in 0..STEPS {
-        run.work(choose)?;
+        for job in &mut jobs {
+            *job = run.work(std::mem::replace(job, Job::Idle), choose)?;
+        }
         run.step(choose);
+        run.observe();
     }
     run.check()
 }
 
-fn runs(injected_fault: Option<TransactionFault>, seeds: u64) -> Result<Tally, String> {
-    runs_of(|| Run::new(injected_fault), seeds)
-}
-
-fn runs_of(new: impl Fn() -> Run, seeds: u64) -> Result<Tally, String> {
-    let mut total = Tally::default();
+fn runs(setup: Setup, seeds: u64) -> Result<Tally, String> {
+    let mut total = Tally::new();
     for seed in 0..seeds {
         let tally =
-            run(new(), &mut Dice::new(seed)).map_err(|why| format!("seed {seed}: {why}"))?;
-        total.committed += tally.committed;
-        total.aborted += tally.aborted;
-        total.unknown += tally.unknown;
-        total.snapshots += tally.snapshots;
+            run(setup, &mut Dice::new(seed)).map_err(|why| format!("seed {seed}: {why}"))?;
+        tally.into_iter().for_each(|(case, count)| *total.entry(case).or_default() += count);
     }
     Ok(total)
 }
 
+/// A build without optimization is ten times as slow.
+fn seeds() -> u64 {
+    match (crate::searches_whole(), cfg!(debug_assertions)) {
+        (true, _) => 20_000,
+        (false, false) => 600,
+        (false, true) => 100,
+    }
+}
+
+/// Runs without a failure, and reaches each case at least so often in a hundred runs.
+#[track_caller]
+fn holds(setup: Setup, cases: &[(&str, u64)]) {
+    let tally = runs(setup, seeds()).unwrap();
+    for (case, percent) in cases {
+        assert!(
+            tally.get(case).is_some_and(|it| it * 100 >= percent * seeds()),
+            "{case}: {tally:?}"
+        );
+    }
+}
+
 #[test]
-fn commits_are_atomic_and_serializable_and_reads_are_whole() {
-    let tally = runs(None, 4_000).unwrap();
-    assert!(tally.committed > 3_000 && tally.aborted > 500 && tally.unknown > 500, "{tally:?}");
-    assert!(tally.snapshots > 10_000, "{tally:?}");
+fn commits_are_atomic_and_serializable_and_reads_and_backups_are_whole() {
+    let commits = [("two phases", 100), ("three phases", 40), ("repeated", 50), ("unknown", 20)];
+    let others =
+        [("failed", 20), ("id aborted", 70), ("aborted", 50), ("read", 400), ("backup", 25)];
+    holds(Setup::default(), &[&commits[..], &others].concat());
 }
 
 #[test]
 fn time_decides_when_something_ends_and_never_how() {
-    let tally = runs(Some(TransactionFault::ExpireAtOnce), 4_000).unwrap();
-    assert!(tally.committed > 1_000, "{tally:?}");
+    let fault = Some(TransactionFault::ExpireAtOnce);
+    holds(Setup { fault, ..Setup::default() }, &[("two phases", 80), ("three phases", 35)]);
 }
 
 #[test]
-fn deciding_before_all_have_prepared_is_caught() {
-    runs(Some(TransactionFault::DecideBeforePrepared), 200).unwrap_err();
+fn the_groups_that_are_left_agree_when_others_are_deleted() {
+    holds(Setup { deletes_groups: true, ..Setup::default() }, &[("majority deleted", 1)]);
 }
 
 #[test]
-fn taking_an_unknown_decision_for_a_commit_is_caught() {
-    runs(Some(TransactionFault::ResolveOnUnknown), 2_000).unwrap_err();
+fn injected_faults_are_caught() {
+    use TransactionFault::*;
+    let of_commits =
+        [DecideBeforePrepared, ResolveOnUnknown, PreCommitWithoutMajority, PrepareWithoutRights];
+    for fault in
+        of_commits.into_iter().chain([CommitIdTwice, AbortUnsettledId, ForgetByAge, ReadOnce])
+    {
+        let found = runs(Setup { fault: Some(fault), ..Setup::default() }, 2_000);
+        assert!(found.is_err(), "{fault:?}: {found:?}");
+    }
 }
 
 #[test]
-fn transactors_that_conceal_what_they_read_are_caught() {
-    runs_of(|| Run { conceal_reads: true, ..Run::new(None) }, 200).unwrap_err();
+fn clients_that_conceal_what_they_read_are_caught() {
+    runs(Setup { conceals_reads: true, ..Setup::default() }, 200).unwrap_err();
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: (seeds() / 8) as u32,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn whatever_the_tape_says_it_holds(tape in prop::collection::vec(any::<u8>(), 0..800)) {
-        run(Run::new(None), &mut Tape(tape.iter())).map_err(TestCaseError::fail)?;
+        run(Setup::default(), &mut Tape(tape.iter())).map_err(TestCaseError::fail)?;
     }
 }

@@ -1,9 +1,18 @@
-//! Transactions over reference models of the key space.
+//! The tasks against real key spaces in memory. With `SYNOD_SEARCH=whole`, the searches go further.
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod world;
 
 mod chaos;
 mod commit;
 mod exhaustive;
+mod ids;
 mod intents;
+mod pause;
 mod read;
+mod sweeper;
+mod three_phase;
+
+fn searches_whole() -> bool {
+    std::env::var_os("SYNOD_SEARCH").is_some_and(|search| search == "whole")
+}

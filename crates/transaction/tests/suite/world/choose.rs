@@ -1,17 +1,18 @@
 //! Sources of choices: a random generator, a given sequence, or every possibility in turn.
 
+use std::collections::BTreeSet;
 use synod_random::SplitMix64;
 
-pub trait Choose {
+pub(crate) trait Choose {
     /// A number below `count`.
     fn choose(&mut self, count: usize) -> usize;
 }
 
 /// Random choices.
-pub struct Dice(SplitMix64);
+pub(crate) struct Dice(SplitMix64);
 
 impl Dice {
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self(SplitMix64::new(seed))
     }
 }
@@ -23,7 +24,7 @@ impl Choose for Dice {
 }
 
 /// Given numbers, and 0 when they are used up.
-pub struct Tape<'a>(pub std::slice::Iter<'a, u8>);
+pub(crate) struct Tape<'a>(pub(crate) std::slice::Iter<'a, u8>);
 
 impl Choose for Tape<'_> {
     fn choose(&mut self, count: usize) -> usize {
@@ -34,15 +35,22 @@ impl Choose for Tape<'_> {
 /// Walks through every sequence of choices, depth first: each run follows the path so far and then
 /// takes the first possibility everywhere.
 #[derive(Default)]
-pub struct Path {
+pub(crate) struct Path {
     /// What was chosen, out of how many.
     taken: Vec<(usize, usize)>,
     depth: usize,
+    /// The fingerprints of all states so far.
+    visited: BTreeSet<u64>,
 }
 
 impl Path {
+    /// Whether another path has reached this state, so that this one can end.
+    pub(crate) fn is_visited(&mut self, fingerprint: impl FnOnce() -> u64) -> bool {
+        self.depth == self.taken.len() && !self.visited.insert(fingerprint())
+    }
+
     /// Goes to the next path; whether there is one.
-    pub fn next(&mut self) -> bool {
+    fn next(&mut self) -> bool {
         self.depth = 0;
         while let Some((choice, count)) = self.taken.pop() {
             if choice + 1 < count {
@@ -66,14 +74,15 @@ impl Choose for Path {
     }
 }
 
-/// Runs `run` over every path, and says how many there were, or the first that failed.
-pub fn every_path(mut run: impl FnMut(&mut Path) -> Result<(), String>) -> Result<usize, String> {
-    let (mut path, mut count) = (Path::default(), 0);
+/// Runs `run` over every path, and says how many states there were, or the first path that failed.
+pub(crate) fn every_path(
+    mut run: impl FnMut(&mut Path) -> Result<(), String>,
+) -> Result<usize, String> {
+    let mut path = Path::default();
     loop {
-        count += 1;
         run(&mut path).map_err(|why| format!("{why}; choices {:?}", path.taken))?;
         if !path.next() {
-            return Ok(count);
+            return Ok(path.visited.len());
         }
     }
 }
