@@ -2,8 +2,8 @@
 
 use crate::{
     Answer, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, KeySpace,
-    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PlacementPlan, Route,
-    Transactions,
+    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PinnedCluster,
+    PlacementPlan, Route, Transactions,
 };
 use tokio::sync::broadcast;
 
@@ -29,6 +29,10 @@ pub trait Administration: Send + Sync + 'static {
     /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
     /// request may meet.
     fn export_key_space(&self, name: String) -> Answer<KeySpaceExport>;
+
+    /// Pins the states for a backup of the cluster, during a short pause of the commits over several groups. Needs cluster
+    /// version 3.
+    fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster>;
 
     /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.

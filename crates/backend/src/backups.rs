@@ -38,6 +38,43 @@ pub struct KeySpaceExport {
     pub chunks: StateChunks,
 }
 
+/// The state of a key space that a replica keeps until it is read or dropped.
+pub trait PinnedState: std::fmt::Debug + Send + Sync {
+    /// Begins to read it. Read one state of a [`PinnedCluster`] at a time.
+    fn chunks(self: Box<Self>) -> StateChunks;
+}
+
+impl PinnedState for Reader {
+    fn chunks(self: Box<Self>) -> StateChunks {
+        chunks_of(*self)
+    }
+}
+
+/// States of a cluster with every write that was acknowledged before they were asked for. Each commit has taken effect in all
+/// of them or in none.
+#[derive(Debug)]
+pub struct PinnedCluster {
+    /// The cluster.
+    pub source: BackupSource,
+    /// The default key space.
+    pub keys: Reader,
+    /// One for each key space of `source`, in that order.
+    pub key_spaces: Vec<PinnedKeySpace>,
+    /// The group of files; `None` if there is none, or it was not asked for.
+    pub files: Result<Option<Reader>, Failure>,
+}
+
+/// A team's key space in a [`PinnedCluster`].
+#[derive(Debug)]
+pub struct PinnedKeySpace {
+    /// Its name, port and quota.
+    pub settings: KeySpaceSettings,
+    /// Its users and roles.
+    pub accounts: Accounts,
+    /// `None` if it is down, or cannot end its transactions.
+    pub state: Option<Box<dyn PinnedState>>,
+}
+
 /// A key space that is to be created from a backup.
 #[derive(Debug)]
 pub struct KeySpaceRestore {

@@ -52,7 +52,10 @@ pub use alarms::{
     ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
 };
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
-pub use backups::{BackupSource, KeySpaceExport, KeySpaceRestore, StateChunks, chunks_of};
+pub use backups::{
+    BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedState,
+    StateChunks, chunks_of,
+};
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;
 pub use data::{Answer, Backend, SharedBackend};

@@ -449,6 +449,10 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
+    fn pin_cluster(&self, _with_files: bool) -> Answer<crate::PinnedCluster> {
+        answer(Err(NO_CLUSTER))
+    }
+
     fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
         answer(Err(NO_CLUSTER))
     }

@@ -1,10 +1,11 @@
 //! One request: what the services do for it with the rights of its user.
 
-use crate::errors::{Error, failure, no_leader_yet, read_error, refusal};
+use crate::errors::{Error, failure, fatal, no_leader_yet, read_error, refusal};
 use crate::header::check_leader;
 use crate::intents::IntentRetry;
 use crate::limits::FIRST_LEADER_CHECK_INTERVAL;
 use crate::service_base::Shared;
+use futures::future::try_join_all;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -62,6 +63,21 @@ impl Call {
     /// The local state as of now, as far as the user may read it.
     pub async fn reader(&self) -> Result<Reader, Status> {
         self.access.reader().await.map_err(failure)
+    }
+
+    /// Like [`Call::reader`], after the transactions that the local state has prepared have ended. A commit is acknowledged
+    /// before its intents are resolved.
+    pub async fn settled_reader(&self) -> Result<Reader, Status> {
+        let end = |transaction| async move {
+            let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
+            while self.reader().await?.prepared(transaction).map_err(|it| fatal(&it))?.is_some() {
+                intent_retry.resolve(self, transaction).await?;
+            }
+            Ok::<_, Status>(())
+        };
+        let open = self.reader().await?.all_prepared().map_err(|it| fatal(&it))?;
+        try_join_all(open.into_iter().map(|it| end(it.attempt.transaction))).await?;
+        self.reader().await
     }
 
     /// The revision of the local state.

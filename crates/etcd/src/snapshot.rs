@@ -41,9 +41,14 @@ pub(crate) async fn open(base: &Call) -> Result<Blobs, Status> {
     let permit = Arc::clone(&base.snapshots)
         .try_acquire_owned()
         .map_err(|_| too_many_snapshots(CONCURRENT_SNAPSHOTS_MAX))?;
+    // A snapshot needs no leader, so it goes without the commits that cannot be resolved now.
+    let reader = match base.settled_reader().await {
+        Ok(reader) => reader,
+        Err(_) => base.reader().await?,
+    };
     let (blobs, sent) = mpsc::channel(1);
     let export = Export {
-        reader: base.reader().await?,
+        reader,
         accounts: base.access.known_accounts(),
         term: base.leadership().term,
         directory: std::env::temp_dir(),

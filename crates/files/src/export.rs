@@ -61,6 +61,12 @@ impl Files {
 }
 
 impl Export {
+    /// Exports another state instead, which must have been read after this export began.
+    #[must_use]
+    pub fn at(self, state: State) -> Self {
+        Self { state, listed: Bytes::new(), ..self }
+    }
+
     /// The revision of the state.
     #[must_use]
     pub fn revision(&self) -> u64 {

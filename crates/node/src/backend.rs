@@ -10,8 +10,8 @@ use synod_backend::{
     Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
     ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange,
     KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, Member, MemberChange,
-    NodeMetrics, NodeView, Opening, Peers, PlacementPlan, Refused, Route, Service, SharedAccounts,
-    SharedAlarms, Status, Transactions,
+    NodeMetrics, NodeView, Opening, Peers, PinnedCluster, PlacementPlan, Refused, Route, Service,
+    SharedAccounts, SharedAlarms, Status, Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -225,6 +225,10 @@ impl Administration for NodeHandle {
 
     fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
         self.host().explained(self.clone().export_named(name))
+    }
+
+    fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster> {
+        self.host().explained(in_task(self.clone().pin_all(with_files)))
     }
 
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {

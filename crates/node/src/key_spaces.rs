@@ -6,6 +6,7 @@ mod export;
 mod free_port;
 mod health;
 mod local;
+mod pin;
 mod port;
 mod questions;
 mod relay;

@@ -106,6 +106,26 @@ pub const EXPORT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// member that it asked.
 pub const EXPORT_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The maximum length of a question about replicas, in bytes: the ids of all groups, and room for later fields.
+pub const QUESTION_BYTES_MAX: usize = 8 * synod_catalog::GROUPS_MAX + 256;
+
+/// How long a backup waits for a replica to confirm its state while commits are paused. It can try its own and then
+/// another member's within the 5 s that a pause may last.
+pub const PIN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often a backup pauses commits before it goes on without the key spaces that it could not pin. An election spoils
+/// one or two attempts.
+pub const PIN_ATTEMPTS_MAX: u32 = 4;
+
+/// The time between two such pauses, in which the commits that waited can finish.
+pub const PIN_RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// How often a member tells another that it still needs pinned states. That one drops them after [`EXPORT_STALL_TIMEOUT`].
+pub const PIN_KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long a member may take to send the next chunk of a pinned state: it only has to read it from a busy disk.
+pub const PINNED_CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The key spaces that a node restores at a time. Each takes a thread, and the memory of an engine.
 pub const RESTORES_MAX: usize = 4;
 

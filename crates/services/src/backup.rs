@@ -4,14 +4,16 @@
 //! the engine keeps what the state needs, compacted history included. So a client must read at least
 //! [`BACKUP_BYTES_PER_SECOND_MIN`]; otherwise the backup ends with an error.
 
+mod cluster;
 mod files;
 mod restore;
 
 pub(crate) use files::FileBackup;
 
-use crate::errors::backup_too_slow;
+use crate::errors::{backup_too_slow, no_cluster_export};
 use crate::limits::BACKUP_BYTES_PER_SECOND_MIN;
 use bytes::Bytes;
+use cluster::{CLUSTER_VERSION, ClusterExport};
 use futures::StreamExt;
 use futures::stream::{BoxStream, once};
 use std::future::ready;
@@ -32,7 +34,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 /// The service.
-pub(crate) struct Backup(pub(crate) ServiceBase);
+pub(crate) struct Backup(pub(crate) ServiceBase, pub(crate) Option<synod_files::Files>);
 
 type Responses = BoxStream<'static, Result<pb::ExportResponse, Status>>;
 
@@ -40,6 +42,7 @@ type Responses = BoxStream<'static, Result<pb::ExportResponse, Status>>;
 impl pb::backup_server::Backup for Backup {
     type ExportStream = Responses;
     type ExportKeySpaceStream = Responses;
+    type ExportClusterStream = BoxStream<'static, Result<pb::ExportClusterResponse, Status>>;
 
     async fn export(
         &self,
@@ -50,7 +53,7 @@ impl pb::backup_server::Backup for Backup {
         let permit = permit(&call)?;
         let accounts = call.access.read_accounts(account_records).await.map_err(failure)?;
         call.linearize().await?;
-        let reader = call.reader().await?;
+        let reader = call.settled_reader().await?;
         let first = pb::ExportResponse {
             header: Some(header::at(&call, reader.revision())),
             accounts,
@@ -75,6 +78,24 @@ impl pb::backup_server::Backup for Backup {
             ..pb::ExportResponse::default()
         };
         Ok(Response::new(responses(&call, permit(&call)?, first, chunks)))
+    }
+
+    async fn export_cluster(
+        &self,
+        request: Request<Streaming<pb::ExportClusterRequest>>,
+    ) -> Result<Response<Self::ExportClusterStream>, Status> {
+        let (call, requests) = self.0.admit(request)?;
+        let source = call.access.backup_source().await.map_err(failure)?;
+        if !source.is_some_and(|it| it.port_of.is_none() && it.cluster_version >= CLUSTER_VERSION) {
+            return Err(no_cluster_export());
+        }
+        let (permit, files) = (permit(&call)?, self.1.clone());
+        // A member without a quorum fails now, while the client can still choose another.
+        call.linearize().await?;
+        Ok(files::responses(|client| async move {
+            let _permit = permit;
+            ClusterExport { call, client }.run(files, requests).await
+        }))
     }
 
     async fn restore_key_space(

@@ -50,6 +50,19 @@ pub(crate) fn backup_too_slow() -> Status {
     status(Code::Aborted, text, true)
 }
 
+/// The client is to use the calls that export one state each.
+pub(crate) fn no_cluster_export() -> Status {
+    let text = "synod: only the cluster's own port exports it as a whole, from cluster version 3 on; use Export";
+    status(Code::Unimplemented, text, true)
+}
+
+/// A backup of the cluster cannot have its files.
+pub(crate) fn files_not_saved(error: synod_files::Error) -> Status {
+    let text =
+        format!("synod: the files cannot be saved: {error}; --skip-files saves everything else");
+    status(crate::files::errors::status_of(error).code(), &text, true)
+}
+
 /// A znode of another tree cannot be taken over.
 pub(crate) fn invalid_znode(why: &str) -> Status {
     status(Code::InvalidArgument, &format!("synod: {why}"), false)

@@ -6,6 +6,13 @@ use std::time::Duration;
 /// cannot free the space of compacted history. At this speed, 8 GB take two hours.
 pub(crate) const BACKUP_BYTES_PER_SECOND_MIN: f64 = 1_048_576.0;
 
+/// How often a member that waits for others sends a keep-alive in a backup: well within any client's timeout.
+pub(crate) const BACKUP_KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long a client may take between the keys and the files of a backup. It reads the index of its last backup then, which
+/// has gigabytes for tens of millions of objects.
+pub(crate) const BACKUP_INDEX_TIMEOUT: Duration = Duration::from_secs(900);
+
 /// How long a list of key spaces waits for the newest state of group 0, before it shows what the member knows.
 pub(crate) const LIST_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -49,7 +49,7 @@ fn add_services(
                 .max_decoding_message_size(transaction_bytes_max),
         )
         .add_service(service!(AccessServer, Access(base.clone())))
-        .add_service(service!(BackupServer, Backup(base.clone())))
+        .add_service(service!(BackupServer, Backup(base.clone(), files.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone())))
         .add_service(service!(FileBackupServer, FileBackup(base.clone(), files.clone())))

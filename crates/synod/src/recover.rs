@@ -14,7 +14,8 @@ use synod_node::{StartError, StartErrorCause};
 pub(crate) const HELP: &str = "\
 Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
 on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
-INDEX, in the groups whose data matters most. Writes that only lost members had are gone.
+INDEX, in the groups whose data matters most. Writes that only lost members had are gone,
+which can cut a commit over several key spaces or files in half.
 
 With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
 its node, and add new members with `synod member add`. In the data directories of the other old

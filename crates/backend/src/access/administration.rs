@@ -3,7 +3,8 @@
 use super::{Access, Listener};
 use crate::{
     Administration, BroadcastMessage, ClusterEvent, ClusterVersions, Failure, KeySpace,
-    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PlacementPlan, Route,
+    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PinnedCluster,
+    PlacementPlan, Route,
 };
 #[cfg(doc)]
 use synod_auth::Denied;
@@ -52,6 +53,15 @@ impl Access {
     pub async fn export_key_space(&self, name: String) -> Result<KeySpaceExport, Failure> {
         self.require_root().await?;
         self.administration()?.export_key_space(name).await
+    }
+
+    /// See [`Administration::pin_cluster`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn pin_cluster(&self, with_files: bool) -> Result<PinnedCluster, Failure> {
+        self.require_root().await?;
+        self.administration()?.pin_cluster(with_files).await
     }
 
     /// See [`Administration::restore_key_space`].

@@ -150,6 +150,7 @@ const ROUTES: &[Route] = &[
     ("synod.access.v1.Access/ListRights", &[("role", "none")], RootReads),
     ("synod.access.v1.Access/RevokeFiles", &[("role", "none"), ("bucket", "*")], Root),
     ("synod.backup.v1.Backup/Export", &[], Root),
+    ("synod.backup.v1.Backup/ExportCluster", &[], Root),
     ("synod.backup.v1.Backup/ExportKeySpace", &[("name", "none")], Root),
     ("synod.backup.v1.Backup/RestoreKeySpace", &[], Root),
     ("synod.backup.v1.FileBackup/ExportFiles", &[], Root),

@@ -61,13 +61,6 @@ impl SnapshotState {
         self.0.revision
     }
 
-    /// Whether a transaction over several groups has intents in the state. Only the other groups know
-    /// how it ends.
-    #[must_use]
-    pub fn has_intents(&self) -> bool {
-        self.0.intents > 0
-    }
-
     /// The first state of a cluster that continues from this one.
     ///
     /// # Errors

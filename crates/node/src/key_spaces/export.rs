@@ -80,17 +80,10 @@ impl NodeHandle {
     /// Tries until a replica has confirmed its state. Asks all hosts at once, so that a silent one delays nothing.
     async fn export_from_any(&self, group: GroupId) -> Result<StateChunks, Failure> {
         loop {
-            if let Ok(reader) = self.confirmed_state(group).await {
+            if let Ok(reader) = self.settled_state(group).await {
                 return Ok(chunks_of(reader));
             }
-            let record = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::NotFound))?;
-            // One that moves may still be on any member.
-            let members = self.roster().map_err(unreadable)?.members.into_keys();
-            let is_host =
-                |it: &StoreId| record.hosts.as_ref().is_some_and(|hosts| hosts.contains(it));
-            let reached: Vec<_> = members
-                .filter(|it| self.reaches(*it) && (record.is_moving() || is_host(it)))
-                .collect();
+            let reached = self.reached_hosts(group)?;
             if !reached.is_empty() && !reached.iter().any(|host| self.can_ask(*host)) {
                 return Err(refused(KeySpaceRefusal::OldHosts));
             }
@@ -108,22 +101,45 @@ impl NodeHandle {
         }
     }
 
-    /// The state of this node's replica, with every write that was acknowledged before.
-    async fn confirmed_state(&self, group: GroupId) -> Result<Reader, Failure> {
+    /// The members that may have a replica, and that this node reaches.
+    pub(super) fn reached_hosts(&self, group: GroupId) -> Result<Vec<StoreId>, Failure> {
+        let record = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::NotFound))?;
+        // One that moves may still be on any member.
+        let members = self.roster().map_err(unreadable)?.members.into_keys();
+        let is_host = |it: &StoreId| record.hosts.as_ref().is_some_and(|hosts| hosts.contains(it));
+        Ok(members.filter(|it| self.reaches(*it) && (record.is_moving() || is_host(it))).collect())
+    }
+
+    /// The state of this node's replica, with every entry that was acknowledged before.
+    pub(super) async fn confirmed_state(&self, group: GroupId) -> Result<Reader, Failure> {
         let context = Context::new(group);
         self.linearize(&context).await?;
         self.reader(&context)
     }
 
-    /// Sends the chunks of a state, then an empty message. Closes the stream instead if the state cannot be confirmed.
-    pub(super) async fn send_state(&self, group: GroupId, mut to: InboundStream) -> io::Result<()> {
-        let mut chunks = chunks_of(self.confirmed_state(group).await.map_err(io::Error::other)?);
-        while let Some(chunk) = chunks.recv().await {
-            timeout(EXPORT_STALL_TIMEOUT, send(&mut to, &chunk.map_err(io::Error::other)?))
-                .await??;
+    /// The same with every acknowledged commit, whose intents may not have been resolved yet.
+    async fn settled_state(&self, group: GroupId) -> Result<Reader, Failure> {
+        let state = self.confirmed_state(group).await?;
+        if state.intents() == 0 {
+            return Ok(state);
         }
-        timeout(EXPORT_STALL_TIMEOUT, send(&mut to, &Bytes::new())).await?
+        self.transactions().drain(group).await?;
+        self.confirmed_state(group).await
     }
+
+    /// Closes the stream instead if the state cannot be confirmed.
+    pub(super) async fn send_state(&self, group: GroupId, mut to: InboundStream) -> io::Result<()> {
+        let state = self.settled_state(group).await.map_err(io::Error::other)?;
+        send_chunks(chunks_of(state), &mut to).await
+    }
+}
+
+/// Sends the chunks of a state, then an empty message.
+pub(super) async fn send_chunks(mut chunks: StateChunks, to: &mut InboundStream) -> io::Result<()> {
+    while let Some(chunk) = chunks.recv().await {
+        timeout(EXPORT_STALL_TIMEOUT, send(to, &chunk.map_err(io::Error::other)?)).await??;
+    }
+    timeout(EXPORT_STALL_TIMEOUT, send(to, &Bytes::new())).await?
 }
 
 /// Passes on what [`NodeHandle::send_state`] sends, until the receiver is dropped.

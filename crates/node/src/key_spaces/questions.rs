@@ -3,7 +3,7 @@
 
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
-use crate::limits::{ANSWER_TIMEOUT, REPLICAS_MESSAGE_BYTES_MAX};
+use crate::limits::{ANSWER_TIMEOUT, QUESTION_BYTES_MAX, REPLICAS_MESSAGE_BYTES_MAX};
 use crate::message::{receive, send};
 use bytes::Bytes;
 use std::io;
@@ -13,11 +13,8 @@ use synod_consensus::{GroupId, StoreId};
 use tokio::time::timeout;
 use tracing::debug;
 
-/// The maximum length of a question, in bytes: a tag, a number, and room for later fields.
-const QUESTION_BYTES_MAX: usize = 256;
-
 /// See the module's documentation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Question {
     /// What is the state of your replicas and ports?
     Report,
@@ -25,15 +22,26 @@ pub(super) enum Question {
     PortIsFree(u16),
     /// Send the state of this group.
     Export(GroupId),
+    /// Pin the states of these groups, and send them on request.
+    Pin(Vec<GroupId>),
+}
+
+pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
+    groups.iter().fold(out.varint(groups.len() as u64), |out, group| out.u64(group.0))
+}
+
+pub(super) fn decode_groups(fields: &mut Reader) -> Result<Vec<GroupId>, DecodeError> {
+    (0..fields.count("groups")?).map(|_| fields.u64().map(GroupId)).collect()
 }
 
 impl Question {
-    fn encode(self) -> Bytes {
+    fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         match self {
             Self::Report => out.u8(1),
-            Self::PortIsFree(port) => out.u8(2).varint(port.into()),
+            Self::PortIsFree(port) => out.u8(2).varint((*port).into()),
             Self::Export(group) => out.u8(3).u64(group.0),
+            Self::Pin(groups) => encode_groups(out.u8(4), groups),
         };
         out.into_bytes()
     }
@@ -47,6 +55,7 @@ impl Question {
                 port.map(Self::PortIsFree).map_err(|_| DecodeError::Invalid("a port"))
             }
             3 => Ok(Self::Export(GroupId(fields.u64()?))),
+            4 => decode_groups(&mut fields).map(Self::Pin),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -88,6 +97,7 @@ impl NodeHandle {
             Question::Report => self.own_report().encode(),
             Question::PortIsFree(port) => vec![u8::from(self.can_listen_on(port).await)].into(),
             Question::Export(group) => return self.send_state(group, stream).await,
+            Question::Pin(groups) => return self.pin_for(groups, stream).await,
         };
         timeout(ANSWER_TIMEOUT, send(&mut stream, &answer)).await?
     }
@@ -101,10 +111,11 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 3] = [
+        let samples: [(_, &[u8]); 4] = [
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
+            (Question::Pin(vec![GroupId(17)]), b"\x04\x01\x11\0\0\0\0\0\0\0"),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);

@@ -43,8 +43,6 @@ pub enum RestoreError {
         /// The length of the value, in bytes.
         bytes: usize,
     },
-    /// The backup was taken in the middle of a transaction over several groups.
-    OpenTransaction,
     /// The backup has a key space of this name that no cluster can have.
     KeySpace(String, KeySpaceRefusal),
 }
@@ -110,11 +108,6 @@ impl fmt::Display for RestoreError {
             Self::KeySpace(name, why) => {
                 write!(f, "the key space {name} cannot be restored: {why}")
             }
-            Self::OpenTransaction => write!(
-                f,
-                "the backup was taken in the middle of a transaction over several groups, whose \
-                 outcome it does not have: use another backup"
-            ),
         }
     }
 }

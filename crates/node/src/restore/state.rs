@@ -130,8 +130,5 @@ fn last_record(
         // New members would apply the log to an empty state.
         return Err(RestoreError::State(ImportError::Incomplete));
     }
-    if state.has_intents() {
-        return Err(RestoreError::OpenTransaction);
-    }
     state.continue_by(policy).map(|state| state.record()).map_err(not_a_state)
 }

@@ -4,8 +4,8 @@
 
 use super::permit;
 use crate::files::errors::status_of;
-use futures::StreamExt;
 use futures::stream::{BoxStream, once};
+use futures::{Stream, StreamExt, TryStreamExt};
 use std::future::ready;
 use std::time::Duration;
 use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
@@ -49,7 +49,10 @@ impl pb::file_backup_server::FileBackup for FileBackup {
         let (permit, patience) = (permit(&call)?, call.limits.snapshot_stall_timeout);
         Ok(responses(|client| async move {
             let _permit = permit;
-            Exporter { export, client, patience }.run(requests).await
+            let response = |kind| ExportFilesResponse { kind: Some(kind) };
+            Exporter { export, client, response, patience }
+                .run(requests.map_ok(|it| it.wanted))
+                .await
         }))
     }
 
@@ -72,7 +75,10 @@ impl pb::file_backup_server::FileBackup for FileBackup {
 }
 
 /// What a task sends, followed by its error. The task goes on if the client leaves, so it can clean up.
-fn responses<T: Send + 'static, F: Future<Output = Result<(), Status>> + Send + 'static>(
+pub(super) fn responses<
+    T: Send + 'static,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
+>(
     task: impl FnOnce(Sender<T>) -> F,
 ) -> Response<Responses<T>> {
     let (sender, sent) = mpsc::channel(QUEUED_MESSAGES_MAX);
@@ -81,18 +87,26 @@ fn responses<T: Send + 'static, F: Future<Output = Result<(), Status>> + Send + 
     Response::new(ReceiverStream::new(sent).map(Ok).chain(error).boxed())
 }
 
-async fn next<T>(requests: &mut Streaming<T>, patience: Duration) -> Result<Option<T>, Status> {
-    timeout(patience, requests.message()).await.map_err(|_| stalled(patience))?
-}
-
-struct Exporter {
-    export: Export,
-    client: Sender<ExportFilesResponse>,
+pub(super) async fn next<T>(
+    requests: &mut (impl Stream<Item = Result<T, Status>> + Unpin),
     patience: Duration,
+) -> Result<Option<T>, Status> {
+    timeout(patience, requests.try_next()).await.map_err(|_| stalled(patience))?
 }
 
-impl Exporter {
-    async fn run(mut self, mut requests: Streaming<pb::ExportFilesRequest>) -> Result<(), Status> {
+pub(super) struct Exporter<T> {
+    pub(super) export: Export,
+    pub(super) client: Sender<T>,
+    pub(super) response: fn(Sent) -> T,
+    pub(super) patience: Duration,
+}
+
+impl<T> Exporter<T> {
+    /// `wanted` has the places that the client wants of each page.
+    pub(super) async fn run(
+        mut self,
+        mut wanted: impl Stream<Item = Result<Vec<u32>, Status>> + Unpin,
+    ) -> Result<(), Status> {
         loop {
             let page = self.export.next_page().await.map_err(status_of)?;
             // After the last byte too, because the last page is empty.
@@ -103,7 +117,7 @@ impl Exporter {
             let record = |saved: &Saved| pb::FileRecord { key: saved.key(), value: saved.value() };
             self.send(Sent::Page(pb::FilePage { records: page.iter().map(record).collect() }))
                 .await?;
-            for at in next(&mut requests, self.patience).await?.ok_or_else(unexpected)?.wanted {
+            for at in next(&mut wanted, self.patience).await?.ok_or_else(unexpected)? {
                 let Some(Saved::Object(name, object)) = page.get(at as usize).cloned() else {
                     return Err(unexpected());
                 };
@@ -134,8 +148,7 @@ impl Exporter {
     }
 
     async fn send(&self, kind: Sent) -> Result<(), Status> {
-        let sent =
-            self.client.send_timeout(ExportFilesResponse { kind: Some(kind) }, self.patience);
+        let sent = self.client.send_timeout((self.response)(kind), self.patience);
         sent.await.map_err(|_| stalled(self.patience))
     }
 }
@@ -186,12 +199,12 @@ fn hold_ended() -> Status {
     status(Code::Aborted, text, true)
 }
 
-fn stalled(patience: Duration) -> Status {
+pub(super) fn stalled(patience: Duration) -> Status {
     let text = format!("synod: the client neither read nor sent anything for {patience:?}");
     status(Code::Aborted, &text, false)
 }
 
-fn unexpected() -> Status {
+pub(super) fn unexpected() -> Status {
     status(
         Code::InvalidArgument,
         "synod: the requests are not in the order that the call needs",

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
+mod commits;
 mod files;
 mod key_spaces;
 mod recovery;

@@ -27,12 +27,13 @@ const WAITS: [Route; 3] = [
 ];
 
 /// Streams that the server of these tests does not have.
-const ABSENT: [&str; 5] = [
+const ABSENT: [&str; 6] = [
     "synod.backup.v1.FileBackup/ExportFiles",
     "synod.backup.v1.FileBackup/RestoreFiles",
     "synod.files.v1.Files/Get",
     "synod.compute.v1.Wake/Wait",
     "synod.backup.v1.Backup/ExportKeySpace",
+    "synod.backup.v1.Backup/ExportCluster",
 ];
 
 /// HTTP/2's default. A client that does not read holds up the server after so many bytes.

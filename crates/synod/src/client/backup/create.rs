@@ -1,5 +1,6 @@
 //! `synod backup create`.
 
+mod cluster;
 mod files;
 mod running;
 mod stopped;
@@ -24,8 +25,11 @@ acknowledged before the command, and with revisions, history, leases and users. 
 space, it has that key space. One directory holds many backups; what an earlier one has is not
 stored again. Every new byte is read back before the backup counts.
 
-Files are saved after the keys, all as of one moment. An object that the last backup in the
-directory has is not read again.
+The backup has the files, too. An object that the last backup in the directory has is not read again.
+
+A commit over several key spaces or files is in a backup of the cluster completely or not at all;
+such commits pause for some milliseconds when it begins. A backup of one key space, or of
+--data-dir, can cut a commit in half.
 
 Prints the backup's name, its revision, its size, and how many bytes were new.
 

@@ -3,6 +3,8 @@
 use super::refused;
 use crate::client::problem::Problem;
 use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::{BoxStream, unfold};
 use std::time::Duration;
 use synod_api::synod::backup::v1::{self as pb, AccountsRecord, ExportResponse};
 use synod_auth::Accounts;
@@ -25,15 +27,18 @@ fn incomplete(cause: impl ToString) -> NotStored {
 }
 
 /// A state that is being exported.
-pub(super) struct Export {
+pub(super) struct Export<'a> {
     pub(super) key_space: Option<KeySpace>,
     accounts: Vec<Record>,
-    chunks: Chunks,
+    chunks: Chunks<'a>,
 }
 
-enum Chunks {
-    /// From a running member, which may pause for so long; with a chunk that has arrived already.
-    Member(Box<Streaming<ExportResponse>>, Duration, Option<Bytes>),
+/// The responses with one state, or why they end early.
+type Responses<'a> = BoxStream<'a, Result<ExportResponse, String>>;
+
+enum Chunks<'a> {
+    /// From a running member; with a chunk that has arrived already.
+    Member(Responses<'a>, Option<Bytes>),
     /// From a data directory.
     Directory(StateChunks),
 }
@@ -46,13 +51,27 @@ pub(super) struct Sender {
     pub(super) cluster: Option<pb::Cluster>,
 }
 
-impl Export {
-    /// Reads the first response of a member.
+impl<'a> Export<'a> {
+    /// Reads the first response of a member, which may pause for `patience`.
     pub(super) async fn of_member(
-        mut responses: Streaming<ExportResponse>,
+        responses: Streaming<ExportResponse>,
         patience: Duration,
     ) -> Result<(Self, Sender), NotStored> {
-        let first = next_response(&mut responses, patience).await?;
+        let responses = unfold(responses, move |mut responses| async move {
+            let next = match timeout(patience, responses.message()).await {
+                Ok(next) => next.transpose()?.map_err(|status| status.message().to_owned()),
+                Err(_) => Err("the member sends nothing any more".to_owned()),
+            };
+            Some((next, responses))
+        });
+        Self::of_responses(responses.boxed()).await
+    }
+
+    /// Reads the first of the responses.
+    pub(super) async fn of_responses(
+        mut responses: Responses<'a>,
+    ) -> Result<(Self, Sender), NotStored> {
+        let first = next_response(&mut responses).await?;
         let first = first.ok_or_else(|| incomplete("the member sent no data"))?;
         let key_space = |pb::KeySpace { name, port, quota_bytes }| {
             Ok(KeySpace { name, port: port.try_into().map_err(incomplete)?, quota_bytes })
@@ -64,7 +83,7 @@ impl Export {
                 .into_iter()
                 .map(|AccountsRecord { key, value }| (key, value))
                 .collect(),
-            chunks: Chunks::Member(Box::new(responses), patience, Some(first.chunk)),
+            chunks: Chunks::Member(responses, Some(first.chunk)),
         };
         let cluster_id = first.header.map_or(0, |header| header.cluster_id);
         Ok((export, Sender { cluster_id, cluster: first.cluster }))
@@ -106,9 +125,9 @@ impl Export {
                 break source_of(&chunk)?;
             }
         };
-        if let Chunks::Member(responses, patience, _) = &mut self.chunks {
+        if let Chunks::Member(responses, _) = &mut self.chunks {
             // The member takes the next export once it has ended this one.
-            next_response(responses, *patience).await?;
+            next_response(responses).await?;
         }
         part.finish(source, self.key_space, &self.accounts).map_err(failed)?;
         Ok(source)
@@ -116,9 +135,9 @@ impl Export {
 
     async fn next_chunk(&mut self) -> Result<Bytes, NotStored> {
         let chunk = match &mut self.chunks {
-            Chunks::Member(_, _, first @ Some(_)) => first.take(),
-            Chunks::Member(responses, patience, None) => {
-                next_response(responses, *patience).await?.map(|response| response.chunk)
+            Chunks::Member(_, first @ Some(_)) => first.take(),
+            Chunks::Member(responses, None) => {
+                next_response(responses).await?.map(|response| response.chunk)
             }
             Chunks::Directory(chunks) => chunks.recv().await.transpose().map_err(incomplete)?,
         };
@@ -126,21 +145,13 @@ impl Export {
     }
 }
 
-async fn next_response(
-    responses: &mut Streaming<ExportResponse>,
-    patience: Duration,
-) -> Result<Option<ExportResponse>, NotStored> {
-    let next = timeout(patience, responses.message()).await;
-    let next = next.map_err(|_| incomplete("the member sends nothing any more"))?;
-    next.map_err(|status| incomplete(status.message()))
+async fn next_response(responses: &mut Responses<'_>) -> Result<Option<ExportResponse>, NotStored> {
+    responses.next().await.transpose().map_err(incomplete)
 }
 
 /// The last record of the last chunk tells what state it is.
 fn source_of(last: &SnapshotChunk) -> Result<Source, NotStored> {
     let (key, value) = last.records.last().ok_or_else(|| incomplete("the data ended early"))?;
     let state = SnapshotState::of_record(key, value.clone()).map_err(incomplete)?;
-    if state.has_intents() {
-        return Err(incomplete("a transaction over several groups was in progress"));
-    }
     Ok(Source { group: last.group.0, applied: state.applied().0, revision: state.revision().0 })
 }

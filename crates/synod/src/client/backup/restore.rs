@@ -51,7 +51,8 @@ Example:
       --initial-advertise-peer-urls http://10.0.0.1:2380
 
 With --keyspace, one key space is created in the running cluster of --endpoints instead. An existing
-one is never changed: delete it first, or choose another name and port.
+one is never changed: delete it first, or choose another name and port. Restoring one key space alone
+can cut a commit over several key spaces in half.
   synod backup restore /mnt/backups --keyspace orders
   synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
 

@@ -1,21 +1,16 @@
 //! Adds the files of a running cluster to a backup.
 
+use super::cluster::ClusterExport;
 use super::without_origin;
 use crate::client::backup::export::NotStored;
 use crate::client::backup::{file_name, refused};
-use crate::client::connection::Cluster;
 use crate::client::problem::Problem;
 use std::time::Duration;
+use synod_api::synod::backup::v1::export_cluster_response::Kind as Part;
 use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
-use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
-use synod_api::synod::backup::v1::{ExportFilesRequest, ExportFilesResponse, FilePage, FileRecord};
+use synod_api::synod::backup::v1::{ExportClusterRequest, FilePage, FileRecord};
 use synod_backup::{BackupWriter, FilesWriter, Record};
-use synod_client::Kind;
 use synod_files::{Object, Saved};
-use tokio::sync::mpsc::{self, Sender};
-use tokio::time::timeout;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
 
 /// How long the command waits for the member at least. That may itself wait for a member that has failed.
 const PATIENCE_MIN: Duration = Duration::from_secs(60);
@@ -28,8 +23,7 @@ pub(super) struct Read {
 }
 
 struct Export {
-    requests: Sender<ExportFilesRequest>,
-    responses: Streaming<ExportFilesResponse>,
+    call: ClusterExport,
     patience: Duration,
     skips_lost: bool,
     read: Read,
@@ -38,19 +32,14 @@ struct Export {
 /// Saves the files of the cluster with this id, if it has a bucket.
 pub(super) async fn save(
     backup: &mut BackupWriter,
-    (cluster, id): (&Cluster, u64),
+    (call, id): (ClusterExport, u64),
     skips_lost: bool,
 ) -> Result<Read, Problem> {
-    // It reads the last index first: the member would not wait that long.
+    // It reads the last index first: once it sends files, the member would not wait that long.
     let mut files = backup.files(id);
-    let call = |channel| async move {
-        let (requests, stream) = mpsc::channel(1);
-        let mut client = FileBackupClient::new(channel).max_decoding_message_size(usize::MAX);
-        Ok(client.export_files(ReceiverStream::new(stream)).await?.map(|it| (requests, it)))
-    };
-    let (requests, responses) = cluster.call(Kind::Read, call).await.map_err(with_advice)?;
-    let patience = cluster.timeout.max(PATIENCE_MIN);
-    let mut export = Export { requests, responses, patience, skips_lost, read: Read::default() };
+    call.send(ExportClusterRequest::default()).await;
+    let patience = call.patience.max(PATIENCE_MIN);
+    let mut export = Export { call, patience, skips_lost, read: Read::default() };
     loop {
         match export.next().await? {
             Sent::Page(page) => export.store_page(&mut files, page).await?,
@@ -64,10 +53,9 @@ pub(super) async fn save(
 
 impl Export {
     async fn next(&mut self) -> Result<Sent, Problem> {
-        match timeout(self.patience, self.responses.message()).await {
-            Ok(Ok(response)) => response.and_then(|it| it.kind).ok_or_else(out_of_order),
-            Ok(Err(status)) => Err(incomplete(status.message().trim_start_matches("synod: "))),
-            Err(_) => Err(incomplete("the member sends nothing any more")),
+        match self.call.next(self.patience).await.map_err(|cause| incomplete(&cause))? {
+            Part::Files(response) => response.kind.ok_or_else(out_of_order),
+            Part::State(_) | Part::EndOfState(_) => Err(out_of_order()),
         }
     }
 
@@ -85,8 +73,7 @@ impl Export {
         let wanted = (0..).zip(&saved).filter_map(|(at, saved)| {
             matches!(saved, Saved::Object(_, object) if is_new(files, object)).then_some(at)
         });
-        // If the call has ended, its next response says why.
-        let _ = self.requests.send(ExportFilesRequest { wanted: wanted.collect() }).await;
+        self.call.send(ExportClusterRequest { wanted: wanted.collect(), skip_files: false }).await;
         for (FileRecord { key, value }, saved) in page.records.into_iter().zip(saved) {
             match saved {
                 Saved::Bucket(..) => files.add_bucket((key, value)).map_err(refused)?,
@@ -137,16 +124,6 @@ impl Export {
         }
         eprintln!("synod: the backup lacks {name}: no member has an intact copy");
         files.add_lost(record).map_err(refused)
-    }
-}
-
-fn with_advice(problem: Problem) -> Problem {
-    let advise =
-        |text| format!("the files cannot be saved: {text}. --skip-files saves everything else");
-    match problem {
-        Problem::Unavailable(text) => Problem::Unavailable(advise(text)),
-        Problem::Refused(text) => Problem::Refused(advise(text)),
-        other => other,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Backs up a running cluster, or the key space whose port the endpoints are.
 
-use super::files::{self, Read};
+use super::cluster::ClusterExport;
+use super::files::Read;
 use super::{Create, Written, go_on_without, without_origin};
 use crate::client::backup::export::{Export, NotStored, Sender};
 use crate::client::backup::refused;
@@ -25,6 +26,11 @@ pub(super) async fn save(
     flags: &Create,
 ) -> Result<(Written, Read), Problem> {
     let (cluster, only) = (Cluster::new(global)?, flags.keyspace.as_deref());
+    if only.is_none()
+        && let Some(export) = ClusterExport::open(&cluster).await?
+    {
+        return export.save(directory, flags).await;
+    }
     let (own, sender) = export_port(&cluster, global).await?;
     if let (Some(name), Some(own)) = (only, &own.key_space)
         && own.name != name
@@ -62,28 +68,31 @@ pub(super) async fn save(
             go_on_without(&mut writer, name, error)?;
         }
     }
-    let is_cluster = Origin { cluster: source.id, group }.is_cluster();
-    let mut read = Read::default();
-    // After the keys, so that the backup has the objects that they mention.
-    match (is_cluster && source.version >= ClusterVersion::V3.number(), flags.skip_files) {
-        (true, false) => {
-            read = files::save(&mut writer, (&cluster, source.id), flags.skip_lost_files).await?
-        }
-        (true, true) => writer.leave_out_files(),
-        (false, _) => {}
+    if (Origin { cluster: source.id, group }).is_cluster()
+        && source.version >= ClusterVersion::V3.number()
+    {
+        let cause = "the cluster's version has just been raised".to_owned();
+        return Err(without_origin(NotStored::Incomplete(cause)));
     }
+    Ok((written(writer, source), Read::default()))
+}
+
+pub(super) fn written(writer: BackupWriter, source: pb::Cluster) -> Written {
     let predecessor = Some(source.predecessor).filter(|id| *id != 0);
     let consensus = Some(source.consensus).filter(|name| !name.is_empty());
     let origin = synod_backup::Cluster { id: source.id, predecessor, consensus };
-    Ok(((writer, origin, source.version), read))
+    (writer, origin, source.version)
 }
 
-fn client(channel: UserChannel) -> BackupClient<UserChannel> {
+pub(super) fn client(channel: UserChannel) -> BackupClient<UserChannel> {
     BackupClient::new(channel).max_decoding_message_size(usize::MAX)
 }
 
 /// Begins to export the keys of the port that the endpoints are.
-async fn export_port(cluster: &Cluster, global: &Global) -> Result<(Export, Sender), Problem> {
+async fn export_port(
+    cluster: &Cluster,
+    global: &Global,
+) -> Result<(Export<'static>, Sender), Problem> {
     let call =
         |channel| async move { client(channel).export(ExportRequest {}).await.map_err(explain) };
     let responses = cluster.call(Kind::Read, call).await?;
@@ -118,7 +127,7 @@ async fn export_key_space(
     cluster: &Cluster,
     global: &Global,
     name: &str,
-) -> Result<Option<Export>, NotStored> {
+) -> Result<Option<Export<'static>>, NotStored> {
     let call = |channel| async move {
         let request = ExportKeySpaceRequest { name: name.to_owned() };
         match client(channel).export_key_space(request).await {
@@ -146,7 +155,11 @@ fn is_final(status: &Status) -> bool {
 
 /// Older releases export a key space only on its own port. The cluster's password is not valid there, so this works while the
 /// key space needs no login.
-async fn export_own_port(cluster: &Cluster, global: &Global, name: &str) -> Option<Export> {
+async fn export_own_port(
+    cluster: &Cluster,
+    global: &Global,
+    name: &str,
+) -> Option<Export<'static>> {
     let listed = keyspace::fetch(cluster).await.ok()?.into_iter().find(|it| it.name == name)?;
     if listed.health.is_some_and(|health| !health.is_available) {
         return None;

@@ -47,7 +47,10 @@ fn may_have_files(member: &StoppedMember) -> bool {
     !member.files().is_ok_and(|state| state.is_none_or(is_empty))
 }
 
-async fn store(writer: &mut BackupWriter, export: Result<Export, String>) -> Result<(), NotStored> {
+async fn store(
+    writer: &mut BackupWriter,
+    export: Result<Export<'static>, String>,
+) -> Result<(), NotStored> {
     export.map_err(NotStored::Incomplete)?.store(writer).await.map(drop)
 }
 
@@ -56,9 +59,16 @@ fn export(
     member: &StoppedMember,
     data: &Path,
     key_space: Option<&KeySpaceSettings>,
-) -> Result<Export, String> {
+) -> Result<Export<'static>, String> {
     let group = key_space.map_or(GroupId::DEFAULT, |key_space| key_space.group);
     if let Some((accounts, state)) = member.export(group).map_err(|cause| describe(data, cause))? {
+        if state.intents() > 0 {
+            eprintln!(
+                "synod: the key space {} has open transactions, which a restore aborts: the backup may cut a \
+                 commit in half",
+                key_space.map_or("of the cluster", |it| &it.name)
+            );
+        }
         return Ok(Export::of_directory(key_space, &accounts, state));
     }
     let absent = member.absent_key_spaces().map_err(|cause| describe(data, cause))?;
