@@ -5,7 +5,7 @@
 //! lease alive and reports whether it can still be relied on. [`Lock`] and [`Election`] belong to a
 //! session; their [`Guard`]s report when they are lost. Locks are ordinary keys (`docs/guides/locks.md`)
 //! and exclude locks of etcd's own clients. [`Client::register`] makes a server known by the name of its
-//! service, and [`Client::instances`] finds such servers.
+//! service, and [`Client::instances`] finds such servers. [`transactions`] has commits over several key spaces, znodes and files.
 //!
 //! A holder that is paused may not notice in time that it lost a lock. To be safe, pass the guard's
 //! [`Sequencer`] to the resource that the lock protects, and let it check the sequencer.
@@ -27,7 +27,7 @@
 //! ```
 //!
 //! # Invariants
-//! - A write is retried only if it was certainly not done; [`Error`] tells which was the case.
+//! - A write is retried only if it was certainly not done, or has an id; [`Error`] tells which was the case.
 //! - A watch reports each event once and in order, or reports that history was compacted.
 //! - A guard is returned only for a claim that held in a state read after the wait. While it is
 //!   [`Hold::Held`], its lease has not expired: the client starts counting before the cluster does.
@@ -53,6 +53,7 @@ mod login;
 mod options;
 mod service;
 mod session;
+pub mod transactions;
 mod txn;
 mod watch;
 

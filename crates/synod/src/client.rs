@@ -3,7 +3,7 @@
 //! and `mapreduce`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; `sql` and `mapreduce` use
-//! Synod's compute API. A write is sent at most once, and the exit code tells its outcome
+//! Synod's compute API. A write without an id is sent at most once, and the exit code tells its outcome
 //! ([`problem::Problem`]). Commands return a [`Report`], which [`output`] prints.
 
 mod auth;
@@ -56,7 +56,8 @@ use synod_tls::ClientTls;
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Global {
     /// Addresses of the members, separated by commas. The next one is tried if a connection fails,
-    /// and for reads also if a member is unavailable. A write is never sent twice.
+    /// and for reads also if a member is unavailable. A write is never sent twice, except by
+    /// `txn --id`.
     #[arg(
         long,
         global = true,

@@ -1,5 +1,5 @@
-//! `synod demo`: shows, with real processes on this machine, why a lock needs a sequencer and what
-//! happens when a leader is killed.
+//! `synod demo`: shows, with real processes on this machine, why a lock needs a sequencer, what
+//! happens when a leader is killed, and how one commit changes keys, a znode and a file.
 //!
 //! # Invariants
 //! Every figure that it prints was measured in that run. It leaves no process and no file behind,
@@ -10,6 +10,7 @@ mod lock_file;
 mod paused;
 mod printer;
 mod shared_work;
+mod shop;
 mod story;
 mod workers;
 mod writers;
@@ -28,7 +29,7 @@ use tempfile::TempDir;
 use tokio::runtime::Builder;
 
 pub(crate) const HELP: &str = "\
-Starts two clusters of three nodes, one after the other, on free ports of loopback, with their data
+Starts three clusters of three nodes, one after the other, on free ports of loopback, with their data
 in a temporary directory, and removes everything at the end. Takes less than a minute.
 
 Exit codes:

@@ -6,4 +6,5 @@ mod locks;
 mod released;
 mod requests;
 mod services;
+mod transactions;
 mod trouble;

@@ -70,7 +70,7 @@ pub(super) fn ask_for_new(user: &str) -> Result<String, Problem> {
 }
 
 /// Asks on the terminal, which does not show what is typed.
-fn ask(question: &str) -> Result<String, Problem> {
+pub(super) fn ask(question: &str) -> Result<String, Problem> {
     read_hidden(question).map_err(|error| {
         Problem::Usage(format!(
             "cannot ask for a password: {error}; without a terminal, put it into a file and give its name"

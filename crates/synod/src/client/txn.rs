@@ -1,6 +1,11 @@
 //! `synod txn`: transactions, whose conditions and operations are arguments in a small language.
+//!
+//! What etcd's API can express goes through its `Txn`, so it works with any server. The rest is a commit of Synod's own.
 
+mod commit;
+mod credentials;
 mod parse;
+mod read;
 mod token;
 
 use super::connection::Cluster;
@@ -8,9 +13,12 @@ use super::output::Report;
 use super::problem::Problem;
 use super::{get, text};
 use clap::Args;
+use commit::CommitFlags;
+use credentials::CredentialFlags;
+use parse::{Clause, Operation};
 use serde_json::{Value, json};
 use synod_api::etcdserverpb::response_op::Response;
-use synod_api::etcdserverpb::{ResponseOp, TxnRequest, TxnResponse};
+use synod_api::etcdserverpb::{Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 use synod_client::Kind;
 
 /// Examples for the help.
@@ -21,15 +29,23 @@ Conditions compare version, created, modified, value or lease of a key with =, !
   value(a) != \"two words\"
 Operations:
   get KEY [--prefix]    put KEY VALUE [--lease ID]    del KEY [--prefix]
+  put zk:/PATH VALUE    del zk:/PATH                  on znodes
+  mv s3://BUCKET/KEY s3://BUCKET/KEY                  del s3://BUCKET/KEY
+`in KEYSPACE` before a condition or an operation names a team's key space. Key spaces, znodes, files
+and ids cannot be combined with get, --prefix, --lease or --else.
 Put words with spaces, quotes, parentheses or comparison signs in double quotes, where \\\" \\\\ \\n
 \\t and \\xNN are escapes.
 
 Examples:
   synod txn --if 'version(lock) = 0' --then 'put lock me' --else 'get lock'
   synod txn --if 'value(a) = 1' --if 'value(b) = 1' --then 'put a 2' --then 'put b 2'
+  synod txn --id order-42 --if 'value(stock) = 12' --then 'put stock 11' --then 'in orders put 42 bolt'
+  synod txn --outcome order-42
+  synod txn --read stock --read 'in orders 42'
 
 If all conditions hold, the --then operations are done, else the --else operations, as one revision.
-Their results are printed. Exit code 1: a condition did not hold.";
+Their results are printed. Exit code 1: a condition did not hold, the commit is aborted, or a key
+of --read does not exist.";
 
 /// Flags of `synod txn`.
 #[derive(Args, Clone, Debug)]
@@ -43,11 +59,34 @@ pub(crate) struct Txn {
     /// Operation to do if they do not hold; can be repeated
     #[arg(long = "else", value_name = "OPERATION")]
     failure: Vec<String>,
+    #[command(flatten)]
+    commit: CommitFlags,
+    /// Print whether the commit with this id is `committed` or `aborted`. Aborts it unless it is
+    /// decided
+    #[arg(long, value_name = "ID", value_parser = commit::id, group = "with_id")]
+    #[arg(conflicts_with_all = ["conditions", "success", "failure", "protocol"])]
+    outcome: Option<String>,
+    /// Key to read, as KEY or 'in KEYSPACE KEY'; can be repeated, and all are read as of one moment
+    #[arg(long = "read", value_name = "KEY")]
+    #[arg(conflicts_with_all = ["conditions", "success", "failure", "protocol", "with_id"])]
+    reads: Vec<String>,
+    #[command(flatten)]
+    credentials: CredentialFlags,
 }
 
 impl Txn {
     pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
-        let request = self.request()?;
+        if let Some(id) = &self.outcome {
+            return self.commit.outcome(cluster, id).await;
+        }
+        if !self.reads.is_empty() {
+            return read::run(cluster, &self.credentials, &self.reads).await;
+        }
+        let clauses = self.clauses()?;
+        if self.commit.is_needed(&clauses) {
+            return self.commit.run(cluster, &self.credentials, &clauses).await;
+        }
+        let request = clauses.into_request();
         let call = |channel| {
             let request = request.clone();
             async move { get::client(channel).txn(request).await }
@@ -57,16 +96,52 @@ impl Txn {
         Ok(report(&response))
     }
 
-    fn request(&self) -> Result<TxnRequest, Problem> {
-        let operations = |texts: &[String]| {
-            texts.iter().map(|text| parse::operation(text)).collect::<Result<Vec<_>, _>>()
-        };
-        let compare = self.conditions.iter().map(|text| parse::condition(text));
-        Ok(TxnRequest {
-            compare: compare.collect::<Result<_, _>>()?,
-            success: operations(&self.success)?,
-            failure: operations(&self.failure)?,
+    fn clauses(&self) -> Result<Clauses<'_>, Problem> {
+        fn all<'a, T>(
+            texts: &'a [String],
+            parse: fn(&'a str) -> Result<T, Problem>,
+        ) -> Result<Vec<T>, Problem> {
+            texts.iter().map(|text| parse(text)).collect()
+        }
+        Ok(Clauses {
+            conditions: all(&self.conditions, parse::condition)?,
+            success: all(&self.success, parse::operation)?,
+            failure: all(&self.failure, parse::operation)?,
         })
+    }
+}
+
+/// The arguments of `--if`, `--then` and `--else`.
+struct Clauses<'a> {
+    conditions: Vec<Clause<'a, Compare>>,
+    success: Vec<Clause<'a, Operation>>,
+    failure: Vec<Clause<'a, Operation>>,
+}
+
+impl Clauses<'_> {
+    fn operations(&self) -> impl Iterator<Item = &Clause<'_, Operation>> {
+        self.success.iter().chain(&self.failure)
+    }
+
+    /// The teams' key spaces that they name.
+    fn key_spaces(&self) -> impl Iterator<Item = &str> {
+        let compared = self.conditions.iter().map(|it| it.key_space.as_str());
+        let written = self.operations().map(|it| it.key_space.as_str());
+        compared.chain(written).filter(|name| !name.is_empty())
+    }
+
+    fn into_request(self) -> TxnRequest {
+        let request = |clause: Clause<'_, Operation>| match clause.body {
+            Operation::Keys(request) => RequestOp { request: Some(request) },
+            Operation::RenameFile(..) | Operation::DeleteFile(_) => {
+                unreachable!("files need a commit")
+            }
+        };
+        TxnRequest {
+            compare: self.conditions.into_iter().map(|clause| clause.body).collect(),
+            success: self.success.into_iter().map(request).collect(),
+            failure: self.failure.into_iter().map(request).collect(),
+        }
     }
 }
 

@@ -1,24 +1,26 @@
-//! The five chapters of the demonstration, and their texts.
+//! The six chapters of the demonstration, and their texts.
 
 use super::cluster::Cluster;
 use super::printer::{Printer, seconds};
+use super::shop::BOLTS;
 use super::workers::TURNS;
-use super::{Failed, paused, workers, writers};
+use super::{Failed, paused, shop, workers, writers};
 use std::path::Path;
 use synod_consensus::Protocol;
 
 /// Runs all chapters. Returns whether the results are as expected.
 pub(super) async fn run(directory: &Path) -> Result<bool, Failed> {
     let mut printer = Printer::new();
-    println!("Locks, and the failure of a leader: five chapters, less than a minute.");
+    println!("Locks, the failure of a leader, and transactions: six chapters, less than a minute.");
     with_lock_file(directory, &mut printer).await?;
     let raft = on(Protocol::Raft, directory, &mut printer).await?;
     printer.chapter("5. The same on Multi-Paxos");
     let paxos = on(Protocol::Paxos, directory, &mut printer).await?;
+    let atomic = in_a_shop(directory, &mut printer).await?;
     let took = seconds(printer.elapsed());
     printer.chapter(&format!("Done in {took}. Every figure was measured in this run."));
     printer.text("All processes and files are removed. To run a cluster of your own: synod dev");
-    Ok(raft && paxos)
+    Ok(raft && paxos && atomic)
 }
 
 async fn with_lock_file(directory: &Path, printer: &mut Printer) -> Result<(), Failed> {
@@ -110,4 +112,25 @@ async fn leader_dies(
         seconds(measured.pause)
     ));
     Ok(lost == 0)
+}
+
+async fn in_a_shop(directory: &Path, printer: &mut Printer) -> Result<bool, Failed> {
+    printer.chapter("6. One commit over two key spaces, a znode and a file");
+    printer.text(&format!(
+        "A shop sells {BOLTS} bolts, and a reader keeps adding up stock and sales. The first sale is\n\
+         synod txn --id order-1 --if 'value(stock/bolt) = {BOLTS}' --then 'put stock/bolt {left}' \\\n  \
+         --then 'put zk:/bolts {left}' --then 'in orders put sold 1' \\\n  \
+         --then 'mv s3://shop/new/1 s3://shop/invoices/1'",
+        left = BOLTS - 1
+    ));
+    let mut cluster = Cluster::start(&directory.join("shop"), Protocol::Raft).await?;
+    let shop::Measured { killed, committed, published, reads, torn, is_recognized } =
+        shop::run(&mut cluster, directory, printer).await?;
+    cluster.stop().await;
+    let verdict = if is_recognized { "recognized" } else { "NOT recognized" };
+    printer.text(&format!(
+        "The leader {killed} was killed halfway. {committed} sales committed, and {published} invoices are published.\n\
+         {torn} of {reads} reads saw half a sale. Sent again, order-1 was {verdict} by its id."
+    ));
+    Ok(committed == BOLTS && published == BOLTS && torn == 0 && is_recognized)
 }

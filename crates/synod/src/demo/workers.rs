@@ -111,7 +111,7 @@ fn fresh_number(directory: &Path, name: &str) -> Result<PathBuf, Failed> {
     Ok(path)
 }
 
-fn program() -> Result<Command, Failed> {
+pub(super) fn program() -> Result<Command, Failed> {
     Ok(Command::new(std::env::current_exe().map_err(cannot_start)?))
 }
 

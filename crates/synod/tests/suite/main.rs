@@ -21,6 +21,7 @@ mod services;
 mod start;
 mod surroundings;
 mod tls;
+mod transactions;
 mod users;
 mod without_compute;
 mod zookeeper;

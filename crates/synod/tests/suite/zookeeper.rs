@@ -4,7 +4,7 @@
 
 #[allow(dead_code, reason = "other tests use the rest")]
 #[path = "../../../zookeeper-server/tests/suite/client.rs"]
-mod client;
+pub(crate) mod client;
 
 mod imports;
 mod operation;

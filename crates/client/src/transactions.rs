@@ -1,0 +1,236 @@
+//! Commits and reads over several key spaces, znodes and files (`docs/guides/transactions.md`). They need Synod, and the
+//! endpoints of the cluster, not those of a key space.
+//!
+//! ```no_run
+//! # async fn example() -> Result<(), synod_client::Error> {
+//! use synod_client::transactions::Commit;
+//! use synod_client::{Client, Compare, Error, Options};
+//!
+//! let client = Client::connect(["127.0.0.1:2379"], Options::default())?;
+//! let transactions = client.transactions().with_user("orders", "ann", "secret");
+//!
+//! // With an id, a commit is retried until its outcome is known.
+//! let sale = Commit::new()
+//!     .id("order-42")
+//!     .when(Compare::value("stock/bolt", "12"))
+//!     .put("stock/bolt", "11")
+//!     .put(("orders", "invoice/42"), "1 bolt");
+//! println!("{:?}", transactions.commit(sale).await?.outcome);
+//!
+//! // A closure runs again if a key that it has read has changed.
+//! let moved = transactions
+//!     .run(|transaction| async move {
+//!         let Some(draft) = transaction.get("drafts/43").await? else { return Ok(false) };
+//!         transaction.delete("drafts/43");
+//!         transaction.put(("orders", "invoice/43"), draft);
+//!         Ok::<_, Error>(true)
+//!     })
+//!     .await?;
+//! println!("moved: {moved}");
+//! # Ok(())
+//! # }
+//! ```
+
+mod closure;
+mod commit;
+mod credentials;
+
+pub use closure::Transaction;
+pub use commit::{Commit, CommitAnswer, File, Key, Outcome};
+pub use pb::Protocol;
+
+use crate::{Call, Client, Error, Fate, KeyValue, Kind};
+use credentials::Credentials;
+use pb::transactions_client::TransactionsClient;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use synod_api::synod::transactions::v1 as pb;
+use tonic::transport::Channel;
+use tonic::{Code, Response, Status};
+
+/// Part of the server's text for an id that a different request has used.
+const ID_IS_TAKEN: &str = "belongs to another commit";
+
+/// A client with credentials for key spaces. Clones share connections and tokens.
+///
+/// The client's own user counts for the default key space, znodes and files, and nowhere else.
+#[derive(Clone, Debug)]
+pub struct Transactions {
+    client: Client,
+    credentials: Credentials,
+}
+
+impl Client {
+    /// Returns the entry point for commits and reads over several key spaces, without credentials for them.
+    #[must_use]
+    pub fn transactions(&self) -> Transactions {
+        Transactions { client: self.clone(), credentials: Credentials::default() }
+    }
+}
+
+impl Transactions {
+    /// Acts as this user in a key space. It logs in when first needed, and again when its token has expired.
+    #[must_use]
+    pub fn with_user(
+        mut self,
+        key_space: impl Into<String>,
+        name: impl Into<String>,
+        password: impl Into<String>,
+    ) -> Self {
+        self.credentials.add_user(key_space.into(), name.into(), password.into());
+        self
+    }
+
+    /// Uses the token of a login to a key space. Requests are refused once it has expired.
+    #[must_use]
+    pub fn with_token(mut self, key_space: impl Into<String>, token: impl Into<String>) -> Self {
+        self.credentials.add_token(key_space.into(), token.into());
+        self
+    }
+
+    /// Adds a `USER:PASSWORD` for znodes whose ACLs have the scheme `digest`.
+    #[must_use]
+    pub fn with_znode_digest(mut self, digest: impl Into<String>) -> Self {
+        self.credentials.znode_digests.push(digest.into());
+        self
+    }
+
+    /// Applies all operations if all conditions hold, and none otherwise.
+    ///
+    /// A commit with an id is retried at all endpoints until the client's timeout. Any other is retried only if it was
+    /// certainly not done.
+    ///
+    /// # Errors
+    /// [`Error::Unknown`] if it may have committed, or still may. With an id, [`Transactions::outcome`] settles that.
+    pub async fn commit(&self, commit: Commit) -> Result<CommitAnswer, Error> {
+        let kind = if self.is_repeatable(&commit) { Kind::Repeatable } else { Kind::Once };
+        // Copies that were sent and not certainly refused.
+        let in_doubt = &AtomicUsize::new(0);
+        let send = |call: Call, credentials| {
+            let znode_digests = self.credentials.znode_digests.clone();
+            let request = pb::CommitRequest { credentials, znode_digests, ..commit.0.clone() };
+            async move {
+                in_doubt.fetch_add(1, Ordering::Relaxed);
+                let response = service(&call).commit(call.request(request)).await;
+                if response.as_ref().is_err_and(|status| Fate::of(status) != Fate::MaybeDone) {
+                    in_doubt.fetch_sub(1, Ordering::Relaxed);
+                }
+                response
+            }
+        };
+        match self.call(kind, &commit.key_spaces(), send).await {
+            Ok(response) => Ok(response.into()),
+            Err(error) if error.is_certain() && in_doubt.load(Ordering::Relaxed) > 0 => {
+                self.settle(&commit, error).await
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether the commit has an id that outlasts the retries and a request for its outcome.
+    fn is_repeatable(&self, commit: &Commit) -> bool {
+        let needed = self.client.options().timeout.saturating_mul(2);
+        !commit.0.id.is_empty() && commit.lifetime().is_none_or(|lifetime| lifetime > needed)
+    }
+
+    /// Finds the outcome of a commit whose last copy was refused, while an earlier one may still commit.
+    async fn settle(&self, commit: &Commit, error: Error) -> Result<CommitAnswer, Error> {
+        if matches!(&error, Error::Refused(refusal) if refusal.message.contains(ID_IS_TAKEN)) {
+            // No copy can commit, and the id has the outcome of the other commit.
+            return Err(error);
+        }
+        match self.outcome(&commit.0.id, commit.lifetime()).await {
+            Ok(Outcome::Committed) => Ok(CommitAnswer::COMMITTED_EARLIER),
+            Ok(Outcome::Aborted) => Err(error),
+            Err(failure) => Err(Error::Unknown(format!(
+                "one attempt had no response, the next failed ({error}), and so did the request \
+                 for the outcome ({failure})"
+            ))),
+        }
+    }
+
+    /// Returns what became of the commit with this id. Aborts it unless it is decided, so the result is final for as long
+    /// as the id exists. `id_lifetime` counts if this request aborts it; see [`Commit::id_lifetime`].
+    ///
+    /// # Errors
+    /// See [`Error`]. The request is always safe to repeat.
+    pub async fn outcome(&self, id: &str, id_lifetime: Option<Duration>) -> Result<Outcome, Error> {
+        let id_lifetime_seconds = id_lifetime.map_or(0, commit::lifetime_seconds);
+        let send = |call: Call, _| {
+            let request = pb::OutcomeRequest { id: id.to_owned(), id_lifetime_seconds };
+            async move { service(&call).outcome(call.request(request)).await }
+        };
+        let response = self.call(Kind::Repeatable, &BTreeSet::new(), send).await?;
+        Ok(Outcome::of(response.committed))
+    }
+
+    /// Reads keys of several key spaces as of one moment. Returns one result for each key, in order: `None` if it does not
+    /// exist.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn read<K: Into<Key>>(
+        &self,
+        keys: impl IntoIterator<Item = K>,
+    ) -> Result<Vec<Option<KeyValue>>, Error> {
+        let keys: Vec<pb::Key> = keys.into_iter().map(|key| key.into().into_message()).collect();
+        let key_spaces = keys.iter().map(|key| key.key_space.as_str()).collect();
+        let send = |call: Call, credentials| {
+            let znode_digests = self.credentials.znode_digests.clone();
+            let request = pb::ReadRequest { keys: keys.clone(), credentials, znode_digests };
+            async move { service(&call).read(call.request(request)).await }
+        };
+        let results = self.call(Kind::Read, &key_spaces, send).await?.results;
+        if results.len() != keys.len() {
+            let text = format!("the response has {} keys instead of {}", results.len(), keys.len());
+            return Err(Error::Unavailable(text));
+        }
+        Ok(results.into_iter().map(|result| result.kv).collect())
+    }
+
+    /// Like [`Client::call`], with the credentials for these key spaces.
+    async fn call<T, F>(
+        &self,
+        kind: Kind,
+        key_spaces: &BTreeSet<&str>,
+        send: impl Fn(Call, Vec<pb::Credentials>) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let send = &send;
+        let attempt = |call: Call| async move {
+            // Each refusal names one key space whose token has expired.
+            let mut renewals_left = key_spaces.len();
+            loop {
+                let tokens = self.credentials.tokens(&call, key_spaces).await?;
+                match send(call.clone(), tokens.clone()).await {
+                    Err(status)
+                        if renewals_left > 0 && self.credentials.forget(&tokens, &status) =>
+                    {
+                        renewals_left -= 1;
+                    }
+                    response => return response,
+                }
+            }
+        };
+        self.client.call(kind, attempt).await.map_err(explain_missing_service)
+    }
+}
+
+fn service(call: &Call) -> TransactionsClient<Channel> {
+    TransactionsClient::new(call.channel()).max_decoding_message_size(usize::MAX)
+}
+
+fn explain_missing_service(mut error: Error) -> Error {
+    if let Error::Refused(refusal) = &mut error
+        && refusal.code == Code::Unimplemented
+        && !refusal.message.starts_with("synod: ")
+    {
+        refusal.message = "this server has no commits over key spaces, znodes and files: install \
+                           a newer Synod on all members, then run `synod cluster upgrade`"
+            .into();
+    }
+    error
+}
