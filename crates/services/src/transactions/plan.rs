@@ -48,6 +48,10 @@ impl Plan {
             plan.parts.entry(String::new()).or_default();
         }
         plan.protocol = plan.protocol_of(request.protocol)?;
+        if plan.parts.is_empty() && plan.files.is_empty() {
+            // It is an entry of the default key space all the same, so it needs a user there.
+            plan.parts.entry(String::new()).or_default();
+        }
         plan.check_sizes(limits)?;
         plan.check_duplicates()?;
         Ok(plan)
