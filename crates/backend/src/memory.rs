@@ -3,6 +3,8 @@
 //! Key space and lessor are those of a real node, over the in-memory engine. A proposal is applied
 //! at once, under a mutex.
 
+mod transactions;
+
 use crate::access::denied;
 use crate::{
     Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
@@ -470,7 +472,7 @@ impl Administration for MemoryBackend {
     }
 
     fn transactions(&self) -> Result<&dyn crate::Transactions, Failure> {
-        Err(NO_CLUSTER)
+        Ok(self)
     }
 
     fn events(&self) -> Answer<Vec<ClusterEvent>> {

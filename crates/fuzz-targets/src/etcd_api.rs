@@ -6,6 +6,7 @@ use crate::loopback::{backend, exchange};
 use bytes::Bytes;
 use prost::Message;
 use synod_api::etcdserverpb as pb;
+use synod_api::synod::transactions::v1 as transactions;
 use synod_etcd::{Limits, gateway_paths};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,7 +31,10 @@ pub(crate) const GATEWAY: Target = Target {
         let txn = format!(
             r#"{{"compare":[{{"key":"YQ==","target":"MOD","result":0,"modRevision":0}}],"success":[{{"request_put":{put}}},{{"requestTxn":{{}}}}]}}"#
         );
+        let commit = r#"{"conditions":[{"compare":{"key":"YQ=="}}],"operations":[{"put":{"key":"ems6L2E="}},{"delete":{"key":"YQ=="}}],"id":"a","id_lifetime_seconds":9,"znode_digests":["a:b"]}"#;
         let bodies = [
+            ("transactions/commit", commit),
+            ("transactions/read", r#"{"keys":[{"key":"ems6L2E="},{"key_space":"","key":"YQ=="}]}"#),
             ("kv/put", put),
             ("kv/txn", &txn),
             ("kv/range", r#"{"key":"AA==","range_end":"AA==","limit":1e1,"sort_order":"DESCEND"}"#),
@@ -67,7 +71,17 @@ pub(crate) const GRPC: Target = Target {
         let success = operations.map(|request| pb::RequestOp { request: Some(request) }).into();
         let compare = vec![pb::Compare { key: "a".into(), ..Default::default() }];
         let txn = pb::TxnRequest { compare, success, failure: Vec::new() };
+        let znode = transactions::Put { key: "zk:/a".into(), ..Default::default() };
+        let kind = Some(transactions::operation::Kind::Put(znode));
+        let compare = txn.compare.first().cloned();
+        let commit = transactions::CommitRequest {
+            conditions: vec![transactions::Condition { compare, ..Default::default() }],
+            operations: vec![transactions::Operation { kind }],
+            id: "a".into(),
+            ..Default::default()
+        };
         let messages = [
+            ("Transactions/Commit", commit.encode_to_vec()),
             ("KV/Put", put.encode_to_vec()),
             ("KV/Range", range.encode_to_vec()),
             ("KV/Txn", txn.encode_to_vec()),

@@ -63,7 +63,7 @@ pub(crate) const SERVICES: Target = Target {
 
 const SERVICE_DECODERS: [fn(&[u8]) -> bool; 9] = [
     |input| Request::decode(Bytes::copy_from_slice(input)).is_ok(),
-    |input| Response::decode(Bytes::copy_from_slice(input)).is_ok(),
+    |input| round_trip(input, Response::decode, Response::encode),
     |input| round_trip(input, ProxyReport::decode, ProxyReport::encode),
     fuzzing::decodes_joining,
     fuzzing::decodes_member,

@@ -8,7 +8,10 @@ use synod_codec::{Reader, Writer, checksum};
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, LogIndex, Origin, StoreId};
 use synod_group::recording::read_step;
 use synod_group::{decode_message, encode_message};
-use synod_mvcc::{CHUNK_BYTES_MAX, Command, Importer, Intent, KeySpace, LeaseQuestion, LeaseTime};
+use synod_mvcc::{
+    CHUNK_BYTES_MAX, Command, Importer, Intent, KeySpace, LeaseQuestion, LeaseTime,
+    TransactionCommand,
+};
 use synod_storage::{Disk, Log, LogIdentity, LogOptions, MemoryEngine, Record, SimDisk};
 
 /// Messages between the members of a group, and the steps of a journal.
@@ -31,7 +34,7 @@ pub(crate) const COMMAND: Target = Target {
         let _ = (LeaseQuestion::decode(bytes.clone()), LeaseTime::decode(bytes));
         is_command(input) | is_intent(input)
     },
-    seeds: || [tagged_seeds(is_command), tagged_seeds(is_intent)].concat(),
+    seeds: || [tagged_seeds(is_command), transaction_seeds(), tagged_seeds(is_intent)].concat(),
     is_slow: false,
 };
 
@@ -91,6 +94,15 @@ fn is_record(input: &[u8]) -> bool {
 
 fn is_command(input: &[u8]) -> bool {
     round_trip(input, Command::decode, Command::encode)
+}
+
+/// One of each command of transactions, which have a third tag.
+fn transaction_seeds() -> Vec<Vec<u8>> {
+    let tags = Command::from(TransactionCommand::RaiseFloor(0)).encode().slice(..2);
+    let command = |fields: &[u8]| [&tags, fields].concat();
+    let mut seeds = tagged_seeds(|fields| is_command(&command(fields)));
+    seeds.dedup_by_key(|fields| fields[0]);
+    seeds.iter().map(|fields| command(fields)).collect()
 }
 
 fn is_intent(input: &[u8]) -> bool {

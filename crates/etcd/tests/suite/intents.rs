@@ -8,17 +8,16 @@ use std::future::Future;
 use std::time::Duration;
 use synod_backend::Backend;
 use synod_backend::MemoryBackend;
-use synod_consensus::GroupId;
 use synod_etcd::Limits;
 use synod_etcd::errors::{OUTCOME_KEY, OUTCOME_REFUSED};
 use synod_etcd::proto::etcdserverpb as pb;
 use synod_mvcc::{
-    Command, Fate, IntentWrite, LeaseId, Prepare, Refusal, Reply, Timestamp, TransactionId,
+    Attempt, Command, Fate, IntentWrite, LeaseId, Part, Refusal, Reply, TransactionCommand,
+    TransactionId,
 };
 use tonic::{Code, Status};
 
 const TRANSACTION: TransactionId = TransactionId([7; 16]);
-const OTHER_GROUP: GroupId = GroupId(2);
 
 async fn start() -> (Server, Clients) {
     let server = Server::start().await;
@@ -30,32 +29,16 @@ async fn propose(backend: &MemoryBackend, command: Command) -> Result<Reply, Ref
     backend.propose(&MemoryBackend::CONTEXT, &command).await.unwrap().result
 }
 
-/// Prepares writes of these keys, here and elsewhere.
+/// Prepares writes of these keys, as a participant does.
 async fn prepare(backend: &MemoryBackend, keys: &[&'static str]) {
-    let write = |key: &&'static str| {
-        let write = IntentWrite::Put { value: "theirs".into(), lease: LeaseId::NONE };
-        ((*key).into(), write)
-    };
-    let prepare = Prepare {
-        transaction: TRANSACTION,
-        primary: GroupId::DEFAULT,
-        participants: vec![GroupId::DEFAULT, OTHER_GROUP],
-        expires: Timestamp(u64::MAX),
-        reads: Vec::new(),
-        writes: keys.iter().map(write).collect(),
-    };
-    assert_eq!(propose(backend, Command::Prepare(prepare)).await, Ok(Reply::Prepared));
+    let writes = keys.iter().map(|key| ((*key).into(), IntentWrite::put("theirs"))).collect();
+    let attempt = Attempt { transaction: TRANSACTION, ..Attempt::default() };
+    let prepare = TransactionCommand::Prepare(attempt, Part { writes, ..Part::default() });
+    propose(backend, prepare.into()).await.unwrap();
 }
 
-async fn decide(backend: &MemoryBackend, fate: Fate) {
-    let command = Command::Decide {
-        transaction: TRANSACTION,
-        fate,
-        primary: GroupId::DEFAULT,
-        participants: vec![GroupId::DEFAULT, OTHER_GROUP],
-        expires: Timestamp(u64::MAX),
-    };
-    assert_eq!(propose(backend, command).await, Ok(Reply::Decided { fate }));
+async fn resolve(backend: &MemoryBackend, fate: Fate) {
+    propose(backend, TransactionCommand::Resolve(TRANSACTION, fate).into()).await.unwrap();
 }
 
 fn put(key: &str, lease: i64) -> pb::PutRequest {
@@ -132,7 +115,7 @@ async fn every_write_and_newest_read_waits_for_the_end_and_sees_it() {
     let look = waits(backend, async move { e.txn(look).await }).await;
     let revoke = pb::LeaseRevokeRequest { id: 5 };
     let revoke = waits(backend, async move { lease.lease_revoke(revoke).await }).await;
-    decide(backend, Fate::Committed(Timestamp::of(1, 1))).await;
+    resolve(backend, Fate::Committed).await;
     let committed = read.await.unwrap().unwrap();
     assert_eq!(committed.kvs[0].value, "theirs");
     let revision = committed.kvs[0].mod_revision;
@@ -150,7 +133,7 @@ async fn an_abort_leaves_nothing_to_those_who_waited() {
     prepare(&server.backend, &["a"]).await;
     let mut kv = clients.kv.clone();
     let read = waits(&server.backend, async move { kv.range(range("a")).await }).await;
-    decide(&server.backend, Fate::Aborted).await;
+    resolve(&server.backend, Fate::Aborted).await;
     assert_eq!(read.await.unwrap().unwrap().count, 0);
 }
 
@@ -189,7 +172,7 @@ async fn a_list_in_chunks_waits_unless_it_is_serializable() {
     assert_eq!(listed(clients.clone(), true).await, 0);
     let call = async move { Ok(tonic::Response::new(listed(clients, false).await)) };
     let list = waits(&server.backend, call).await;
-    decide(&server.backend, Fate::Committed(Timestamp::of(1, 1))).await;
+    resolve(&server.backend, Fate::Committed).await;
     assert_eq!(list.await.unwrap().unwrap(), 1);
 }
 
@@ -206,6 +189,6 @@ async fn patience_has_an_end_and_the_refusal_is_certain() {
         assert_eq!(status.message(), "etcdserver: request timed out");
         assert_eq!(status.metadata().get(OUTCOME_KEY).unwrap(), OUTCOME_REFUSED);
     }
-    decide(&server.backend, Fate::Aborted).await;
+    resolve(&server.backend, Fate::Aborted).await;
     assert_eq!(kv.range(range("a")).await.unwrap().into_inner().count, 0, "nothing was done");
 }

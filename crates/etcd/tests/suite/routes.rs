@@ -1,6 +1,7 @@
 //! Every route of the client port, and who may use it. A route without an entry fails.
 
 mod streams;
+mod transactions;
 
 use crate::common::clients::Clients;
 use crate::common::http::{get, request};
@@ -82,7 +83,7 @@ const SEQUENCER: &str = "SEQUENCER";
 /// A call, the fields of a message that needs the right, and what it needs. Dots lead into messages.
 type Route = (&'static str, &'static [(&'static str, &'static str)], Needs);
 
-/// The reader may read what begins with `k` and the topic `news`, and the writer may write them.
+/// The reader may read what begins with `k`, the id `k` and the topic `news`, and the writer may write them.
 const ROUTES: &[Route] = &[
     ("etcdserverpb.Auth/AuthEnable", &[], Root),
     ("etcdserverpb.Auth/AuthStatus", &[], NoBadToken),
@@ -189,6 +190,19 @@ const ROUTES: &[Route] = &[
     ("synod.lock.v1.Locks/OpenSession", &[("ttl", "60")], Login),
     ("synod.lock.v1.Locks/Queue", &[("name", "k")], Read),
     ("synod.lock.v1.Locks/Release", &[("sequencer", SEQUENCER)], Both),
+    // `routes/transactions.rs` has the rights in the key spaces of teams.
+    (
+        "synod.transactions.v1.Transactions/Authenticate",
+        &[("name", "reader"), ("password", "reader")],
+        Nothing,
+    ),
+    ("synod.transactions.v1.Transactions/Commit", &[], Login),
+    ("synod.transactions.v1.Transactions/Commit", &[("conditions.compare.key", "k")], Read),
+    ("synod.transactions.v1.Transactions/Commit", &[("operations.delete.key", "k2")], Write),
+    ("synod.transactions.v1.Transactions/Commit", &[("operations.put.key", "k2")], Write),
+    ("synod.transactions.v1.Transactions/Commit", &[("id", "k")], Both),
+    ("synod.transactions.v1.Transactions/Outcome", &[("id", "k")], Both),
+    ("synod.transactions.v1.Transactions/Read", &[("keys.key", "k")], Read),
     ("synod.tree.v1.Tree/Import", &[], Root),
     ("v3electionpb.Election/Campaign", &[("name", "k"), ("lease", "7")], Both),
     ("v3electionpb.Election/Leader", &[("name", "k")], Read),
@@ -338,7 +352,8 @@ fn methods_in_proto_files() -> BTreeMap<String, bool> {
 
 /// Whether a text says that a right or a login is missing. Only the text tells: the Lock service changes codes.
 fn is_denial(text: &str) -> bool {
-    DENIALS.iter().any(|error| text.contains(error.parts().1))
+    let names_a_key = text.contains("synod: permission denied: the user");
+    names_a_key || DENIALS.iter().any(|error| text.contains(error.parts().1))
 }
 
 /// A server whose users are the callers, and their tokens.
@@ -363,23 +378,7 @@ impl Fixture {
     async fn start() -> Self {
         let server = Server::start().await;
         let mut clients = Clients::connect(&server.endpoint).await;
-        for (name, kind) in [("reader", Type::Read), ("writer", Type::Write)] {
-            clients.auth.role_add(pb::AuthRoleAddRequest { name: name.into() }).await.unwrap();
-            for (key, range_end) in [("k", "l"), ("broadcast:news", "")] {
-                let (key, range_end) = (key.into(), range_end.into());
-                let perm = Some(Permission { perm_type: kind.into(), key, range_end });
-                let grant = pb::AuthRoleGrantPermissionRequest { name: name.into(), perm };
-                clients.auth.role_grant_permission(grant).await.unwrap();
-            }
-        }
-        for name in ["reader", "writer", "root"] {
-            let (name, password) = (name.to_owned(), name.to_owned());
-            let add = pb::AuthUserAddRequest { name: name.clone(), password, ..Default::default() };
-            clients.auth.user_add(add).await.unwrap();
-            let grant = pb::AuthUserGrantRoleRequest { user: name.clone(), role: name };
-            clients.auth.user_grant_role(grant).await.unwrap();
-        }
-        clients.auth.auth_enable(pb::AuthEnableRequest {}).await.unwrap();
+        Self::add_callers(&mut clients).await;
         let endpoint = Endpoint::from_shared(server.endpoint.clone()).unwrap();
         let channel = endpoint.connect().await.unwrap();
         let mut tokens = BTreeMap::from([("unknown", "AAAA".to_owned())]);
@@ -390,6 +389,40 @@ impl Fixture {
             tokens.insert(name, token);
         }
         Self { server, clients, channel, tokens }
+    }
+
+    /// Adds the users that call, and turns authentication on.
+    async fn add_callers(clients: &mut Clients) {
+        for (name, kind) in [("reader", Type::Read), ("writer", Type::Write)] {
+            let ranges = [("k", "l"), ("synod/commits/k", ""), ("broadcast:news", "")];
+            let permissions = ranges.map(|(key, range_end)| Permission {
+                perm_type: kind.into(),
+                key: key.into(),
+                range_end: range_end.into(),
+            });
+            Self::add_role(clients, name, permissions.into()).await;
+        }
+        for name in ["reader", "writer", "root"] {
+            Self::add_user(clients, name).await;
+        }
+        clients.auth.auth_enable(pb::AuthEnableRequest {}).await.unwrap();
+    }
+
+    async fn add_role(clients: &mut Clients, name: &str, permissions: Vec<Permission>) {
+        clients.auth.role_add(pb::AuthRoleAddRequest { name: name.into() }).await.unwrap();
+        for perm in permissions.into_iter().map(Some) {
+            let grant = pb::AuthRoleGrantPermissionRequest { name: name.into(), perm };
+            clients.auth.role_grant_permission(grant).await.unwrap();
+        }
+    }
+
+    /// Adds a user whose password and role are its name.
+    async fn add_user(clients: &mut Clients, name: &str) {
+        let (name, password) = (name.to_owned(), name.to_owned());
+        let add = pb::AuthUserAddRequest { name: name.clone(), password, ..Default::default() };
+        clients.auth.user_add(add).await.unwrap();
+        let grant = pb::AuthUserGrantRoleRequest { user: name.clone(), role: name };
+        clients.auth.user_grant_role(grant).await.unwrap();
     }
 
     fn as_root<T>(&self, message: T) -> Request<T> {

@@ -6,10 +6,9 @@ use crate::common::wire::{Answer, Wire, framed, put, whole};
 use bytes::Bytes;
 use h2::Reason;
 use synod_backend::{Backend, MemoryBackend};
-use synod_consensus::GroupId;
 use synod_etcd::limits::{REQUEST_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
 use synod_etcd::proto::etcdserverpb as pb;
-use synod_mvcc::{Command, IntentWrite, LeaseId, Prepare, Timestamp, TransactionId};
+use synod_mvcc::{Attempt, IntentWrite, Part, TransactionCommand};
 
 async fn start() -> (Server, Wire) {
     let server = Server::start().await;
@@ -90,21 +89,9 @@ async fn both_ways_answer_alike() {
 
 /// A key that a transaction of somebody else holds for as long as the test runs.
 async fn hold(server: &Server, key: &'static str) {
-    let prepare = Prepare {
-        transaction: TransactionId([7; 16]),
-        primary: GroupId::DEFAULT,
-        participants: vec![GroupId::DEFAULT, GroupId(2)],
-        expires: Timestamp(u64::MAX),
-        reads: Vec::new(),
-        writes: vec![(key.into(), IntentWrite::Put { value: "x".into(), lease: LeaseId::NONE })],
-    };
-    server
-        .backend
-        .propose(&MemoryBackend::CONTEXT, &Command::Prepare(prepare))
-        .await
-        .unwrap()
-        .result
-        .unwrap();
+    let part = Part { writes: vec![(key.into(), IntentWrite::put("x"))], ..Part::default() };
+    let prepare = TransactionCommand::Prepare(Attempt::default(), part).into();
+    server.backend.propose(&MemoryBackend::CONTEXT, &prepare).await.unwrap().result.unwrap();
 }
 
 async fn until_counted(server: &Server, code: &str) {

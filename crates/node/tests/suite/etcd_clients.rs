@@ -1,29 +1,35 @@
-//! etcd's clients beside transactions over two groups: real nodes with the etcd API on a socket.
+//! etcd's clients of a team's key space beside transactions: real nodes with the etcd API on a socket.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::abandoned::{DiesBefore, abandon};
-use crate::common::transactions::{SLACK, start, stop, writes};
+use crate::common::transactions::{SECOND, SLACK, port_of, start, stop, writes};
 use crate::common::with_timeout;
 use bytes::Bytes;
 use std::future::Future;
 use std::time::{Duration, Instant};
+use synod_backend::Context;
 use synod_consensus::Protocol;
 use synod_etcd::proto::etcdserverpb as pb;
-use synod_etcd::{Limits, serve};
+use synod_etcd::{Limits, serve_with};
 use synod_node::Node;
-use synod_node::limits::TRANSACTION_LEASE;
-use synod_transaction::Outcome;
+use synod_port::{Frontend, ShutdownSignal};
+use synod_transaction::{Outcome, TRANSACTION_LEASE};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-/// Serves the etcd API of a node, and connects to it.
+/// Serves the etcd API of the team's key space on a node, and connects to it.
 async fn connect_to(node: &Node) -> Channel {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(serve(listener, node.handle(), Limits::default(), std::future::pending()));
+    let access_control = port_of(node, SECOND).await.into();
+    tokio::spawn(ShutdownSignal::run(std::future::pending(), move |closing| {
+        let frontend =
+            Frontend { context: Context::new(SECOND), ..Frontend::new(access_control, closing) };
+        serve_with(listener.into(), frontend, Limits::default(), Box::new(|routes, _, _| routes))
+    }));
     Channel::from_shared(endpoint).unwrap().connect_lazy()
 }
 
@@ -115,10 +121,10 @@ async fn a_commit_reaches_etcds_watchers_as_one_response() {
         with_timeout(nodes["a"].handle().transactions().commit(writes(&["1", "2", "3"], "theirs")))
             .await
             .unwrap();
-    let Outcome::Committed { revision, .. } = outcome else { panic!("{outcome:?}") };
+    assert!(matches!(outcome, Outcome::Committed { .. }), "{outcome:?}");
     let response = with_timeout(responses.message()).await.unwrap().unwrap();
     assert_eq!(response.events.len(), 3, "all of it at once");
     let at = |event: &synod_etcd::proto::mvccpb::Event| event.kv.as_ref().unwrap().mod_revision;
-    assert!(response.events.iter().all(|event| at(event) == revision.0));
+    assert!(response.events.iter().all(|event| at(event) == 2), "the first of the key space");
     stop(nodes).await;
 }

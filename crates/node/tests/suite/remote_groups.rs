@@ -3,13 +3,16 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::abandoned::abandon_before;
-use crate::common::transactions::{read, until_hosted, value, write};
+use crate::common::transactions::{
+    in_three_phases, read, read_together, until_hosted, value, writes_in,
+};
 use crate::common::{TestEnv, until_done, with_timeout};
 use std::collections::BTreeMap;
 use synod_backend::{Administration, Backend, Context, MemberChange};
 use synod_consensus::{GroupId, Protocol};
+use synod_mvcc::CommitProtocol;
 use synod_node::{Node, NodeConfig, Replicas};
-use synod_transaction::{Effect, Outcome, Part, SnapshotOutcome, Spec};
+use synod_transaction::{Effect, Outcome, Request, Spec};
 
 const META: Context = Context::new(GroupId::META);
 
@@ -45,66 +48,74 @@ async fn restart(env: &TestEnv) -> Node {
     node
 }
 
-fn writes(groups: &[GroupId], key: &str, text: &str) -> Spec {
-    let part = || Part { writes: vec![write(key, text)], reads: Vec::new() };
-    Spec::of(groups.iter().map(|group| (*group, part())))
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_commits_in_groups_that_it_does_not_host() {
     for protocol in [Protocol::Raft, Protocol::Paxos] {
         let (_env, nodes, groups) = start(protocol).await;
         let outsider = nodes["d"].handle();
         assert!(groups.iter().all(|group| !outsider.host().groups().contains(group)));
-        let committed =
-            with_timeout(outsider.transactions().commit(writes(&groups, "key", "of all"))).await;
-        assert!(matches!(committed, Ok(Outcome::Committed { .. })), "{committed:?}");
-        for group in &groups {
-            let found = value(&nodes["b"].handle(), *group, "key").await;
-            assert_eq!(found.as_deref(), Some("of all"));
+        let spec = |text| writes_in(&groups, &["key"], text);
+        for (text, spec) in [("two", spec("two")), ("three", in_three_phases(spec("three")))] {
+            let committed = with_timeout(outsider.transactions().commit(spec)).await;
+            assert!(matches!(committed, Ok(Outcome::Committed { .. })), "{committed:?}");
+            let found = read_together(&outsider, &groups, vec!["key".into()]).await.unwrap();
+            assert!(found.values().all(|it| it.keys[0].as_ref().unwrap().value == text));
+            for group in &groups {
+                assert_eq!(value(&nodes["b"].handle(), *group, "key").await.as_deref(), Some(text));
+            }
         }
-        let keys = groups.iter().map(|group| (*group, vec!["key".into()])).collect();
-        let read = with_timeout(outsider.transactions().read_groups(keys)).await.unwrap();
-        let SnapshotOutcome::Read(found) = read else { panic!("{read:?}") };
-        assert!(found.values().all(|it| it.keys[0].1.as_ref().unwrap().value == "of all"));
         for node in nodes.into_values() {
             node.stop().await;
         }
     }
 }
 
-/// Three prepares, the decision, two resolutions and the end of the record.
-const STEPS: usize = 7;
+/// Lets a coordinator die before each of its `steps` proposals. `is_committed` says what must become of the commit after so
+/// many of them, if that is certain.
+async fn die_at_each_step(
+    (protocol, commit): (Protocol, CommitProtocol),
+    steps: usize,
+    is_committed: fn(usize) -> Option<bool>,
+) {
+    let (env, mut nodes, groups) = start(protocol).await;
+    for step in 0..=steps {
+        let (key, mut proposals) = (format!("step-{step}"), 0..);
+        let is_last = |effect: &Effect| {
+            matches!(effect.request, Request::Propose(..)) && proposals.next() == Some(step)
+        };
+        let outsider = nodes.remove("d").unwrap();
+        let spec = Spec { protocol: commit, ..writes_in(&groups, &[&key], "value") };
+        let next = abandon_before(&outsider.handle(), spec, is_last).await;
+        assert_eq!(
+            next.is_none(),
+            step == steps,
+            "{protocol} has other steps than this test expects"
+        );
+        outsider.stop().await;
+        let exists = async |at: usize, node: &str| {
+            read(&nodes[node].handle(), groups[at], &key).await.is_some()
+        };
+        let found: [bool; 3] = tokio::join!(exists(0, "a"), exists(1, "b"), exists(2, "c")).into();
+        let expected = is_committed(step).unwrap_or(found[0]);
+        assert_eq!(found, [expected; 3], "{protocol}, dead before proposal {step}");
+        nodes.insert("d".to_owned(), restart(&env).await);
+    }
+    for node in nodes.into_values() {
+        node.stop().await;
+    }
+}
 
+/// Three prepares, the decision, and three resolutions.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_coordinator_that_dies_at_any_step_leaves_all_or_nothing() {
     for protocol in [Protocol::Raft, Protocol::Paxos] {
-        let (env, mut nodes, groups) = start(protocol).await;
-        for step in 0..=STEPS {
-            let (key, mut left) = (format!("step-{step}"), step);
-            let is_last = |effect: &Effect| match effect {
-                Effect::Propose { .. } if left == 0 => true,
-                Effect::Propose { .. } => {
-                    left -= 1;
-                    false
-                }
-                _ => false,
-            };
-            let outsider = nodes.remove("d").unwrap();
-            let spec = writes(&groups, &key, "value");
-            let ended = abandon_before(&outsider.handle(), spec, is_last).await;
-            assert_eq!(ended, step == STEPS, "{protocol} has other steps than this test expects");
-            outsider.stop().await;
-            let mut found = Vec::new();
-            for (group, node) in groups.iter().zip(["a", "b", "c"]) {
-                found.push(read(&nodes[node].handle(), *group, &key).await.is_some());
-            }
-            // The decision is the fourth proposal.
-            assert_eq!(found, [step > 3; 3], "{protocol}, dead before proposal {step}");
-            nodes.insert("d".to_owned(), restart(&env).await);
-        }
-        for node in nodes.into_values() {
-            node.stop().await;
-        }
+        die_at_each_step((protocol, CommitProtocol::TwoPhase), 7, |step| Some(step > 3)).await;
     }
+}
+
+/// Three prepares, pre-commits and resolutions. A single pre-commit counts only if a resolver's majority includes it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_coordinator_of_three_phases_that_dies_at_any_step_leaves_all_or_nothing() {
+    let is_committed = |step| (step != 4).then_some(step > 4);
+    die_at_each_step((Protocol::Raft, CommitProtocol::ThreePhase), 9, is_committed).await;
 }

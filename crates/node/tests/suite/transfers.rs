@@ -1,25 +1,25 @@
-//! Conflicting transfers of money between two groups, through all nodes at once: the sum stays the
-//! same, and every consistent read of all accounts sees it.
+//! Conflicting transfers of money between three key spaces, through all nodes at once and in two or three phases:
+//! the sum stays the same, and every consistent read of all accounts sees it.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::budget::budget;
 use crate::common::transactions::*;
-use crate::common::with_timeout;
+use crate::common::{GROUP, TestEnv, with_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 use synod_consensus::{GroupId, Protocol};
-use synod_mvcc::{KeyValue, ReadCheck};
+use synod_mvcc::{CommitProtocol, KeyValue, Part};
 use synod_node::{Node, NodeHandle};
 use synod_random::SplitMix64;
-use synod_transaction::{Outcome, Part, Reason, SnapshotOutcome, Spec};
+use synod_transaction::{Outcome, Spec};
 use tokio::task::JoinHandle;
 
 /// Accounts in each group, and money in each account.
-const ACCOUNTS: usize = 10;
+const ACCOUNTS: usize = 7;
 const MONEY: i64 = 1_000;
 
 /// Transfers that must be committed; more with `SYNOD_SEARCH=whole`.
@@ -29,11 +29,13 @@ fn transfers() -> usize {
 
 const TRANSACTORS_A_NODE: usize = 4;
 
+const GROUPS: [GroupId; 3] = [GROUP, SECOND, THIRD];
+
 type Account = (GroupId, String);
 
 fn accounts() -> Vec<Account> {
     let of = |group| (0..ACCOUNTS).map(move |number| (group, format!("account-{number}")));
-    BOTH.into_iter().flat_map(of).collect()
+    GROUPS.into_iter().flat_map(of).collect()
 }
 
 fn total() -> i64 {
@@ -58,37 +60,34 @@ async fn transfer(
     careful: bool,
 ) -> Outcome {
     let (giver, taker) = tokio::join!(read(handle, from.0, &from.1), read(handle, to.0, &to.1));
-    let mut spec = Spec::default();
+    let mut parts = BTreeMap::<GroupId, Part>::new();
     for (account, found, change) in [(from, giver.unwrap(), -amount), (to, taker.unwrap(), amount)]
     {
-        let part: &mut Part = spec.parts.entry(account.0).or_default();
+        let part = parts.entry(account.0).or_default();
         part.writes.push(write(&account.1, &(money(&found) + change).to_string()));
         if careful {
-            part.reads.push(ReadCheck { key: found.key, mod_revision: found.mod_revision });
+            part.conditions.push(unchanged(&found));
         }
     }
-    handle.transactions().commit(spec).await.unwrap()
+    let protocol =
+        if amount % 2 == 0 { CommitProtocol::TwoPhase } else { CommitProtocol::ThreePhase };
+    handle.transactions().commit(Spec { protocol, ..Spec::of(parts) }).await.unwrap()
 }
 
-/// Every account at one moment.
-async fn audit(handle: &NodeHandle) -> Option<i64> {
-    let mut keys: BTreeMap<GroupId, Vec<Bytes>> = BTreeMap::new();
-    for (group, name) in accounts() {
-        keys.entry(group).or_default().push(Bytes::from(name));
-    }
-    match handle.transactions().read_groups(keys).await.unwrap() {
-        SnapshotOutcome::Read(groups) => {
-            let found = groups.values().flat_map(|snapshot| &snapshot.keys);
-            Some(found.map(|(_, found)| money(found.as_ref().unwrap())).sum())
-        }
-        _ => None,
-    }
+/// The sum of all accounts at one moment, however busy they are.
+async fn audit(handle: &NodeHandle) -> i64 {
+    let keys = accounts().into_iter().take(ACCOUNTS).map(|(_, name)| Bytes::from(name)).collect();
+    let groups = read_together(handle, &GROUPS, keys).await.unwrap();
+    groups.values().flat_map(|it| &it.keys).map(|found| money(found.as_ref().unwrap())).sum()
 }
 
-async fn open_accounts(handle: &NodeHandle) {
+async fn start_bank(protocol: Protocol) -> (TestEnv, BTreeMap<String, Node>) {
+    let (env, nodes) = start(protocol).await;
+    create_key_space(&nodes, THIRD).await;
     for (group, name) in accounts() {
-        put(handle, group, &name, &MONEY.to_string()).await;
+        put(&nodes["a"].handle(), group, &name, &MONEY.to_string()).await;
     }
+    (env, nodes)
 }
 
 #[derive(Default)]
@@ -104,14 +103,15 @@ async fn transact(handle: NodeHandle, seed: u64, done: Arc<Done>, careful: bool)
     let (all, mut random) = (accounts(), SplitMix64::new(seed));
     while done.committed.load(Ordering::Relaxed) < transfers() {
         let from = below(&mut random, all.len());
-        // Another account, of either group.
+        // Another account, of any group.
         let to = (from + 1 + below(&mut random, all.len() - 1)) % all.len();
         let amount = i64::try_from(below(&mut random, 100)).unwrap();
         let counter = match transfer(&handle, &all[from], &all[to], amount, careful).await {
             Outcome::Committed { .. } => &done.committed,
-            Outcome::Aborted(Reason::ReadChanged { .. }) => &done.changed,
-            Outcome::Aborted(reason) => {
-                assert!(reason.is_passing(), "{reason}");
+            Outcome::Failed { .. } => &done.changed,
+            Outcome::IdTaken => panic!("it has no id"),
+            Outcome::Aborted(_, reason) => {
+                assert!(reason.is_transient(), "{reason:?}");
                 &done.passing
             }
             Outcome::Unknown => &done.unknown,
@@ -135,20 +135,18 @@ fn transactors(
 #[tokio::test(flavor = "multi_thread")]
 async fn conflicting_transfers_through_all_nodes_keep_the_sum() {
     for protocol in PROTOCOLS {
-        let (_env, nodes) = start(protocol).await;
-        open_accounts(&nodes["a"].handle()).await;
+        let (_env, nodes) = start_bank(protocol).await;
         let (begun, done) = (Instant::now(), Arc::new(Done::default()));
         let transactors = transactors(&nodes, &done, true);
-        let (mut audits, mut missed) = (0, 0);
+        let mut audits = 0;
         while done.committed.load(Ordering::Relaxed) < transfers() {
             for node in nodes.values() {
-                match with_timeout(audit(&node.handle())).await {
-                    Some(sum) => {
-                        assert_eq!(sum, total(), "{protocol}: a read saw half a transfer");
-                        audits += 1;
-                    }
-                    None => missed += 1,
-                }
+                assert_eq!(
+                    audit(&node.handle()).await,
+                    total(),
+                    "{protocol}: a read saw half a transfer"
+                );
+                audits += 1;
             }
         }
         for task in transactors {
@@ -159,14 +157,13 @@ async fn conflicting_transfers_through_all_nodes_keep_the_sum() {
                 .map(|counter| counter.load(Ordering::Relaxed));
         println!(
             "{protocol}: {committed} committed in {:?}, {changed} had read what changed, {passing} \
-             gave up, {unknown} unknown; {audits} reads of everything, {missed} found no still moment",
+             gave up, {unknown} unknown; {audits} reads of everything",
             begun.elapsed()
         );
         assert_eq!(unknown, 0, "nothing failed");
         until_nothing_is_left(&nodes).await;
         for node in nodes.values() {
-            let sum = with_timeout(audit(&node.handle())).await;
-            assert_eq!(sum, Some(total()), "{protocol}");
+            assert_eq!(audit(&node.handle()).await, total(), "{protocol}");
         }
         stop(nodes).await;
     }
@@ -178,8 +175,7 @@ const ROUNDS_MAX: usize = 20;
 /// The check above can fail: who does not have checked what he read loses money, or makes it.
 #[tokio::test(flavor = "multi_thread")]
 async fn careless_transfers_lose_the_sum() {
-    let (_env, nodes) = start(Protocol::Raft).await;
-    open_accounts(&nodes["a"].handle()).await;
+    let (_env, nodes) = start_bank(Protocol::Raft).await;
     let mut is_lost = false;
     // On a busy machine, it may happen that no two transfers meet.
     for _ in 0..ROUNDS_MAX {
@@ -187,9 +183,7 @@ async fn careless_transfers_lose_the_sum() {
         for task in transactors(&nodes, &done, false) {
             with_timeout(task).await.unwrap();
         }
-        until_nothing_is_left(&nodes).await;
-        let sum = with_timeout(audit(&nodes["b"].handle())).await;
-        is_lost |= sum.is_some_and(|sum| sum != total());
+        is_lost = audit(&nodes["b"].handle()).await != total();
         if is_lost {
             break;
         }
