@@ -3,7 +3,7 @@
 //! breaks, as `base64` writes them), enum values as names or numbers.
 //!
 //! # Invariants
-//! - Only fields that do not exist are ignored.
+//! - Only fields that do not exist are ignored, and not in the requests of [`STRICT_PACKAGE`].
 //! - A value that does not fit its field is an error.
 //! - Two alternatives of a `oneof` are an error. etcd silently takes one of them.
 
@@ -26,11 +26,17 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_padding_mode(DecodePaddingMode::RequireCanonical),
 );
 
+/// A misspelled field would send a write to another key space, or drop a condition.
+const STRICT_PACKAGE: &str = "synod.transactions.v1";
+
 /// Decodes a message; `null` is an empty one.
 pub(super) fn message(
     descriptor: &MessageDescriptor,
     json: &Json,
 ) -> Result<DynamicMessage, Malformed> {
+    if descriptor.package_name() == STRICT_PACKAGE && descriptor.name().ends_with("Request") {
+        refuse_unknown_fields(descriptor, json)?;
+    }
     let mut message = DynamicMessage::new(descriptor.clone());
     let fields = match json {
         Json::Null => return Ok(message),
@@ -47,6 +53,22 @@ pub(super) fn message(
         message.set_field(&field, value);
     }
     Ok(message)
+}
+
+fn refuse_unknown_fields(descriptor: &MessageDescriptor, json: &Json) -> Result<(), Malformed> {
+    if let Json::Array(items) = json {
+        return items.iter().try_for_each(|item| refuse_unknown_fields(descriptor, item));
+    }
+    for (name, json) in json.as_object().into_iter().flatten() {
+        let Some(field) = field_of(descriptor, name) else {
+            let known: Vec<_> = descriptor.fields().map(|it| it.name().to_owned()).collect();
+            return Err(Malformed(format!("unknown field {name:?}: use {}", known.join(", "))));
+        };
+        if let Kind::Message(nested) = field.kind() {
+            refuse_unknown_fields(&nested, json).map_err(|Malformed(text)| at(name, &text))?;
+        }
+    }
+    Ok(())
 }
 
 fn field_of(descriptor: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
@@ -190,6 +212,20 @@ mod tests {
         ] {
             assert_eq!(range(json).unwrap_err(), text);
         }
+    }
+
+    #[test]
+    fn a_commit_with_an_unknown_field_is_refused() {
+        let descriptor = pool().get_message_by_name("synod.transactions.v1.CommitRequest").unwrap();
+        let decode = |json| message(&descriptor, &serde_json::from_str(json).unwrap());
+        for (json, field) in [
+            (r#"{"operations":[{"put":{"keyspace":"a"}}]}"#, "keyspace"),
+            (r#"{"conditions":[{"compare":{"key_space":"a"}}]}"#, "key_space"),
+            (r#"{"success":[]}"#, "success"),
+        ] {
+            assert!(decode(json).unwrap_err().0.contains(&format!("unknown field {field:?}")));
+        }
+        assert!(decode(r#"{"operations":[{"put":{"keySpace":"a"}}]}"#).is_ok());
     }
 
     #[test]

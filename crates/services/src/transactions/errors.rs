@@ -57,7 +57,7 @@ pub(super) fn in_key_space(name: &str, failed: Failure) -> Status {
         // Clients recognize the errors of their own login by etcd's texts.
         _ if name.is_empty() => certain(failure(failed)),
         Failure::Refused(Refused::Denied(Denied::NoUser)) => refused(
-            Code::Unauthenticated,
+            Code::PermissionDenied,
             &format!("{} has users of its own: give credentials for it", place(name)),
         ),
         _ => about(&place(name), &failure(failed)),

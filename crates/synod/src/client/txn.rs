@@ -86,14 +86,18 @@ impl Txn {
         if self.commit.is_needed(&clauses) {
             return self.commit.run(cluster, &self.credentials, &clauses).await;
         }
+        commit::warn_of_files(&clauses);
+        let why_no_commit = self.commit.why_znodes_fail(&clauses);
         let request = clauses.into_request();
         let call = |channel| {
             let request = request.clone();
             async move { get::client(channel).txn(request).await }
         };
         // A transaction that only reads could be repeated, but that is a rare case.
-        let response = cluster.call(Kind::Once, call).await?;
-        Ok(report(&response))
+        match (cluster.call(Kind::Once, call).await, why_no_commit) {
+            (Err(Problem::Refused(_)), Some(problem)) => Err(problem),
+            (response, _) => Ok(report(&response?)),
+        }
     }
 
     fn clauses(&self) -> Result<Clauses<'_>, Problem> {

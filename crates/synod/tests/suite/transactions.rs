@@ -176,6 +176,9 @@ fn bad_input_is_refused_by_name_and_writes_nothing() {
     let read = "txn|--read|x|--read|in orders x";
     assert_eq!(shop.json(read), json!({"keys": [absent(""), absent("orders")]}));
     shop.ends(read, NO, "");
+    shop.ends("txn|--read|s3://shop/a", USAGE, "synod files get");
+    shop.json("txn|--then|put zk:/a 1");
+    shop.ends("txn|--then|put zk:/a 2|--then|get x", USAGE, "`get`");
 }
 
 #[test]

@@ -59,7 +59,11 @@ fn add_message(text: &mut String, message: &DynamicMessage) {
                     kind.get_value(*number).map(|value| Value::String(value.name().to_owned()));
                 add_value(text, field.name(), &name.unwrap_or(Value::EnumNumber(*number)));
             }
-            (_, value) if message.has_field(&field) => add_value(text, field.name(), value),
+            _ if field.name() == "credentials" => {}
+            // Also the default one, so that no key seems to be in the key space before it.
+            (_, value) if message.has_field(&field) || field.name() == "key_space" => {
+                add_value(text, field.name(), value)
+            }
             _ => {}
         }
     }
@@ -114,6 +118,24 @@ mod tests {
 
     fn text(path: &str, message: &impl Message) -> String {
         of_call(path, Some(message.encode_to_vec().into()))
+    }
+
+    #[test]
+    fn each_key_of_a_transaction_has_its_key_space() {
+        use synod_api::synod::transactions::v1 as pb;
+        let key = |key_space: &str, key: &'static str| pb::Key {
+            key_space: key_space.into(),
+            key: key.into(),
+        };
+        let credentials =
+            vec![pb::Credentials { key_space: "other".into(), token: "secret".into() }];
+        let read = pb::ReadRequest {
+            keys: vec![key("orders", "a"), key("", "b")],
+            credentials,
+            ..Default::default()
+        };
+        let logged = text("/synod.transactions.v1.Transactions/Read", &read);
+        assert_eq!(logged, "key_space=orders key=a key_space= key=b");
     }
 
     #[test]

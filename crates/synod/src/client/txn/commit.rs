@@ -20,7 +20,7 @@ use synod_client::{Compare, Error};
 const ZNODE_PREFIX: &[u8] = b"zk:/";
 
 /// What makes a transaction a commit, for messages.
-const COMMIT: &str = "`in`, files, --id or --commit";
+const COMMIT: &str = "`in`, znodes, files, --id or --commit";
 
 /// The flags that only commits have.
 #[derive(Args, Clone, Debug)]
@@ -62,6 +62,11 @@ impl CommitFlags {
             || clauses.key_spaces().next().is_some()
             || clauses.operations().any(|it| !matches!(it.body, Operation::Keys(_)))
             || (clauses.operations().any(writes_znode) && self.commit(clauses).is_ok())
+    }
+
+    /// Why clauses that write znodes are no commit. Once there is a tree, etcd's `Txn` refuses them.
+    pub(super) fn why_znodes_fail(&self, clauses: &Clauses<'_>) -> Option<Problem> {
+        self.commit(clauses).err().filter(|_| clauses.operations().any(writes_znode))
     }
 
     pub(super) async fn run(
@@ -111,6 +116,15 @@ impl CommitFlags {
             commit = commit.when_in(&condition.key_space, Compare::raw(condition.body.clone()));
         }
         clauses.success.iter().try_fold(commit, add_operation)
+    }
+}
+
+/// Outside of a commit, a condition on `s3://` is about an ordinary key, as in the released command.
+pub(super) fn warn_of_files(clauses: &Clauses<'_>) {
+    if clauses.conditions.iter().any(|it| it.body.key.starts_with(FILE_SCHEME.as_bytes())) {
+        eprintln!(
+            "synod: a condition cannot test a file, so {FILE_SCHEME} begins an ordinary key here"
+        );
     }
 }
 

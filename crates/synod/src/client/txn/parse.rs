@@ -53,6 +53,9 @@ pub(super) fn key(text: &str) -> Result<Key, Problem> {
     let (key_space, mut words) = Words::of(text)?;
     let key = words.key()?;
     words.end()?;
+    if key_space.is_empty() && key.starts_with(FILE_SCHEME.as_bytes()) {
+        return Err(syntax_error(text, "--read takes keys and znodes: use `synod files get`"));
+    }
     Ok((key_space, key).into())
 }
 
