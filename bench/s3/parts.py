@@ -61,6 +61,7 @@ class Turn:
         figures = {"operations/s": result.per_second, "CPU time, ms": 1e3 * used.cpu_seconds / result.answered}
         if put_bytes:
             figures["bytes written per byte"] = used.written_bytes / result.answered / put_bytes
+            figures["bytes to the disk per byte"] = used.disk_written_bytes / result.answered / put_bytes
             figures["disk flushes per put"] = used.flushes / result.answered
         figures["peak memory of a process, MiB"] = self.cluster.peak_memory_bytes() / 2**20
         self.figures.add(self.system, name, figures, result.doubts)

@@ -22,21 +22,24 @@ RESERVE_BYTES = 512 << 20
 IDLE_SHARE = 0.1
 IDLE_WAIT_SECONDS = 30
 LOG_LINES = 10
+# The unit of a disk's counters in /sys, whatever its sectors are.
+SECTOR_BYTES = 512
 GRPC_PORT_AFTER = 10_000
 
 
 @dataclasses.dataclass(frozen=True)
 class Usage:
-    """Counters since the start: of all processes of a cluster, except for the flushes, which are those of the disk."""
+    """Counters since the start: of all processes of a cluster, and of the whole disk."""
 
     cpu_seconds: float
     written_bytes: int
+    disk_written_bytes: int
     flushes: int
 
     def since(self, before: "Usage") -> "Usage":
         return Usage(
             self.cpu_seconds - before.cpu_seconds, self.written_bytes - before.written_bytes,
-            self.flushes - before.flushes,
+            self.disk_written_bytes - before.disk_written_bytes, self.flushes - before.flushes,
         )
 
 
@@ -100,8 +103,10 @@ class Cluster:
         ticks = sum(int(field) for stat in stats for field in stat.rpartition(")")[2].split()[11:13])
         device = self.directory.stat().st_dev
         disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-        flushes = sum(map(int, disk.read_text().split()[15:16])) if disk.exists() else 0
-        return Usage(ticks / os.sysconf("SC_CLK_TCK"), sum(self.numbers("io", "write_bytes:")), flushes)
+        counters = [int(it) for it in disk.read_text().split()] if disk.exists() else []
+        sectors, flushes = sum(counters[6:7]), sum(counters[15:16])
+        written_bytes = sum(self.numbers("io", "write_bytes:"))
+        return Usage(ticks / os.sysconf("SC_CLK_TCK"), written_bytes, sectors * SECTOR_BYTES, flushes)
 
     def usage_when_idle(self) -> Usage:
         """Waits for the end of background work, such as third copies and merges. The idle second does not count."""

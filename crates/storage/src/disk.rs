@@ -60,6 +60,10 @@ pub trait DiskFile: Send + Sync + std::fmt::Debug {
     /// Writes all of `bytes` at `offset`, extending the file with zeros if needed. Durable only
     /// after [`DiskFile::sync_data`].
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
+    /// The same with `length` zeros, which small writes will replace.
+    fn write_zeros(&self, offset: u64, length: u64) -> io::Result<()> {
+        self.write_at(offset, &vec![0; length as usize])
+    }
     /// Makes the contents and length durable. A failure is final: data written before it may be
     /// lost even if a later sync succeeds.
     fn sync_data(&self) -> io::Result<()>;

@@ -20,6 +20,10 @@ use std::sync::Arc;
 /// Shorter ones, such as those of chunks, save this system call.
 const UNCHECKED_READ_BYTES_MAX: usize = 8 << 20;
 
+/// The most zeros in one system call. Linux caches a write in folios of up to its size, and counts a whole folio as dirty and as
+/// written whenever a byte of it changes. Pieces of 4 KiB would take three times the CPU time.
+const ZEROS_BYTES_MAX: u64 = 16 << 10;
+
 /// Access to the files below one directory of the operating system.
 #[derive(Debug, Clone)]
 pub struct RealDisk {
@@ -151,6 +155,16 @@ impl DiskFile for RealFile {
         self.file.write_all_at(bytes, offset)
     }
 
+    fn write_zeros(&self, mut offset: u64, length: u64) -> io::Result<()> {
+        let (end, zeros) = (offset + length, [0; ZEROS_BYTES_MAX as usize]);
+        while offset < end {
+            let next = (offset + 1).next_multiple_of(ZEROS_BYTES_MAX).min(end);
+            self.write_at(offset, &zeros[..(next - offset) as usize])?;
+            offset = next;
+        }
+        Ok(())
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.file.sync_data()
     }
@@ -225,6 +239,15 @@ mod tests {
                 assert_eq!(file.read_at(page * 4096, length).unwrap(), vec![byte; length]);
             }
         }
+    }
+
+    #[test]
+    fn zeros_cover_exactly_their_range() {
+        let file = RealFile { file: tempfile::tempfile().unwrap() };
+        file.write_at(0, &[1; 1000]).unwrap();
+        file.write_zeros(512, 3 * ZEROS_BYTES_MAX).unwrap();
+        let expected = [vec![1; 512], vec![0; 3 * ZEROS_BYTES_MAX as usize]].concat();
+        assert!(file.read_at(0, file.length().unwrap() as usize).unwrap() == expected);
     }
 
     #[test]

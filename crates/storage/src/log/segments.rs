@@ -109,7 +109,7 @@ impl Segments {
         let ahead = if is_large { PREALLOCATED_AFTER_LARGE_BYTES } else { self.preallocated_bytes };
         let upto = (end + ahead.min(self.preallocated_bytes)).min(self.segment_bytes);
         if upto > end {
-            let written = self.file.write_at(end, &vec![0; (upto - end) as usize]);
+            let written = self.file.write_zeros(end, upto - end);
             written.map_err(|error| self.newest_failed("preallocating", &error))?;
         }
         self.preallocated = upto;
