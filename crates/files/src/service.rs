@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::{AccessControl, Peers};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -48,7 +49,8 @@ pub struct FilesService {
 }
 
 impl FilesService {
-    /// Opens the store. The rest waits in the background until the cluster's version allows files.
+    /// Opens the store. The rest waits in the background until the cluster's version allows files. The current runtime becomes
+    /// [that of the service](Files::runtime).
     ///
     /// # Errors
     /// The store cannot be opened; the text is for the operator.
@@ -62,6 +64,7 @@ impl FilesService {
         let store = tokio::task::spawn_blocking(move || Store::open(&opened, failed)).await;
         let shared = Arc::new(Shared {
             options,
+            runtime: Handle::current(),
             cluster: Cluster::new(peers.store(), &access_control),
             store: store.map_err(|error| format!("cannot open the store of chunks: {error}"))??,
             stores: Stores::new(peers),
@@ -108,6 +111,15 @@ impl FilesService {
         self.files.shared.is_stopping.send_replace(true);
         self.tasks.shutdown().await;
         self.files.shared.store.close().await;
+    }
+}
+
+impl Files {
+    /// The runtime that moves chunks between members. A protocol for files should serve its connections there: a task that
+    /// copies bulk data keeps its thread for milliseconds, and short requests on the same runtime would wait behind dozens of them.
+    #[must_use]
+    pub fn runtime(&self) -> &Handle {
+        &self.shared.runtime
     }
 }
 

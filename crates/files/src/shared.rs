@@ -12,11 +12,14 @@ use crate::{Error, FilesOptions};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use synod_objects::{Blob, Now};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) options: FilesOptions,
+    /// See [`crate::Files::runtime`].
+    pub(crate) runtime: Handle,
     pub(crate) cluster: Cluster,
     pub(crate) store: Store,
     pub(crate) stores: Stores,
@@ -31,7 +34,7 @@ impl Shared {
     /// Runs work that outlives its request, until the service stops.
     pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         let mut is_stopping = self.is_stopping.subscribe();
-        tokio::spawn(async move {
+        self.runtime.spawn(async move {
             tokio::select! {
                 () = work => {}
                 _ = is_stopping.wait_for(|it| *it) => {}

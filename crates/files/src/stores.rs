@@ -90,9 +90,7 @@ pub(crate) async fn ask(
         Some(answer::answer(shared, request).await)
     } else {
         let links = Arc::clone(&lock(&stores.members).entry(store).or_default().links);
-        links[usize::from(matches!(request, Request::Put(_)))]
-            .ask(&*stores.peers, store, &request)
-            .await
+        links[usize::from(matches!(request, Request::Put(_)))].ask(shared, store, &request).await
     };
     match &response {
         None => stores.note(store, Condition::Unreachable),

@@ -3,14 +3,15 @@
 use super::frame::{Frame, invalid};
 use super::{Request, Response};
 use crate::limits::{SLOW_TIMEOUT, STORE_TIMEOUT, STREAM_REQUESTS_MAX};
-use crate::shared::lock;
+use crate::shared::{Shared, lock};
 use std::collections::HashMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use synod_backend::{Peers, Service, Stream};
+use synod_backend::{Service, Stream};
 use synod_consensus::StoreId;
 use tokio::io::BufReader;
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 use tracing::debug;
@@ -36,7 +37,7 @@ struct Connection {
 impl Link {
     pub(super) async fn ask(
         &self,
-        peers: &dyn Peers,
+        shared: &Shared,
         store: StoreId,
         request: &Request,
     ) -> Option<Response> {
@@ -46,9 +47,9 @@ impl Link {
                 dead.end();
             }
             if kept.is_none() {
-                let opened =
-                    timeout(2 * SLOW_TIMEOUT, peers.open_stream(store, Service::CHUNKS)).await;
-                *kept = Some(Arc::new(Connection::start(opened.ok()?.ok()?)));
+                let opening = shared.stores.peers.open_stream(store, Service::CHUNKS);
+                let stream = timeout(2 * SLOW_TIMEOUT, opening).await.ok()?.ok()?;
+                *kept = Some(Arc::new(Connection::start(stream, &shared.runtime)));
             }
             Arc::clone(kept.as_ref()?)
         };
@@ -57,10 +58,10 @@ impl Link {
 }
 
 impl Connection {
-    fn start(stream: Stream) -> Self {
+    fn start(stream: Stream, runtime: &Handle) -> Self {
         let (frames, outgoing) = mpsc::channel(1);
         let waiting: Waiting = Arc::new(Mutex::new(Some(HashMap::new())));
-        let task = tokio::spawn(exchange(stream, outgoing, Arc::clone(&waiting))).abort_handle();
+        let task = runtime.spawn(exchange(stream, outgoing, Arc::clone(&waiting))).abort_handle();
         let turns = Semaphore::new(STREAM_REQUESTS_MAX);
         Self {
             frames,

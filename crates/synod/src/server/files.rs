@@ -1,5 +1,6 @@
 //! Runs the node's store of chunks. Every node has one, whether or not it has a port for S3.
 
+use super::client_threads;
 use super::duration::parse_duration;
 use super::serve::Failed;
 use clap::Args;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use synod_backend::AccessControl;
 use synod_files::{DIRECTORY, FilesOptions, FilesService};
 use synod_node::{NodeHandle, StopReason};
+use tokio::runtime::{Builder, Runtime};
 
 /// The flags of the store of chunks.
 #[derive(Args, Clone, Debug)]
@@ -26,6 +28,34 @@ pub(crate) struct FilesFlags {
     files_keep_deleted: Duration,
 }
 
+/// The threads for the bytes of files, apart from those that serve keys: see [`synod_files::Files::runtime`].
+pub(super) struct FilesThreads(Option<Runtime>);
+
+impl FilesThreads {
+    pub(super) fn start() -> Result<Self, Failed> {
+        let mut builder = Builder::new_multi_thread();
+        let built = builder
+            .worker_threads(client_threads())
+            .thread_name("synod-files")
+            .enable_all()
+            .build();
+        let failed =
+            |error| Failed::cannot_start(format!("cannot start threads for files: {error}"));
+        Ok(Self(Some(built.map_err(failed)?)))
+    }
+
+    fn runtime(&self) -> &Runtime {
+        self.0.as_ref().expect("only the drop takes it")
+    }
+}
+
+impl Drop for FilesThreads {
+    /// A task of another runtime must not wait for the threads.
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(Runtime::shutdown_background);
+    }
+}
+
 impl FilesFlags {
     /// Starts the service of a node with this data directory.
     pub(super) async fn start(
@@ -33,14 +63,16 @@ impl FilesFlags {
         data_directory: &Path,
         node: &NodeHandle,
         access_control: AccessControl,
+        threads: &FilesThreads,
     ) -> Result<FilesService, Failed> {
         let options = FilesOptions {
             reserve_bytes: self.files_reserve_bytes,
             keep_deleted: self.files_keep_deleted,
             ..FilesOptions::new(data_directory.join(DIRECTORY))
         };
-        let started = FilesService::start(access_control, Arc::new(node.clone()), options).await;
-        started.map_err(Failed::cannot_start)
+        let started = FilesService::start(access_control, Arc::new(node.clone()), options);
+        let started = threads.runtime().spawn(started).await;
+        started.unwrap_or_else(|error| Err(error.to_string())).map_err(Failed::cannot_start)
     }
 }
 

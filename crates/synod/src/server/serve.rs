@@ -3,7 +3,7 @@
 use super::audit;
 use super::bound::Bound;
 use super::clients::{ClientPorts, Services, serve_clients};
-use super::files::stop_on_failure;
+use super::files::{FilesThreads, stop_on_failure};
 use super::node_config::node_config;
 use super::notify::print_state;
 use super::open_files::OpenFiles;
@@ -49,6 +49,7 @@ pub(super) async fn serve_until(
 ) -> Result<(), Failed> {
     let (config, peer_listeners, ports) = open_ports(&plan, files)?;
     info!(name = %plan.name, data = %plan.data_directory.display(), consensus = %config.consensus, "starting");
+    let threads = FilesThreads::start()?;
     let starting = Node::start(config, peer_listeners);
     let node = tokio::select! {
         started = starting => started.map_err(|error| Failed {
@@ -60,7 +61,7 @@ pub(super) async fn serve_until(
     let handle = node.handle();
     let compute =
         ComputeEngine::start(&plan.data_directory, &handle).map_err(Failed::cannot_start)?;
-    let ended = serve_with_files(&plan, &handle, &compute, ports, &mut requests).await;
+    let ended = serve_with_files(&plan, &handle, &compute, &threads, ports, &mut requests).await;
     drop(handle);
     compute.stop().await;
     node.stop().await;
@@ -78,12 +79,14 @@ async fn serve_with_files(
     plan: &Plan,
     node: &NodeHandle,
     compute: &ComputeEngine,
+    threads: &FilesThreads,
     ports: ClientPorts,
     requests: &mut StopRequests,
 ) -> Result<StopReason, Failed> {
     let audit = audit::open(&plan.data_directory);
     let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
-    let service = plan.files.start(&plan.data_directory, node, access_control.clone()).await?;
+    let service =
+        plan.files.start(&plan.data_directory, node, access_control.clone(), threads).await?;
     let services = Services { access_control, compute, files: service.files() };
     let ended = tokio::select! {
         ended = serve_clients(plan, node, services, ports, requests) => ended,
