@@ -52,6 +52,16 @@ fn seeing(bucket: &str) -> Need {
     Need::Files(FileNeed::See { bucket: bucket.to_owned() })
 }
 
+/// An access whose one line in the audit log names the objects that the caller may not delete.
+fn naming_refused(access: &Access, objects: &[(Name, Conditions)]) -> Access {
+    let mut refused = objects.iter().filter(|(name, _)| !access.allows(&writing(name)));
+    match (refused.next(), refused.count()) {
+        (None, _) => access.clone(),
+        (Some((first, _)), 0) => access.about(first.to_string()),
+        (Some((first, _)), more) => access.about(format!("{first} and {more} more")),
+    }
+}
+
 impl Files {
     pub(crate) fn request<'a>(
         &'a self,
@@ -147,6 +157,7 @@ impl Files {
         access: &Access,
         objects: &[(Name, Conditions)],
     ) -> Vec<Result<(), Error>> {
+        let access = &naming_refused(access, objects);
         let mut results = Vec::with_capacity(objects.len());
         // A deletion changes two keys.
         for objects in objects.chunks(ENTRY_KEYS_MAX / 2) {

@@ -6,6 +6,11 @@ mod write;
 pub(crate) use read::{Element, malformed};
 pub(crate) use write::{DECLARATION, Document, Writer};
 
+/// Whether XML 1.0 lacks a character, also as a reference (its section 2.2).
+fn is_forbidden(character: char) -> bool {
+    matches!(character, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\u{fffe}' | '\u{ffff}')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -40,6 +45,9 @@ mod tests {
             "<A/>x",
             "<A>&e;</A>",
             "<A>&#0;</A>",
+            "<A>&#x1;</A>",
+            "<A>&#xffff;</A>",
+            "<A>\x1b</A>",
             doctype,
             &deep,
             &wide,
@@ -54,7 +62,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_stays_text(text in "[\\x01-\\x7fä€\u{85}\u{2028}]*") {
+        fn text_stays_text(text in "[\\t\\n\\r -\\x7fä€\u{85}\u{2028}]*") {
             let document = Document::new("A", |xml| {
                 xml.text("B", &text);
             });

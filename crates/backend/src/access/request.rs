@@ -7,7 +7,7 @@
 //!   knows which was refused.
 
 use super::{Access, denied};
-use crate::{AuditEvent, AuditResult, Audited, Failure, Refused};
+use crate::{AuditEvent, AuditResult, Audited, AuditedRequest, Failure, Refused};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,6 +38,14 @@ impl Access {
     pub fn for_request(self, audited: impl Audited) -> Self {
         let (is_refused, needs) = (AtomicBool::new(false), Mutex::default());
         Self { request: Some(Arc::new(Request { is_refused, needs, audited })), ..self }
+    }
+
+    /// The same caller, for a part of the request that is about something else, such as one of its keys. It counts as a
+    /// request of its own.
+    #[must_use]
+    pub fn about(&self, resource: String) -> Self {
+        let Some(Request { audited, .. }) = self.request.as_deref() else { return self.clone() };
+        self.clone().for_request(AuditedRequest::new(audited.address(), audited.name(), resource))
     }
 
     /// Refuses the request for a reason that was found elsewhere, such as a key that a reader does not show, or an

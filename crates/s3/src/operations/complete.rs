@@ -26,7 +26,7 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
     let document = Document::new("CompleteMultipartUploadResult", |xml| {
         xml.text("Location", encode_path(&format!("/{name}")))
             .text("Bucket", name.bucket())
-            .text("Key", name.key());
+            .requested_key(name.key());
         xml.text("ETag", quoted_etag(object.etag))
             .text(names.element, value)
             .text("ChecksumType", kind);

@@ -86,7 +86,7 @@ pub(crate) fn parse_source(text: &str) -> Result<Name> {
 async fn open_source(call: &Call) -> Result<(Name, OpenObject)> {
     let name = parse_source(call.head.header(COPY_SOURCE)?.unwrap_or_default())?;
     let conditions = conditions::of_source(&call.head)?;
-    let source = call.files.open(&call.access, name.clone()).await?;
+    let source = call.files.open(&call.access.about(name.to_string()), name.clone()).await?;
     conditions.check_read(source.object())?;
     Ok((name, source))
 }

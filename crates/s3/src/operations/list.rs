@@ -10,13 +10,14 @@ use crate::time::xml_time;
 use crate::xml::{Document, Writer};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
+use synod_auth::Denied;
 use synod_files::limits::PAGE_RESULTS_MAX;
 use synod_files::{Blob, ListRequest, Listed, Object, Page};
 
 pub(super) async fn objects_v1(call: &Call) -> Result<Response> {
     let marker = call.head.parameter("marker").unwrap_or_default();
     let listing = Listing::parse(&call.head, "max-keys", marker)?;
-    let page = call.files.list(&call.access, listing.request.clone()).await?;
+    let page = listing.objects(call).await?;
     // Without a delimiter, clients continue after the last key.
     let next = last(&page).filter(|_| !listing.request.delimiter.is_empty());
     let document = Document::new("ListBucketResult", |xml| {
@@ -35,7 +36,7 @@ pub(super) async fn objects_v2(call: &Call) -> Result<Response> {
     let (token, start) = (head.parameter("continuation-token"), head.parameter("start-after"));
     let after = token.filter(|token| !token.is_empty()).map(decode_token).transpose()?;
     let listing = Listing::parse(head, "max-keys", after.as_deref().or(start).unwrap_or_default())?;
-    let page = call.files.list(&call.access, listing.request.clone()).await?;
+    let page = listing.objects(call).await?;
     let document = Document::new("ListBucketResult", |xml| {
         xml.optional("StartAfter", start.map(|start| listing.encode(start)))
             .optional("ContinuationToken", token);
@@ -56,7 +57,8 @@ pub(super) async fn uploads(call: &Call) -> Result<Response> {
         Blob::parse(id).ok_or_else(|| Error::invalid("upload-id-marker", id, "the id of an upload"))
     };
     let after = Some(id_marker).filter(|id| !id.is_empty()).map(parse).transpose()?;
-    let page = call.files.list_uploads(&call.access, listing.request.clone(), after).await?;
+    let page = call.files.list_uploads(&call.access, listing.request.clone(), after).await;
+    let page = page.map_err(|error| listing.explain(error))?;
     let document = Document::new("ListMultipartUploadsResult", |xml| {
         xml.text("Bucket", &call.head.bucket).text("MaxUploads", listing.request.results_max);
         xml.text("KeyMarker", listing.encode(key_marker)).text("UploadIdMarker", id_marker);
@@ -105,6 +107,23 @@ impl Listing {
             results_max: page_size(head, limit_parameter)?,
         };
         Ok(Self { request, is_url_encoded })
+    }
+
+    async fn objects(&self, call: &Call) -> Result<Page<Object>> {
+        let page = call.files.list(&call.access, self.request.clone()).await;
+        page.map_err(|error| self.explain(error))
+    }
+
+    /// People leave out the last slash of the directory that they have a right to.
+    fn explain(&self, error: synod_files::Error) -> Error {
+        let lacks_slash = self.request.prefix.ends_with(|last| last != '/');
+        let lacks_right = error == synod_files::Error::Denied(Denied::NotPermitted);
+        let mut error = Error::from(error);
+        if lacks_right && lacks_slash {
+            error.message +=
+                " If the user has a right to a directory, end the prefix with a slash.";
+        }
+        error
     }
 
     fn encode(&self, name: &str) -> String {

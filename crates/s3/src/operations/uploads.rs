@@ -20,7 +20,7 @@ pub(super) async fn create(call: &Call) -> Result<Response> {
         .create_upload(&call.access, &name, metadata::stored(&call.head)?, choice)
         .await?;
     let document = Document::new("InitiateMultipartUploadResult", |xml| {
-        xml.text("Bucket", name.bucket()).text("Key", name.key()).text("UploadId", id);
+        xml.text("Bucket", name.bucket()).requested_key(name.key()).text("UploadId", id);
     });
     let headers = choice.into_iter().flat_map(|(algorithm, kind)| {
         [
@@ -43,7 +43,7 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
     let Parts { upload, parts, is_truncated } =
         call.files.parts(&call.access, &name, id, after, parts_max).await?;
     let document = Document::new("ListPartsResult", |xml| {
-        xml.text("Bucket", name.bucket()).text("Key", name.key()).text("UploadId", id);
+        xml.text("Bucket", name.bucket()).requested_key(name.key()).text("UploadId", id);
         xml.element("Initiator", owner).element("Owner", owner).text("StorageClass", STORAGE_CLASS);
         xml.text("PartNumberMarker", after)
             .text("NextPartNumberMarker", parts.last().map_or(after, |(last, _)| *last));

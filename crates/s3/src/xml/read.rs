@@ -1,5 +1,6 @@
 //! Reads an XML request into a tree of bounded depth and size. Namespaces and attributes are ignored.
 
+use super::is_forbidden;
 use crate::error::{Code, Error, Result, quoted};
 use crate::limits::{XML_DEPTH_MAX, XML_ELEMENTS_MAX};
 use quick_xml::Reader;
@@ -19,9 +20,7 @@ impl Element {
     /// Parses a document whose root must have the name `root`.
     pub(crate) fn parse(bytes: &[u8], root: &str) -> Result<Self> {
         let text = str::from_utf8(bytes).map_err(|_| malformed("it is not UTF-8"))?;
-        if text.contains(['\0', '\u{fffe}', '\u{ffff}']) {
-            return Err(malformed("it has a character that XML does not allow"));
-        }
+        text.chars().try_for_each(check_character)?;
         let document = parse_document(text.trim_start_matches('\u{feff}'))?;
         match <[Self; 1]>::try_from(document.children) {
             Ok([element]) if element.name == root && document.text.trim().is_empty() => Ok(element),
@@ -109,5 +108,18 @@ fn parse_document(text: &str) -> Result<Element> {
 fn resolve(reference: &BytesRef<'_>) -> Result<char> {
     let named = || resolve_xml_entity(reference)?.chars().next();
     let resolved = reference.resolve_char_ref().ok().flatten().or_else(named);
-    resolved.ok_or_else(|| malformed(format_args!("the entity {} is unknown", quoted(reference))))
+    let unknown = || malformed(format_args!("the entity {} is unknown", quoted(reference)));
+    let character = resolved.ok_or_else(unknown)?;
+    check_character(character).map(|()| character)
+}
+
+/// A response would repeat the character, and clients could not parse it. AWS refuses it too.
+fn check_character(character: char) -> Result<()> {
+    if !is_forbidden(character) {
+        return Ok(());
+    }
+    Err(malformed(format_args!(
+        "XML does not allow the character U+{:04X}. If a key has it, delete that object with DeleteObject",
+        u32::from(character)
+    )))
 }

@@ -1,5 +1,6 @@
 //! Writes XML responses. Names come from the code, and every value is escaped.
 
+use super::is_forbidden;
 use quick_xml::escape::escape;
 use std::fmt::Display;
 
@@ -77,8 +78,13 @@ impl Writer {
         }
     }
 
-    /// XML 1.0 cannot represent most control characters. They become references, as in AWS, which many parsers accept;
-    /// clients with a strict one ask for `encoding-type=url`.
+    /// Repeats the key of the request, unless XML cannot represent it: strict parsers would refuse the whole response.
+    pub(crate) fn requested_key(&mut self, key: &str) -> &mut Self {
+        self.optional("Key", Some(key).filter(|key| !key.contains(is_forbidden)))
+    }
+
+    /// XML 1.0 cannot represent most control characters. In listings they become references, as in AWS, which many parsers
+    /// accept; clients with a strict one ask for `encoding-type=url`.
     fn escaped(&mut self, text: &str) {
         for character in escape(text).chars() {
             match character {

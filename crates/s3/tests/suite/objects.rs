@@ -112,3 +112,28 @@ fn each_key_of_a_deletion_has_its_own_result() {
     elsewhere.line = "POST /absent?delete".into();
     assert_eq!(server.outcome(elsewhere), "404 NoSuchBucket");
 }
+
+#[test]
+fn no_response_repeats_a_key_that_xml_cannot_represent() {
+    let server = Server::start();
+    server.ok(request("PUT /bucket/a%01").body("a"));
+    server.ok(request("PUT /bucket/b").body("b"));
+    for key in ["a\x01", "a&#x1;"] {
+        let objects = format!("<Object><Key>b</Key></Object><Object><Key>{key}</Key></Object>");
+        let delete = request("POST /bucket?delete").body(format!("<Delete>{objects}</Delete>"));
+        assert_eq!(server.outcome(delete), "400 MalformedXML");
+    }
+    server.ok(request("DELETE /bucket/a%01"));
+    assert_eq!(server.ok(request("GET /bucket")).all("Key"), ["b"]);
+
+    let created = server.ok(request("POST /bucket/a%01?uploads"));
+    let upload = format!("/bucket/a%01?uploadId={}", created.all("UploadId")[0]);
+    server.ok(request(format!("PUT {upload}&partNumber=1")).body("data"));
+    let parts = server.ok(request(format!("GET {upload}")));
+    let part =
+        format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", parts.all("ETag")[0]);
+    let body = format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>");
+    for response in [created, parts, server.ok(request(format!("POST {upload}")).body(body))] {
+        assert!(!response.text().contains("&#x1;"), "{}", response.text());
+    }
+}

@@ -129,10 +129,6 @@ fn refusals_have_their_code_and_reach_audit_log_and_metrics() {
         (put().header("authorization", "AWS key:signature"), "400 InvalidRequest"),
         (presigned(61), "403 AccessDenied"),
         (presigned(0).header("x-amz-copy-source", "bucket/ann/secret"), "403 AccessDenied"),
-        (
-            ann.sign(put().body("").header("x-amz-copy-source", "bucket/bob/key")),
-            "403 AccessDenied",
-        ),
     ] {
         assert_eq!(server.outcome(request.clone()), outcome, "{}", request.head());
         let event =
@@ -149,13 +145,33 @@ fn refusals_have_their_code_and_reach_audit_log_and_metrics() {
     assert_eq!(server.ok(ann.sign(request("GET /bucket/ann/key"))).text(), "data");
     let metrics = server.metrics();
     for (outcome, request, count) in
-        [("refused", "CopyObject", 2), ("refused", "GetObject", 1), ("done", "GetObject", 1)]
+        [("refused", "CopyObject", 1), ("refused", "GetObject", 1), ("done", "GetObject", 1)]
     {
         let line = format!(
             "synod_protocol_requests_total{{outcome=\"{outcome}\",protocol=\"s3\",request=\"{request}\"}} {count}\n"
         );
         assert!(metrics.contains(&line), "{line}");
     }
+}
+
+#[test]
+fn a_refusal_names_what_the_right_is_missing_for() {
+    let mut server = Server::start();
+    let ann = Signer::new(&server.enable_authentication(), 0);
+    let objects =
+        ["ann/a", "bob/a", "bob/b"].map(|key| format!("<Object><Key>{key}</Key></Object>"));
+    let delete =
+        request("POST /bucket?delete=").body(format!("<Delete>{}</Delete>", objects.concat()));
+    assert_eq!(server.ok(ann.sign(delete)).all("Code"), ["AccessDenied"; 2]);
+    let copy = request("PUT /bucket/ann/key").header("x-amz-copy-source", "bucket/bob/key");
+    assert_eq!(server.outcome(ann.sign(copy)), "403 AccessDenied");
+    let lines = std::iter::from_fn(|| server.audit.try_next());
+    assert_eq!(
+        lines.map(|it| format!("{} {}", it.request, it.resource)).collect::<Vec<_>>(),
+        ["s3/DeleteObjects bucket/bob/a and 1 more", "s3/CopyObject bucket/bob/key"]
+    );
+    let listing = server.connect().send(&ann.sign(request("GET /bucket?prefix=ann")));
+    assert!(listing.text().contains("end the prefix with a slash"), "{}", listing.text());
 }
 
 #[test]

@@ -51,6 +51,22 @@ impl Location {
         self.key.rsplit('/').next().unwrap_or_default()
     }
 
+    /// Says that a listing of this prefix has failed, and what may help if a right is missing.
+    pub(super) fn not_listed(&self, problem: Problem) -> Problem {
+        match problem.about(self) {
+            Problem::Refused(text)
+                if text.contains("permission denied") && !self.is_directory() =>
+            {
+                let directory = self.directory();
+                Problem::Refused(format!(
+                    "{text}. A right to {directory} does not cover {self}, which also matches the names \
+                     beside that directory: add the slash"
+                ))
+            }
+            problem => problem,
+        }
+    }
+
     /// Its name as that of an object.
     pub(super) fn name(&self) -> Result<Name, Problem> {
         let Self { bucket, key } = self.clone();

@@ -85,7 +85,7 @@ impl Remote<'_> {
             let request =
                 pb::ListRequest { bucket, prefix: key, delimiter: delimiter.into(), after };
             let page = self.call(Kind::Read, request, list).await;
-            let page = page.map_err(|problem| problem.about(prefix))?;
+            let page = page.map_err(|problem| prefix.not_listed(problem))?;
             let next = Some(page.next.clone()).filter(|next| !next.is_empty());
             Ok(Some((page, next)))
         })

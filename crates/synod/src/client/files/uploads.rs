@@ -70,7 +70,7 @@ impl Uploads {
         let mut request = pb::ListUploadsRequest { bucket, prefix: key, after: None };
         loop {
             let page = remote.call(Kind::Read, request.clone(), list).await;
-            let mut page = page.map_err(|problem| problem.about(prefix))?;
+            let mut page = page.map_err(|problem| prefix.not_listed(problem))?;
             request.after = page.uploads.last().cloned();
             page.uploads.retain(|upload| age(upload) >= self.older_than.unwrap_or_default());
             if self.abort {
