@@ -22,6 +22,8 @@ pub struct BackupSource {
     pub port_of: Option<KeySpaceSettings>,
     /// The key spaces of teams; none on the port of one.
     pub key_spaces: Vec<KeySpaceSettings>,
+    /// Whether it still waits for the files of an earlier backup.
+    pub is_restore_pending: bool,
 }
 
 /// The encoded chunks of one state, in order. They end early after an error; the last chunk says that it is the last.

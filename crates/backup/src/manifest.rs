@@ -21,6 +21,8 @@ pub struct Manifest {
     pub files: Option<FilesPart>,
     /// Whether the cluster may have had files that were not saved.
     pub leaves_out_files: bool,
+    /// Whether the cluster still waited for the files of an earlier backup, which this one then lacks.
+    pub is_restore_pending: bool,
 }
 
 /// The files of a cluster at one moment.
@@ -149,6 +151,12 @@ impl Manifest {
     #[must_use]
     pub fn key_space(&self, name: &str) -> Option<&Part> {
         self.parts.iter().find(|part| part.name() == Some(name))
+    }
+
+    /// Whether the cluster had files, or may have had or awaited some.
+    #[must_use]
+    pub fn mentions_files(&self) -> bool {
+        self.files.is_some() || self.leaves_out_files || self.is_restore_pending
     }
 
     /// The length of all records and objects, in bytes.

@@ -24,6 +24,9 @@ const FILES: &str = "# files: saved";
 /// The line instead of them.
 const FILES_LEFT_OUT: &str = "# files: left out";
 
+/// The line after either, or without them.
+const RESTORE_PENDING: &str = "# restore of files: pending";
+
 /// Follows the time in an extract, the one line where older releases accept any text. Without it, a backup that has lost
 /// its whole manifest would pass for a complete one of an older release.
 const EXTRACT_NOTE: &str = "; only the first part: the .manifest file of this name has all";
@@ -42,7 +45,7 @@ impl Manifest {
     /// The text in format 3, or in format 4 if it mentions files.
     pub(crate) fn encode(&self) -> String {
         let Cluster { id, predecessor, consensus } = &self.cluster;
-        let format = if self.files.is_some() || self.leaves_out_files { 4 } else { 3 };
+        let format = if self.mentions_files() { 4 } else { 3 };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
@@ -60,6 +63,7 @@ impl Manifest {
         }
         text.extend(self.files.as_ref().map(FilesPart::encode));
         text.extend(self.leaves_out_files.then(|| format!("{FILES_LEFT_OUT}\n")));
+        text.extend(self.is_restore_pending.then(|| format!("{RESTORE_PENDING}\n")));
         with_checksum(text)
     }
 
@@ -157,7 +161,15 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         let id = Origin { cluster: for_clients, group: part.source.group }.id_for_clients();
         let cluster = Cluster { id, ..Cluster::default() };
         let (parts, missing) = (vec![part], Vec::new());
-        Some(Manifest { time, cluster, parts, missing, files: None, leaves_out_files: false })
+        Some(Manifest {
+            time,
+            cluster,
+            parts,
+            missing,
+            files: None,
+            leaves_out_files: false,
+            is_restore_pending: false,
+        })
     }
 
     fn whole(&mut self) -> Option<Manifest> {
@@ -195,6 +207,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             missing,
             files,
             leaves_out_files,
+            is_restore_pending: self.0.next_if_eq(&RESTORE_PENDING).is_some(),
         })
     }
 
@@ -258,6 +271,7 @@ mod tests {
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
             files: None,
             leaves_out_files: false,
+            is_restore_pending: false,
         }
     }
 
@@ -272,7 +286,11 @@ mod tests {
         let bare = Part { accounts: None, ..part(FIRST_PART_DIRECTORY, 1, None) };
         let bare = Manifest { cluster: Cluster::default(), parts: vec![bare], ..manifest() };
         let left_out = Manifest { leaves_out_files: true, ..manifest() };
-        for manifest in [manifest(), bare, with_files(), left_out] {
+        let pending = |manifest| Manifest { is_restore_pending: true, ..manifest };
+        assert!(pending(manifest()).encode().contains("\n# restore of files: pending\n"));
+        for manifest in
+            [manifest(), bare, with_files(), left_out, pending(manifest()), pending(with_files())]
+        {
             assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));
         }
     }

@@ -54,7 +54,10 @@ impl Retention {
         }
         if let Some(files) = &backup.manifest.files {
             let origin = Origin { group: FILES_GROUP, ..backup.manifest.origin() };
-            let is_intact = |it: &mut Verifier| it.verify_files(backup, |_| true).errors.is_empty();
+            let is_intact = |it: &mut Verifier| {
+                !backup.manifest.is_restore_pending
+                    && it.verify_files(backup, |_| true).errors.is_empty()
+            };
             covers.extend(self.cover(
                 backup,
                 "files".to_owned(),

@@ -38,6 +38,7 @@ pub struct BackupWriter {
     missing: Vec<Missing>,
     pub(crate) files: Option<FilesPart>,
     leaves_out_files: bool,
+    is_restore_pending: bool,
     new_bytes: u64,
 }
 
@@ -72,6 +73,7 @@ impl BackupDirectory {
             missing: Vec::new(),
             files: None,
             leaves_out_files: false,
+            is_restore_pending: false,
             new_bytes: 0,
         })
     }
@@ -176,6 +178,11 @@ impl BackupWriter {
         self.leaves_out_files = true;
     }
 
+    /// Records that the cluster still waits for the files of an earlier backup.
+    pub fn note_pending_restore(&mut self) {
+        self.is_restore_pending = true;
+    }
+
     /// Records that a key space could not be saved.
     pub fn lacks(&mut self, missing: Missing) {
         self.missing.push(missing);
@@ -190,12 +197,22 @@ impl BackupWriter {
     /// # Panics
     /// If the backup has no part.
     pub fn finish(self, cluster: Cluster, format: Format) -> Result<(Backup, u64), BackupError> {
-        let Self { directory, _lock, time, parts, missing, files, leaves_out_files, new_bytes } =
-            self;
+        let Self {
+            directory,
+            _lock,
+            time,
+            parts,
+            missing,
+            files,
+            leaves_out_files,
+            is_restore_pending,
+            new_bytes,
+        } = self;
         let format = if files.is_some() { Format::Parts } else { format };
         assert!(!parts.is_empty(), "a backup has its origin");
         CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
-        let manifest = Manifest { time, cluster, parts, missing, files, leaves_out_files };
+        let manifest =
+            Manifest { time, cluster, parts, missing, files, leaves_out_files, is_restore_pending };
         for name in (1..).map(|number| name(&manifest.time, number)) {
             // Another backup may have been begun in the same second.
             if write_manifest(&directory, &name, &manifest, format)? {

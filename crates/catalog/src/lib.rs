@@ -20,6 +20,7 @@
 
 mod absences;
 mod chunk_stores;
+mod file_restore;
 mod health;
 mod key_spaces;
 mod place;
@@ -39,6 +40,7 @@ pub use chunk_stores::{
     HandOver, Leaving, StoreNote, ask_to_leave, asked_to_leave, forget_store, has_store_notes,
     have_fetched, leaving_key, stay, store_keys,
 };
+pub use file_restore::{is_restore_pending, set_restore_pending};
 pub use health::{ReplicaState, is_available};
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
 pub use place::REPLICAS;

@@ -46,7 +46,7 @@ pub use hold::Hold;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
 pub use restore::{Restore, RestoreItem, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
-pub use status::{Check, Condition, MemberStore, Problems, Status, StoreStatus};
+pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
 pub use synod_objects::{
     Algorithm, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, CompletedPart, Completion,
     Conditions, Counts, Digests, Etag, Etags, FileChange, Hasher, Headers, ListRequest, Listed,

@@ -2,8 +2,10 @@
 //!
 //! # Invariants
 //! - No object is replaced.
+//! - The restore of a whole backup is pending before it writes anything.
 //! - The recorded position is behind a record only once that one and all before it were dealt with.
 
+use crate::cluster::confirm;
 use crate::files::writing;
 use crate::limits::{
     RESTORE_BUFFERED_BYTES_MAX, RESTORE_CHECKPOINT_BYTES, RESTORE_CHECKPOINT_RECORDS,
@@ -12,7 +14,8 @@ use crate::limits::{
 use crate::{Body, Error, Files, Put};
 use bytes::{Bytes, BytesMut};
 use synod_auth::Need;
-use synod_backend::Access;
+use synod_backend::{Access, Failure};
+use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_objects::{
     Blob, CompletedPart, Completion, Conditions, Name, Object, Original, Progress, PutOptions,
     Refusal, Saved,
@@ -68,7 +71,8 @@ struct Source<'a> {
 
 impl Files {
     /// Begins or continues a restore. With the id of a backup, the cluster records its progress, and what clients have deleted
-    /// since it first began stays deleted. Without one, every absent object is created. For administrators.
+    /// since it first began stays deleted, and the restore is pending until [`Files::end_restore`]. Without one, every absent
+    /// object is created. For administrators.
     pub async fn begin_restore(
         &self,
         access: &Access,
@@ -78,6 +82,8 @@ impl Files {
         let target = Target { files: self.clone(), access: access.clone() };
         let mut tracked = None;
         if let Some(backup) = backup {
+            self.ready()?;
+            self.set_restore_pending(true).await?;
             target.record_position(backup, &Bytes::new()).await?;
             tracked = self
                 .shared
@@ -95,6 +101,34 @@ impl Files {
             puts: JoinSet::new(),
             restored: Restored::default(),
         })
+    }
+
+    /// Records that the cluster waits for no more files of a backup, and returns whether it did. The items of a restore also
+    /// end if their reader fails, so only that knows when to call this. For administrators.
+    pub async fn end_restore(&self, access: &Access) -> Result<bool, Error> {
+        access.require_root().await?;
+        self.set_restore_pending(false).await
+    }
+
+    /// Whether the cluster waits for the files of a backup, as far as this node knows.
+    pub fn is_restore_pending(&self) -> Result<bool, Error> {
+        Ok(is_restore_pending(&self.shared.cluster.meta_state()?)?)
+    }
+
+    /// Returns whether it was pending before.
+    async fn set_restore_pending(&self, is_pending: bool) -> Result<bool, Error> {
+        let meta = &self.shared.cluster.meta;
+        confirm(meta).await?;
+        let was_pending = self.is_restore_pending()?;
+        if was_pending != is_pending {
+            meta.propose(&set_restore_pending(is_pending)).await.map_err(
+                |failure| match failure {
+                    Failure::Unknown(_) => Error::Unknown,
+                    failure => failure.into(),
+                },
+            )?;
+        }
+        Ok(was_pending)
     }
 }
 

@@ -7,9 +7,9 @@ use crate::{Error, Files};
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use synod_backend::Access;
+use synod_backend::{Access, Member};
 use synod_consensus::StoreId;
-use synod_objects::{Counts, Name, RecordCheck};
+use synod_objects::{Blob, Counts, Name, RecordCheck};
 
 /// Whether a store takes chunks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -102,6 +102,17 @@ pub struct Status {
     pub counts: Counts,
     /// The members, by name.
     pub stores: Vec<MemberStore>,
+    /// See [`Files::is_restore_pending`].
+    pub is_restore_pending: bool,
+}
+
+/// The result of [`Files::lost`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Lost {
+    /// The first objects and open uploads with a chunk of which the stores have found no intact copy.
+    pub names: Vec<Name>,
+    /// The members, by name. One without a status has not said what it has found.
+    pub stores: Vec<MemberStore>,
 }
 
 /// The result of [`Files::check`].
@@ -111,8 +122,10 @@ pub struct Check {
     pub records: RecordCheck,
     /// Each store after it has compared all its chunks and repaired what it could.
     pub stores: Vec<MemberStore>,
-    /// See [`Files::lost`].
+    /// See [`Lost::names`].
     pub lost: Vec<Name>,
+    /// See [`Files::is_restore_pending`].
+    pub is_restore_pending: bool,
 }
 
 impl Files {
@@ -126,7 +139,8 @@ impl Files {
     pub async fn status(&self, access: &Access) -> Result<Status, Error> {
         access.require_known_root().await?;
         let counts = self.shared.cluster.state()?.counts()?;
-        Ok(Status { counts, stores: self.statuses(Request::Status, 2 * SLOW_TIMEOUT).await })
+        let stores = self.statuses(Request::Status, 2 * SLOW_TIMEOUT).await;
+        Ok(Status { counts, stores, is_restore_pending: self.is_restore_pending()? })
     }
 
     /// Checks the records, and has every store compare all its chunks with them. With `verifies`, the stores also read every
@@ -138,44 +152,57 @@ impl Files {
             blocking(move || state.check()),
             self.statuses(Request::Check { verifies }, Duration::MAX)
         );
-        Ok(Check { records: records?, stores, lost: self.lost(access).await? })
+        let Lost { names: lost, stores } = self.lost_of(stores).await?;
+        Ok(Check {
+            records: records?,
+            stores,
+            lost,
+            is_restore_pending: self.is_restore_pending()?,
+        })
     }
 
-    /// The first objects and open uploads with a chunk of which the stores have found no intact copy. For administrators.
-    pub async fn lost(&self, access: &Access) -> Result<Vec<Name>, Error> {
+    /// What the stores have found to be lost. For administrators.
+    pub async fn lost(&self, access: &Access) -> Result<Lost, Error> {
         access.require_root().await?;
-        let mut blobs = BTreeSet::new();
-        for (_, response) in self.ask_all(Request::Lost, 2 * SLOW_TIMEOUT).await {
-            if let Some(Response::Lost(lost)) = response {
-                blobs.extend(lost);
-            }
-        }
+        self.lost_of(self.statuses(Request::Status, 2 * SLOW_TIMEOUT).await).await
+    }
+
+    async fn lost_of(&self, mut stores: Vec<MemberStore>) -> Result<Lost, Error> {
+        let asked = stores.iter_mut().map(|store| self.lost_blobs(store));
+        let blobs: BTreeSet<_> = join_all(asked).await.into_iter().flatten().flatten().collect();
         let state = self.shared.cluster.confirmed_state().await?;
-        blocking(move || state.names_of(&blobs)).await
+        Ok(Lost { names: blocking(move || state.names_of(&blobs)).await?, stores })
+    }
+
+    /// Asks a store that has a status. If it does not respond, it loses that.
+    async fn lost_blobs(&self, store: &mut MemberStore) -> Option<Vec<Blob>> {
+        let status = store.status.take()?;
+        let Response::Lost(blobs) = self.ask(store.id, Request::Lost, 2 * SLOW_TIMEOUT).await?
+        else {
+            return None;
+        };
+        store.status = Some(status);
+        Some(blobs)
     }
 
     async fn statuses(&self, request: Request, limit: Duration) -> Vec<MemberStore> {
-        let describe = |(member, response): (synod_backend::Member, _)| MemberStore {
-            id: member.id,
-            name: member.name,
-            status: if let Some(Response::Status(status)) = response { Some(status) } else { None },
-        };
-        self.ask_all(request, limit).await.into_iter().map(describe).collect()
-    }
-
-    async fn ask_all(
-        &self,
-        request: Request,
-        limit: Duration,
-    ) -> Vec<(synod_backend::Member, Option<Response>)> {
         let mut members = self.shared.cluster.meta.members();
         members.retain(|member| !member.name.is_empty());
         members.sort_by(|one, other| one.name.cmp(&other.name));
-        let ask = |member: synod_backend::Member| {
-            let asked = stores::ask(&self.shared, StoreId(member.id), request.clone());
-            async move { (member, tokio::time::timeout(limit, asked).await.ok().flatten()) }
+        let describe = |Member { id, name, .. }| {
+            let asked = self.ask(id, request.clone(), limit);
+            async move {
+                let status =
+                    if let Some(Response::Status(it)) = asked.await { Some(it) } else { None };
+                MemberStore { id, name, status }
+            }
         };
-        join_all(members.into_iter().map(ask)).await
+        join_all(members.into_iter().map(describe)).await
+    }
+
+    async fn ask(&self, member: u64, request: Request, limit: Duration) -> Option<Response> {
+        let asked = stores::ask(&self.shared, StoreId(member), request);
+        tokio::time::timeout(limit, asked).await.ok().flatten()
     }
 }
 

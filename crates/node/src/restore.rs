@@ -32,6 +32,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_auth::{Accounts, Realm};
+use synod_catalog::set_restore_pending;
 use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId};
 use synod_host::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
 use synod_host::{Engines, random};
@@ -65,6 +66,8 @@ pub struct FirstMember {
     pub restored_from: RestoredFrom,
     /// Whether files follow. No node starts in the directory then until [`FirstMember::finish_files`].
     pub awaits_files: bool,
+    /// Whether the cluster begins without files that the old one had. It reports a pending restore then.
+    pub lacks_files: bool,
 }
 
 /// A directory that is being filled.
@@ -130,6 +133,9 @@ impl FirstMember {
         let mut filling = Filling { store, engines, meta, applied: BTreeMap::new() };
         import(&mut filling)?;
         filling.write_accounts(Realm::Cluster, &self.accounts)?;
+        if self.lacks_files {
+            history::apply(&mut filling.meta, &set_restore_pending(true))?;
+        }
         filling.applied.insert(GroupId::META, filling.meta.applied());
         engine.flush().map_err(RestoreError::engine)?;
         let first = |(group, index)| {

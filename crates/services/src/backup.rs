@@ -128,6 +128,7 @@ fn cluster(source: BackupSource) -> pb::Cluster {
         consensus: source.consensus.to_string(),
         version: source.cluster_version,
         key_spaces: source.key_spaces.into_iter().map(|key_space| key_space.name).collect(),
+        is_restore_pending: source.is_restore_pending,
     }
 }
 

@@ -19,7 +19,7 @@ use synod_etcd::extension::{Call, ServiceBase};
 use synod_files::limits::{PAGE_RESULTS_MAX, PARTS_MAX};
 use synod_files::{
     Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Etags, ListRequest, Listed,
-    Name, Refusal,
+    Name, Problems, Refusal,
 };
 use tonic::{Request, Response, Status, Streaming};
 
@@ -93,7 +93,28 @@ impl pb::files_server::Files for Files {
         let (call, pb::LostRequest {}) = self.base.admit(request)?;
         call.require_root().await?;
         let lost = self.files()?.lost(&call.access).await.map_err(status_of)?;
-        Ok(Response::new(pb::LostResponse { header: header(&call), names: convert::names(&lost) }))
+        Ok(Response::new(pb::LostResponse { header: header(&call), ..convert::lost(lost) }))
+    }
+
+    async fn health(
+        &self,
+        request: Request<pb::HealthRequest>,
+    ) -> Result<Response<pb::HealthResponse>, Status> {
+        let (call, files, pb::HealthRequest {}) = self.admit(request).await?;
+        let Problems { missing, damaged, lost, .. } = files.own_status().problems;
+        let (header, is_restore_pending) =
+            (header(&call), files.is_restore_pending().map_err(status_of)?);
+        Ok(Response::new(pb::HealthResponse { header, missing, damaged, lost, is_restore_pending }))
+    }
+
+    async fn end_restore(
+        &self,
+        request: Request<pb::EndRestoreRequest>,
+    ) -> Result<Response<pb::EndRestoreResponse>, Status> {
+        let (call, pb::EndRestoreRequest {}) = self.base.admit(request)?;
+        call.require_root().await?;
+        let was_pending = self.files()?.end_restore(&call.access).await.map_err(status_of)?;
+        Ok(Response::new(pb::EndRestoreResponse { header: header(&call), was_pending }))
     }
 
     async fn list_buckets(

@@ -62,7 +62,7 @@ pub mod restore_files_request {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestoreFilesStart {
     /// Identifies the backup. The cluster records how far its restore has come, and leaves out what clients have deleted since it
-    /// first began. Without it, nothing is recorded or left out.
+    /// first began. The restore is pending until Files.EndRestore. Without it, nothing is recorded or left out.
     #[prost(uint64, optional, tag = "1")]
     pub backup: ::core::option::Option<u64>,
 }
@@ -555,6 +555,9 @@ pub struct Cluster {
     /// The names of the key spaces that a complete backup has; none on the port of a key space.
     #[prost(string, repeated, tag = "5")]
     pub key_spaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// It still waits for the files of an earlier backup.
+    #[prost(bool, tag = "15")]
+    pub is_restore_pending: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeySpace {

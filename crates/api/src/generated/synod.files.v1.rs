@@ -138,6 +138,9 @@ pub struct StatusResponse {
     /// Running backups.
     #[prost(uint64, tag = "7")]
     pub backups: u64,
+    /// The cluster waits for the files of a backup.
+    #[prost(bool, tag = "8")]
+    pub is_restore_pending: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckRequest {
@@ -168,6 +171,8 @@ pub struct CheckResponse {
     pub orphans: u64,
     #[prost(message, repeated, tag = "8")]
     pub lost_names: ::prost::alloc::vec::Vec<Name>,
+    #[prost(bool, tag = "9")]
+    pub is_restore_pending: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LostRequest {}
@@ -180,6 +185,38 @@ pub struct LostResponse {
     /// The first 1,000 objects with a chunk of which no member has an intact copy.
     #[prost(message, repeated, tag = "2")]
     pub names: ::prost::alloc::vec::Vec<Name>,
+    /// The names lack what a silent member has found.
+    #[prost(message, repeated, tag = "3")]
+    pub stores: ::prost::alloc::vec::Vec<Store>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HealthRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HealthResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// As in Store.
+    #[prost(uint64, tag = "2")]
+    pub missing: u64,
+    #[prost(uint64, tag = "3")]
+    pub damaged: u64,
+    #[prost(uint64, tag = "4")]
+    pub lost: u64,
+    #[prost(bool, tag = "5")]
+    pub is_restore_pending: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndRestoreRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndRestoreResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(bool, tag = "2")]
+    pub was_pending: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Bucket {
@@ -580,6 +617,53 @@ pub mod files_client {
             req.extensions_mut().insert(GrpcMethod::new("synod.files.v1.Files", "Lost"));
             self.inner.unary(req, path, codec).await
         }
+        /// What this member knows by itself. It asks no other one, and reads no objects.
+        pub async fn health(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/Health",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "Health"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// For administrators. The cluster no longer waits for the files of a backup. Can be repeated.
+        pub async fn end_restore(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EndRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndRestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/EndRestore",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "EndRestore"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn list_buckets(
             &mut self,
             request: impl tonic::IntoRequest<super::ListBucketsRequest>,
@@ -885,6 +969,19 @@ pub mod files_server {
             &self,
             request: tonic::Request<super::LostRequest>,
         ) -> std::result::Result<tonic::Response<super::LostResponse>, tonic::Status>;
+        /// What this member knows by itself. It asks no other one, and reads no objects.
+        async fn health(
+            &self,
+            request: tonic::Request<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthResponse>, tonic::Status>;
+        /// For administrators. The cluster no longer waits for the files of a backup. Can be repeated.
+        async fn end_restore(
+            &self,
+            request: tonic::Request<super::EndRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EndRestoreResponse>,
+            tonic::Status,
+        >;
         async fn list_buckets(
             &self,
             request: tonic::Request<super::ListBucketsRequest>,
@@ -1157,6 +1254,92 @@ pub mod files_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = LostSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/Health" => {
+                    #[allow(non_camel_case_types)]
+                    struct HealthSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::HealthRequest>
+                    for HealthSvc<T> {
+                        type Response = super::HealthResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::HealthRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::health(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HealthSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/EndRestore" => {
+                    #[allow(non_camel_case_types)]
+                    struct EndRestoreSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::EndRestoreRequest>
+                    for EndRestoreSvc<T> {
+                        type Response = super::EndRestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EndRestoreRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::end_restore(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EndRestoreSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

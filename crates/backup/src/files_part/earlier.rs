@@ -57,9 +57,6 @@ impl EarlierBlobs {
 
     /// Where the bytes of a blob of this size are.
     pub(super) fn find(&self, blob: BlobId, size: u64) -> Option<Vec<Extent>> {
-        if size == 0 {
-            return Some(Vec::new());
-        }
         let at = self.blobs.binary_search_by_key(&blob, |(blob, _)| *blob).ok()?;
         let extent =
             |&(place, offset, length): &_| Extent { chunk: self.chunks[place], offset, length };

@@ -77,7 +77,7 @@ fn a_backup_asks_only_for_new_blobs_and_outlives_the_one_that_stored_the_others(
     let mut now =
         objects(&[(1, 0), (2, 10), (3, 9 << 20), (4, 900_000), (5, 900_000), (6, 1 << 20), (8, 1)]);
     let (first, asked) = write(root, 1, Some(&now));
-    assert_eq!((read(&first) == now, asked), (true, vec![2, 3, 4, 5, 6, 8]));
+    assert_eq!((read(&first) == now, asked), (true, vec![1, 2, 3, 4, 5, 6, 8]));
     now.retain(|id, _| ![2, 6].contains(id));
     now.extend(objects(&[(7, 30)]));
     write(root, 1, None);
@@ -91,7 +91,7 @@ fn a_backup_asks_only_for_new_blobs_and_outlives_the_one_that_stored_the_others(
         "only object 6 had a chunk of its own"
     );
     assert!(read(&second) == now && damaged(&second).is_empty());
-    assert_eq!(write(root, 2, Some(&now)).1, [3, 4, 5, 7, 8], "blobs of another cluster");
+    assert_eq!(write(root, 2, Some(&now)).1, [1, 3, 4, 5, 7, 8], "blobs of another cluster");
 }
 
 #[test]
@@ -150,4 +150,18 @@ fn the_first_backup_with_files_is_read() {
         backup.file_records().map(Result::unwrap).find(|it| it.key == "ophotos\0note.txt").unwrap();
     let bytes = backup.file_bytes().of(&record).collect::<Result<Vec<_>, _>>().unwrap();
     assert_eq!(bytes, ["a small note\n"]);
+}
+
+#[test]
+fn a_backup_during_a_restore_does_not_replace_the_last_one_with_all_files() {
+    let root = tempfile::tempdir().unwrap();
+    let complete = write(root.path(), 1, Some(&objects(&[(1, 10)]))).0;
+    let mut writer = BackupDirectory::at(root.path()).begin().unwrap();
+    writer.part().finish(SOURCE, None, &[]).unwrap();
+    writer.note_pending_restore();
+    let mut files = writer.files(1);
+    files.add_bucket(("b".into(), "bucket".into())).unwrap();
+    files.finish(9).unwrap();
+    let partial = writer.finish(Cluster { id: 1, ..Cluster::default() }, Format::Parts).unwrap().0;
+    assert_eq!(keep_one(root.path()), [complete.name(), partial.name()]);
 }

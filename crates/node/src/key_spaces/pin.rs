@@ -62,7 +62,9 @@ impl NodeHandle {
             let available = self.drain_each(before.groups()).await;
             let pins = self.pin_in_pause(&before, &available).await?;
             // A group that was created meanwhile was not paused, and may have the other half of a commit.
-            let after = self.contents(with_files).await?;
+            let mut after = self.contents(with_files).await?;
+            // A restore may have ended after its files were pinned.
+            after.source.is_restore_pending |= before.source.is_restore_pending;
             let is_whole = after.groups().is_subset(&before.groups())
                 && after.groups().intersection(&available).all(|group| pins.has(*group));
             if pins.keys.is_some() && (is_whole || attempt == PIN_ATTEMPTS_MAX) {

@@ -54,6 +54,7 @@ fn without_state(mut records: BTreeMap<Bytes, Bytes>) -> BTreeMap<Bytes, Bytes> 
 fn first_member(env: &TestEnv, name: &str) -> FirstMember {
     FirstMember {
         awaits_files: false,
+        lacks_files: false,
         name: name.to_owned(),
         data_directory: env.data(name),
         consensus: env.consensus,

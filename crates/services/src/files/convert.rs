@@ -3,7 +3,7 @@
 use super::errors::{invalid, status_of};
 use synod_api::synod::files::v1 as pb;
 use synod_files::{
-    Blob, Check, Condition, Headers, Listed, MemberStore, Name, Object, Page, Refusal,
+    Blob, Check, Condition, Headers, Listed, Lost, MemberStore, Name, Object, Page, Refusal,
 };
 use tonic::Status;
 
@@ -25,7 +25,7 @@ pub(super) fn headers(content_type: String) -> Result<Headers, Status> {
     Ok(header.into_iter().collect())
 }
 
-pub(super) fn names(names: &[Name]) -> Vec<pb::Name> {
+fn names(names: &[Name]) -> Vec<pb::Name> {
     let message = |name: &Name| pb::Name { bucket: name.bucket().into(), key: name.key().into() };
     names.iter().map(message).collect()
 }
@@ -62,10 +62,13 @@ pub(super) fn status(status: synod_files::Status) -> pb::StatusResponse {
         uploads: status.counts.uploads,
         deleted: status.counts.deleted,
         backups: status.counts.holds,
+        is_restore_pending: status.is_restore_pending,
     }
 }
 
-pub(super) fn check(Check { records, stores, lost }: Check) -> pb::CheckResponse {
+pub(super) fn check(
+    Check { records, stores, lost, is_restore_pending }: Check,
+) -> pb::CheckResponse {
     pb::CheckResponse {
         header: None,
         stores: stores.into_iter().map(store).collect(),
@@ -75,7 +78,13 @@ pub(super) fn check(Check { records, stores, lost }: Check) -> pb::CheckResponse
         broken_names: names(&records.broken_names),
         orphans: records.orphans,
         lost_names: names(&lost),
+        is_restore_pending,
     }
+}
+
+pub(super) fn lost(lost: Lost) -> pb::LostResponse {
+    let stores = lost.stores.into_iter().map(store).collect();
+    pb::LostResponse { header: None, names: names(&lost.names), stores }
 }
 
 fn store(MemberStore { id: member, name, status }: MemberStore) -> pb::Store {

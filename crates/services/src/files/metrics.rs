@@ -6,13 +6,13 @@ use synod_port::{Metrics, MetricsText};
 /// Adds `synod_files_*` to the page `/metrics`.
 pub fn add_file_metrics(metrics: &Metrics, files: Files) {
     metrics.add_families(move |text| {
-        write(text, &files.own_status());
+        write(text, &files.own_status(), files.is_restore_pending().unwrap_or(false));
         let help = "Keys of the metadata of files that open commits over several groups hold.";
         text.single("synod_files_transaction_intents", "gauge", help, files.intents());
     });
 }
 
-fn write(text: &mut MetricsText, store: &StoreStatus) {
+fn write(text: &mut MetricsText, store: &StoreStatus, is_restore_pending: bool) {
     let (accepts, problems) = (store.condition == Condition::Accepts, store.problems);
     let gauges = [
         ("accepting", "1 if this member accepts chunks of files, 0 otherwise.", accepts.into()),
@@ -31,6 +31,7 @@ fn write(text: &mut MetricsText, store: &StoreStatus) {
         ("lost_chunks", "Missing or damaged chunks that no member has intact.", problems.lost),
         ("misplaced_chunks", "Chunks kept until their holders have them.", problems.misplaced),
         ("uncommitted_chunks", "Chunks of running uploads.", problems.uncommitted),
+        ("restore_pending", "1 while files of a backup are awaited.", is_restore_pending.into()),
     ];
     let counters = [
         ("fetched_chunks_total", "Missing chunks that were fetched.", store.fetched),

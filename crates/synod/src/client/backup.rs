@@ -137,17 +137,24 @@ fn row(name: &str, manifest: &Result<Manifest, BackupError>) -> Vec<String> {
 /// The number of objects, if a backup says anything of files.
 fn files_cell(manifest: &Manifest) -> Option<String> {
     let saved = manifest.files.as_ref().map(|files| files.objects.to_string());
+    if manifest.is_restore_pending {
+        return Some(format!("{}, incomplete", saved.as_deref().unwrap_or("0")));
+    }
     saved.or(manifest.leaves_out_files.then(|| "left out".to_owned()))
 }
 
 fn files_json(manifest: &Manifest) -> Value {
-    match &manifest.files {
+    let mut json = match &manifest.files {
         Some(FilesPart { buckets, objects, bytes, lost, .. }) => {
             json!({ "buckets": buckets, "objects": objects, "bytes": bytes, "lost": lost })
         }
         None if manifest.leaves_out_files => json!({ "left_out": true }),
         None => Value::Null,
+    };
+    if manifest.is_restore_pending {
+        json["restore_pending"] = true.into();
     }
+    json
 }
 
 /// The name of the object with this key in a backup, quoted for a terminal.
@@ -174,14 +181,16 @@ fn missing(manifest: &Manifest) -> Vec<&str> {
     manifest.missing.iter().map(|missing| missing.key_space.as_str()).collect()
 }
 
-/// One sentence for each key space that a backup lacks, and then one for its lost objects.
+/// One sentence for each key space that a backup lacks, and then those about its files.
 fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
     let lost = manifest.files.iter().map(|files| files.lost).filter(|lost| *lost > 0);
     let key_spaces = manifest
         .missing
         .iter()
         .map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason));
-    key_spaces.chain(lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}")))
+    let lost = lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}"));
+    let pending = "lacks files: their restore from an earlier backup was still pending";
+    key_spaces.chain(lost).chain(manifest.is_restore_pending.then(|| pending.to_owned()))
 }
 
 fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, Problem> {

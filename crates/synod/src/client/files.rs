@@ -1,5 +1,6 @@
 //! `synod files`: stores and reads the objects of S3's clients through the client port, and shows their health.
 
+mod abandon_restore;
 mod download;
 mod get;
 mod health;
@@ -15,6 +16,9 @@ mod source;
 mod target;
 mod upload;
 mod uploads;
+
+pub(super) use abandon_restore::end_restore;
+pub(super) use health::warnings;
 
 use super::connection::Cluster;
 use super::output::{Format, Report};
@@ -56,8 +60,12 @@ pub(crate) enum Files {
         #[arg(long)]
         verify: bool,
     },
-    /// List the objects of which no member has an intact copy; exit code 1 if there are any
+    /// List the objects of which no member has an intact copy
+    #[command(after_help = health::LOST_HELP)]
     Lost,
+    /// Stop waiting for the files of a backup
+    #[command(after_help = abandon_restore::HELP)]
+    AbandonRestore,
 }
 
 impl Files {
@@ -73,6 +81,7 @@ impl Files {
             Self::Status => health::status(remote, format).await,
             Self::Check { verify } => health::check(remote, verify, format).await,
             Self::Lost => health::lost(remote).await,
+            Self::AbandonRestore => abandon_restore::run(cluster).await,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `synod status`.
 
 use super::connection::Cluster;
+use super::files;
 use super::keyspace::outage;
 use super::output::Report;
 use super::problem::Problem;
@@ -12,6 +13,8 @@ use synod_api::CONSENSUS_KEY;
 use synod_api::etcdserverpb::kv_client::KvClient;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::etcdserverpb::{RangeRequest, StatusRequest, StatusResponse};
+use synod_api::synod::files::v1::files_client::FilesClient;
+use synod_api::synod::files::v1::{HealthRequest, HealthResponse};
 use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{KeySpace, ListRequest};
 use synod_client::UserChannel;
@@ -23,6 +26,8 @@ pub(super) const HELP: &str = "\
 Each endpoint reports its own state and serves a linearizable read, which needs a majority of the
 members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
 usable, and all endpoints belong to one cluster.
+
+Missing copies of files, lost files and a pending restore are warnings on the standard error.
 
 Exit code 3: an endpoint is unreachable, or its health is not `ok`.";
 
@@ -47,6 +52,8 @@ struct Health {
     consensus: Option<String>,
     /// What is wrong.
     problems: Vec<String>,
+    /// What it knows of files. All zero for a member that has none.
+    files: HealthResponse,
 }
 
 impl Status {
@@ -59,6 +66,12 @@ impl Status {
             answer.as_ref().is_ok_and(|health| health.problems.is_empty())
         };
         let all_healthy = answers.iter().all(|(_, answer)| healthy(answer));
+        let warnings = answers.iter().flat_map(|(address, answer)| {
+            answer.iter().flat_map(|health| files::warnings(address, &health.files))
+        });
+        for warning in warnings.collect::<BTreeSet<_>>() {
+            eprintln!("WARNING: {warning}");
+        }
         let rows: Vec<_> = answers.iter().map(|(address, answer)| row(address, answer)).collect();
         let plain = rows.iter().map(|row| row.join("\t") + "\n").collect::<String>();
         let json = answers.iter().map(|(address, answer)| object(address, answer)).collect();
@@ -77,7 +90,13 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     let deadline = Instant::now() + timeout.mul_f64(READ_SHARE);
     let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
     let read = RangeRequest { key: b"health".as_slice().into(), ..RangeRequest::default() };
-    let read = timeout_at(deadline, KvClient::new(channel).range(read)).await;
+    let (mut keys, mut files) = (KvClient::new(channel.clone()), FilesClient::new(channel));
+    let (read, files) = tokio::join!(
+        timeout_at(deadline, keys.range(read)),
+        timeout_at(deadline, files.health(HealthRequest {}))
+    );
+    // etcd, older releases and the port of a key space refuse the call.
+    let files = files.ok().and_then(Result::ok).map(Response::into_inner).unwrap_or_default();
     let late = "no majority confirmed a read in time: start the members that are down";
     let read = read.unwrap_or_else(|_| Err(tonic::Status::unavailable(late)));
     let consensus = status.metadata().get(CONSENSUS_KEY).and_then(|name| name.to_str().ok());
@@ -88,7 +107,7 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     let mut problems: Vec<String> =
         status.errors.extract_if(.., |it| it.contains("alarm:")).collect();
     problems.extend(failed.map(|error| error.message().to_owned()));
-    Ok(Response::new(Health { consensus, status, problems }))
+    Ok(Response::new(Health { consensus, status, problems, files }))
 }
 
 /// Adds the key spaces that each endpoint reports as unusable.
@@ -172,8 +191,8 @@ fn row(address: &str, answer: &Result<Health, Problem>) -> Vec<String> {
 }
 
 fn object(address: &str, answer: &Result<Health, Problem>) -> Value {
-    match answer {
-        Ok(Health { status, consensus, problems }) => json!({
+    let mut object = match answer {
+        Ok(Health { status, consensus, problems, .. }) => json!({
             "endpoint": address,
             "healthy": problems.is_empty(),
             "cluster": format!("{:x}", cluster_id(status)),
@@ -192,7 +211,12 @@ fn object(address: &str, answer: &Result<Health, Problem>) -> Value {
         Err(problem) => json!({
             "endpoint": address, "healthy": false, "errors": [problem.to_string()],
         }),
+    };
+    let warnings = answer.as_ref().map(|health| files::warnings(address, &health.files));
+    if let Some(warnings) = warnings.ok().filter(|warnings| !warnings.is_empty()) {
+        object["warnings"] = warnings.into();
     }
+    object
 }
 
 fn member(status: &StatusResponse) -> u64 {

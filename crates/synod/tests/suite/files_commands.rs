@@ -188,6 +188,7 @@ fn transfers_continue_through_another_member() {
     assert_eq!(put.code(), Some(0));
     assert_ends(&shell.run("files status"), 1, "no response from n1");
     assert_ends(&shell.run("files check"), 1, "no response from n1");
+    assert_ends(&shell.run("files lost"), 1, "may be incomplete: no response from n1");
 
     let reserve = vec!["--files-reserve-bytes=1048576".to_owned()];
     shell.cluster.launch_with(0, &[shell.cluster.arguments(0), reserve].concat());
@@ -220,6 +221,9 @@ fn a_check_finds_an_object_without_an_intact_copy() {
     assert_eq!((&status["objects"], &status["members"][0]["chunks"]), (&json!(1), &json!(1)));
     assert!(shell.cluster.metrics(0).contains("\nsynod_files_chunks 1\n"));
     assert!(shell.names("files lost").is_empty());
+    shell.ok("backup create backups");
+    let restored = shell.run("backup restore backups --files --only box");
+    assert_ends(&restored, 0, "restored objects: 0, bytes: 0, skipped objects: 1");
 
     for entry in walkdir::WalkDir::new(shell.cluster.nodes[0].data.join("chunks")) {
         let Ok(file) = fs::File::options().read(true).write(true).open(entry.unwrap().path())
@@ -235,6 +239,7 @@ fn a_check_finds_an_object_without_an_intact_copy() {
     assert_ends(&shell.run("files check --verify"), 1, "lost: box/a");
     assert_ends(&shell.run("files status"), 1, "synod files lost");
     assert_ends(&shell.run("files lost"), 1, "box/a");
+    assert_ends(&shell.run("status"), 0, "found chunks without an intact copy");
     assert_ends(&shell.run("files get box/a b"), 5, "intact copy");
     assert!(!shell.path("b").exists());
     assert!(shell.cluster.metrics(0).contains("\nsynod_files_lost_chunks 1\n"));
@@ -264,6 +269,9 @@ fn users_have_only_their_rights_and_teams_have_no_files() {
     for line in ["put a box/ann/ --create-bucket", "get box/ann/a b", "ls box/ann/", "rm box/ann/a"]
     {
         assert_ends(&as_ann(line), 0, "");
+    }
+    for line in ["ls -r box/ann", "uploads box/ann"] {
+        assert_ends(&as_ann(line), 5, "A right to box/ann/ does not cover box/ann,");
     }
     let others =
         ["put a box/", "get box/other/a", "ls box", "rm box/other/a", "mv box/other/a box/ann/"];

@@ -33,8 +33,8 @@ such commits pause for some milliseconds when it begins. A backup of one key spa
 
 Prints the backup's name, its revision, its size, and how many bytes were new.
 
-Exit code 4: a key space, files or lost objects could not be saved. The backup has everything else,
-and records what it lacks.
+Exit code 4: a key space, files or lost objects could not be saved, or a restore of files is pending.
+The backup has everything else, and records what it lacks.
 
 Example:
   synod backup create /mnt/backups --endpoints n1:2379,n2:2379,n3:2379";

@@ -38,7 +38,8 @@ on one node only: every restore is a cluster of its own. Access keys are kept on
 
 Files are checked first, and then written to the data directory too. If that is interrupted, no node
 starts in it, and the same command continues. With --keys-first the cluster begins without them, and
---files adds them while it runs. That replaces no object, and can be repeated:
+--files adds them while it runs. Until then the restore is pending, and new backups are incomplete.
+--files replaces no object, and can be repeated:
   synod backup restore /mnt/backups --files --backup NAME
 
 Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
@@ -177,6 +178,7 @@ impl Restore {
             // The members of an etcd have different files, so all its data counts as one backup.
             restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
             awaits_files: false,
+            lacks_files: false,
         };
         let policy = self.policy();
         create_private_files();
@@ -235,6 +237,7 @@ impl Restore {
         }
         let key_spaces = self.key_spaces(&backup)?;
         member.awaits_files = self.restores_files(&backup)?;
+        member.lacks_files = self.keys_first && manifest.mentions_files();
         let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
         let unfinished = unfinished.map_err(not_restored)?.flatten();
         let check = || Verified::check(&backup, None, self.skip_damaged_files);
@@ -268,6 +271,14 @@ impl Restore {
             return Err(Problem::Refused(format!(
                 "the backup {} was made without the cluster's files: choose another --backup, or restore \
                  this one with --keys-first, and then the files of another with --files",
+                backup.name()
+            )));
+        }
+        if backup.manifest().is_restore_pending && !self.keys_first {
+            return Err(Problem::Refused(format!(
+                "the backup {} was made while a restore of files was pending, and lacks some: choose another \
+                 --backup, or restore this one with --keys-first, and then with --files its files and those \
+                 of the earlier backup",
                 backup.name()
             )));
         }
@@ -333,11 +344,12 @@ impl Restore {
             "restored cluster {:x} as of {}; key spaces: {names}",
             manifest.cluster.id, manifest.time
         );
-        if self.keys_first && manifest.files.is_some() {
+        if self.keys_first && manifest.mentions_files() {
             eprintln!(
-                "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}",
+                "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}\n\
+                 To do without them: synod files abandon-restore",
                 self.source.display(),
-                backup.name()
+                if manifest.files.is_some() { backup.name() } else { "NAME" }
             );
         }
         for (missing, lack) in manifest.missing.iter().zip(lacks(manifest)) {

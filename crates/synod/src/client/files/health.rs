@@ -1,4 +1,4 @@
-//! `synod files status`, `check` and `lost`.
+//! `synod files status`, `check` and `lost`, and what `synod status` says of files.
 
 use super::super::output::{Format, Report, table};
 use super::super::problem::Problem;
@@ -8,6 +8,7 @@ use indicatif::HumanBytes;
 use serde_json::{Value, json};
 use synod_api::synod::files::v1::store::Condition;
 use synod_api::synod::files::v1::{self as pb, Store};
+use synod_files::limits::REPORTED_NAMES_MAX;
 
 /// Notes for the help of `synod files status`.
 pub(super) const STATUS_HELP: &str = "\
@@ -23,6 +24,13 @@ This takes as long as the data is large, whatever --timeout is. Clients can go o
 
 Exit code 1: a member did not take part, or something is still broken, missing, damaged or lost.
 Misplaced and uncommitted chunks are no fault: they belong to running moves and uploads.";
+
+/// Notes for the help of `synod files lost`.
+pub(super) const LOST_HELP: &str = "\
+Exit code 1: objects are lost, or the list may be incomplete. The standard error then says why.";
+
+const RESTORE_PENDING: &str = "a restore is pending, so files are missing and new backups are incomplete: run \
+    `synod backup restore DIRECTORY --files --backup NAME` to its end, or `synod files abandon-restore`";
 
 const COLUMNS: [&str; 11] = [
     "member",
@@ -42,22 +50,28 @@ const COLUMNS: [&str; 11] = [
 type Finding = (fn(&Store) -> bool, &'static str);
 
 /// What keeps an object from having all its copies, the worst first.
-const FAULTS: [Finding; 5] = [
-    (
-        |store| store.lost > 0,
-        "{} found chunks without an intact copy: restore what `synod files lost` lists from a backup",
-    ),
-    (
-        |store| store.condition() == Condition::Silent,
-        "no response from {}: start it, or replace it with `synod member replace`; without a majority, see `synod recover`",
-    ),
-    (|store| store.condition() == Condition::Unreachable, "{} cannot use its disk: see its log"),
-    (
-        |store| store.missing + store.damaged > store.lost,
-        "copies are missing or damaged on {}: repair is automatic; if the numbers stay, see the log",
-    ),
-    (|store| store.is_comparing, "not all chunks are examined yet on {}: look again later"),
-];
+const FAULTS: [Finding; 5] = [LOST, SILENT, UNREACHABLE, MISSING, COMPARING];
+
+const LOST: Finding = (
+    |store| store.lost > 0,
+    "{} found chunks without an intact copy: restore what `synod files lost` lists from a backup",
+);
+
+const SILENT: Finding = (
+    |store| store.condition() == Condition::Silent,
+    "no response from {}: start it, or replace it with `synod member replace`; without a majority, see `synod recover`",
+);
+
+const UNREACHABLE: Finding =
+    (|store| store.condition() == Condition::Unreachable, "{} cannot use its disk: see its log");
+
+const MISSING: Finding = (
+    |store| store.missing + store.damaged > store.lost,
+    "copies are missing or damaged on {}: repair is automatic; if the numbers stay, see the log",
+);
+
+const COMPARING: Finding =
+    (|store| store.is_comparing, "not all chunks are examined yet on {}: look again later");
 
 const FULL: Finding = (
     |store| store.condition() == Condition::Full,
@@ -80,20 +94,44 @@ pub(super) async fn check(
 
 pub(super) async fn lost(remote: Remote<'_>) -> Result<Report, Problem> {
     let call = async |mut client: Client| client.lost(pb::LostRequest {}).await;
-    let names = names(&remote.long_call(call).await?.names);
+    let lost = remote.long_call(call).await?;
+    let (names, doubts) = (names(&lost.names), doubts(&lost));
+    doubts.iter().for_each(|doubt| eprintln!("WARNING: the list may be incomplete: {doubt}"));
     Ok(Report {
         plain: lines("", &names).into_bytes(),
         columns: vec!["name"],
         rows: names.iter().map(|name| vec![readable(name.as_bytes())]).collect(),
-        negative: !names.is_empty(),
-        json: json!({ "lost": names }),
+        negative: !names.is_empty() || !doubts.is_empty(),
+        json: json!({ "lost": names, "complete": doubts.is_empty(), "warnings": doubts }),
         exit_code: None,
     })
 }
 
+/// Why more objects may be lost than are listed.
+fn doubts(lost: &pb::LostResponse) -> Vec<String> {
+    let mut doubts = findings(&lost.stores, [&SILENT, &UNREACHABLE, &COMPARING]);
+    doubts.extend(truncation(&lost.names));
+    doubts
+}
+
+fn truncation(lost: &[pb::Name]) -> Option<String> {
+    (lost.len() >= REPORTED_NAMES_MAX)
+        .then(|| format!("only the first {REPORTED_NAMES_MAX} lost objects are named"))
+}
+
+/// The warnings of `synod status` for one endpoint.
+pub(in crate::client) fn warnings(endpoint: &str, health: &pb::HealthResponse) -> Vec<String> {
+    let pb::HealthResponse { missing, damaged, lost, is_restore_pending, .. } = *health;
+    let store = Store { name: endpoint.to_owned(), missing, damaged, lost, ..Store::default() };
+    let mut warnings = findings(&[store], [&LOST, &MISSING]);
+    warnings.extend(is_restore_pending.then(|| RESTORE_PENDING.to_owned()));
+    warnings.iter().map(|warning| format!("files: {warning}")).collect()
+}
+
 fn status_report(status: &pb::StatusResponse, format: Format) -> Report {
     let pb::StatusResponse { stores, buckets, objects, uploads, deleted, backups, .. } = status;
-    let problems = findings(stores, FAULTS.iter().chain([&FULL]));
+    let mut problems = findings(stores, FAULTS.iter().chain([&FULL]));
+    problems.extend(status.is_restore_pending.then(|| RESTORE_PENDING.to_owned()));
     let is_settled = stores.iter().all(|store| store.unexamined == 0 && !store.is_comparing);
     let good = if is_settled {
         "every object has all its copies"
@@ -106,7 +144,7 @@ fn status_report(status: &pb::StatusResponse, format: Format) -> Report {
     );
     let json = json!({
         "healthy": problems.is_empty(), "settled": is_settled, "buckets": buckets, "objects": objects,
-        "uploads": uploads, "deleted": deleted, "backups": backups,
+        "uploads": uploads, "deleted": deleted, "backups": backups, "restore_pending": status.is_restore_pending,
     });
     report(&counts, stores, (&problems, good), json, format)
 }
@@ -121,10 +159,12 @@ fn check_report(check: &pb::CheckResponse, format: Format) -> Report {
         ),
         (*orphans > 0, "bytes belong to no object, and only take space: report this bug"),
         (!lost_names.is_empty(), "objects are lost"),
+        (check.is_restore_pending, RESTORE_PENDING),
     ];
     let of_records =
         of_records.into_iter().filter(|(is_so, _)| *is_so).map(|(_, it)| it.to_owned());
-    let problems: Vec<String> = of_records.chain(findings(stores, &FAULTS)).collect();
+    let problems: Vec<String> =
+        of_records.chain(truncation(&check.lost_names)).chain(findings(stores, &FAULTS)).collect();
     let counts = format!(
         "objects: {objects}, size: {}, broken: {broken}, orphans: {orphans}\n{}{}",
         HumanBytes(*bytes),
@@ -229,6 +269,28 @@ mod tests {
         assert_eq!((summary.contains("n1"), summary.contains("n2")), (false, status.negative));
         let check = pb::CheckResponse { stores, ..Default::default() };
         (status.negative, check_report(&check, Format::Plain).negative)
+    }
+
+    #[test]
+    fn a_list_of_lost_objects_says_why_it_may_be_incomplete() {
+        let doubts = |store, names| {
+            let names = vec![pb::Name::default(); names];
+            doubts(&pb::LostResponse { header: None, names, stores: vec![store] })
+        };
+        assert!(doubts(Store { damaged: 1, lost: 1, ..good() }, 1).is_empty());
+        assert!(doubts(Store { is_comparing: true, ..good() }, 0)[0].contains("n1"));
+        assert!(doubts(good(), REPORTED_NAMES_MAX)[0].contains("only the first"));
+    }
+
+    #[test]
+    fn an_endpoint_warns_only_of_faults() {
+        let good = pb::HealthResponse::default();
+        assert!(warnings("n1:2379", &good).is_empty());
+        for health in
+            [pb::HealthResponse { missing: 1, ..good }, pb::HealthResponse { damaged: 1, ..good }]
+        {
+            assert!(warnings("n1:2379", &health)[0].contains("missing or damaged on n1:2379"));
+        }
     }
 
     #[test]

@@ -58,7 +58,7 @@ async fn a_restored_cluster_has_every_file_as_it_was_and_unchanged_ones_are_read
     old.upload("parts", &[(2, &bytes(5 << 20)), (7, &bytes(4 << 20))]).await;
     old.upload("one part", &[(1, b"small")]).await;
     old.upload("no bytes", &[(1, b"")]).await;
-    assert_eq!(old.back_up(&backups)["read_objects"], 6);
+    assert_eq!(old.back_up(&backups)["read_objects"], 8);
     old.files
         .rename(&old.access, &name("parts"), &name("moved"), &Conditions::default())
         .await
@@ -73,6 +73,7 @@ async fn a_restored_cluster_has_every_file_as_it_was_and_unchanged_ones_are_read
 
     json(&restore(&backups, &new, &[]));
     let new = Member::start(new.as_ref()).await;
+    assert_eq!(new.files.is_restore_pending(), Ok(false));
     let (expected, found) = (old.contents().await, new.contents().await);
     assert!(expected.keys().eq(found.keys()), "{:?}", found.keys());
     for (expected, found) in expected.values().zip(found.values()) {
@@ -139,6 +140,45 @@ async fn files_that_follow_the_keys_undo_nothing_that_clients_have_done() {
     assert_ends(&other, 5, "has no bucket other");
     let typo = new.run(&["backup", "restore", &backups, "--files", "--only", "s3://photos/typo"]);
     assert_ends(&typo, 5, "has no object in photos");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_backup_is_complete_while_a_restore_is_pending() {
+    let (_root, [backups, old, data]) = paths();
+    let (between, third) = (format!("{backups}-between"), format!("{data}-third"));
+    let old = Member::start(old.as_ref()).await;
+    old.create_bucket().await;
+    old.put("old", b"1").await;
+    old.back_up(&backups);
+    let status = old.run(&["status"]);
+    assert!(status.stderr.is_empty() && json(&status)[0].get("warnings").is_none(), "{status:?}");
+    json(&restore(&backups, &data, &["--keys-first"]));
+    let stopped = ["backup", "create", &format!("{backups}-stopped"), "--data-dir", &data];
+    Member::start(data.as_ref()).await.stop().await;
+    assert_ends(&synod(&[], &stopped), 4, "only a running cluster can save its files");
+
+    let new = Member::start(data.as_ref()).await;
+    assert_ends(&new.run(&["status"]), 0, "WARNING: files: a restore is pending");
+    for command in ["status", "check"] {
+        assert_ends(&new.run(&["files", command]), 1, "a restore is pending");
+    }
+    assert_ends(&new.run(&["backup", "create", &between]), 4, "still pending");
+    new.create_bucket().await;
+    new.put("new", b"2").await;
+    assert_ends(&new.run(&["backup", "create", &between]), 4, "still pending");
+    assert_ends(&synod(&[], &["backup", "verify", &between]), 1, "still pending");
+    assert_ends(&restore(&between, &third, &[]), 5, "restore of files was pending");
+    json(&new.run(&["backup", "restore", &backups, "--files", "--only", "photos"]));
+    assert_eq!(new.files.is_restore_pending(), Ok(true));
+    json(&new.run(&["backup", "restore", &backups, "--files"]));
+    assert_eq!(new.back_up(&backups).get("restore_pending"), None);
+
+    // The files of an incomplete backup leave a restore pending.
+    assert_ends(&old.run(&["backup", "restore", &between, "--files"]), 4, "stays pending");
+    assert_eq!(old.texts().await, ["new=2", "old=1"]);
+    for was_pending in [true, false] {
+        assert_eq!(json(&old.run(&["files", "abandon-restore"]))["was_pending"], was_pending);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,6 +261,7 @@ async fn no_node_starts_before_an_interrupted_restore_of_the_first_backup_with_f
         accounts: Default::default(),
         restored_from: RestoredFrom { backup: backup.fingerprint(), cluster },
         awaits_files: true,
+        lacks_files: false,
     };
     let applied = LogIndex(part.source.applied);
     let keys = RestoredState { records: backup.records(part), applied };

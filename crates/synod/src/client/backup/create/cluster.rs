@@ -59,6 +59,9 @@ impl ClusterExport {
         if flags.skip_files {
             writer.leave_out_files();
         } else {
+            if source.is_restore_pending {
+                writer.note_pending_restore();
+            }
             read = files::save(&mut writer, (self, source.id), flags.skip_lost_files).await?;
         }
         Ok((written(writer, source), read))

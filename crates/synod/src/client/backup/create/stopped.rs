@@ -33,7 +33,7 @@ pub(super) async fn save(
             go_on_without(&mut writer, &key_space.name, error)?;
         }
     }
-    if only.is_none() && may_have_files(&member) {
+    if only.is_none() && (source.is_restore_pending || may_have_files(&member)) {
         writer.leave_out_files();
     }
     let consensus = Some(source.consensus.to_string());

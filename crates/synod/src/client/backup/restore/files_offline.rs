@@ -79,6 +79,9 @@ async fn write(
     match (reading.error().await, restored) {
         (Some(error), _) => Err(error.to_string()),
         (None, Err(synod_files::Error::Full)) => Err("the disk is full".to_owned()),
-        (None, restored) => restored.map_err(|error| error.to_string()),
+        (None, Err(error)) => Err(error.to_string()),
+        (None, Ok(restored)) => {
+            files.end_restore(access).await.map(|_| restored).map_err(|error| error.to_string())
+        }
     }
 }

@@ -4,9 +4,10 @@ use super::Restore;
 use super::files::Verified;
 use crate::client::Global;
 use crate::client::backup::create::cluster_id;
+use crate::client::backup::refused;
 use crate::client::backup::upload::until_silent;
-use crate::client::backup::{lines, refused};
 use crate::client::connection::Cluster;
+use crate::client::files::end_restore;
 use crate::client::output::Report;
 use crate::client::problem::Problem;
 use serde_json::json;
@@ -31,14 +32,29 @@ impl Restore {
         let cluster = Cluster::new(global)?;
         let backup = self.backup_with_files(cluster_id(&cluster).await?)?;
         let verified = Verified::check(&backup, self.only.clone(), self.skip_damaged_files)?;
-        let (exit_code, id) =
+        let (mut exit_code, id) =
             (verified.exit_code(), self.only.is_none().then(|| backup.fingerprint()));
         let RestoreFilesResponse { objects, bytes, skipped, .. } =
             send(&cluster, id, verified).await?;
+        if id.is_some() && backup.manifest().is_restore_pending {
+            eprintln!(
+                "WARNING: the restore stays pending, because {} was made during another one. Restore the files \
+                 of the backup before that too, or run `synod files abandon-restore`",
+                backup.name()
+            );
+            exit_code = Some(4);
+        } else if id.is_some() {
+            end_restore(&cluster).await.map_err(|problem| {
+                Problem::Incomplete(format!(
+                    "the files are restored, but the cluster may not have recorded that: {}. Repeat the command",
+                    problem.reason()
+                ))
+            })?;
+        }
         let row =
             [backup.name().to_owned(), objects.to_string(), skipped.to_string(), bytes.to_string()];
         Ok(Report {
-            plain: lines(&[row.to_vec()]),
+            plain: format!("backup: {}, restored objects: {objects}, bytes: {bytes}, skipped objects: {skipped}\n", backup.name()).into_bytes(),
             columns: vec!["backup", "restored", "skipped", "bytes"],
             rows: vec![row.to_vec()],
             json: json!({ "backup": backup.name(), "restored": objects, "skipped": skipped, "bytes": bytes }),
