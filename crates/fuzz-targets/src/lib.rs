@@ -13,6 +13,7 @@
 #![allow(clippy::unwrap_used, reason = "in a fuzz target, a panic is the report")]
 
 mod backup;
+mod chunks;
 mod etcd_api;
 mod etcd_files;
 mod gossip;
@@ -55,6 +56,7 @@ pub const TARGETS: &[Target] = &[
     s3::HEAD,
     s3::CHUNKS,
     s3::XML,
+    chunks::SEGMENT,
     gossip::GOSSIP,
     gossip::BROADCAST,
     tokens::TOKENS,
