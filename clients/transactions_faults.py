@@ -75,8 +75,11 @@ def paused(cluster: CommitCluster, node: str) -> Iterator[None]:
 def close_key_space(cluster: CommitCluster, port: int) -> None:
     for user in (TEAM_ROOT, CLERK):
         add_user(cluster, user, port=port, user=None)
-    for words in ("user grant-role root root", "role add clerk", "user grant-role clerk clerk", "auth enable"):
+    for words in ("user grant-role root root", "role add clerk", "user grant-role clerk clerk"):
         cluster.run(*words.split(), port=port, user=None)
+    # A retry after a slow first try is refused, because it needs a user by then.
+    cluster.attempt("auth", "enable", port=port, user=None)
+    cluster.run("auth", "status", port=port, user=TEAM_ROOT)
 
 
 def withdraw_right(cluster: CommitCluster, is_three_phase: bool, pauses: bool) -> int | None:
