@@ -77,7 +77,8 @@ impl Planner {
 
     /// Returns two of the groups, or more, in random order.
     fn some_of(&mut self, mut groups: Vec<GroupId>) -> Vec<GroupId> {
-        let count = self.random.between(2, groups.len() as u64);
+        let most = if self.random.one_in(2) { 2 } else { groups.len() as u64 };
+        let count = self.random.between(2, most);
         let take = |_| groups.swap_remove(self.random.below(groups.len() as u64) as usize);
         (0..count).map(take).collect()
     }
@@ -91,10 +92,10 @@ impl Planner {
         }
     }
 
-    /// Returns one to three different keys.
+    /// Returns one or two different keys. With more, nearly all commits would conflict.
     fn keys(&mut self) -> Vec<Bytes> {
         let drawn: BTreeSet<u64> =
-            (0..self.random.between(1, 3)).map(|_| self.random.below(KEYS)).collect();
+            (0..self.random.between(1, 2)).map(|_| self.random.below(KEYS)).collect();
         drawn.into_iter().map(|key| Bytes::from(format!("k{key}"))).collect()
     }
 

@@ -312,7 +312,8 @@ impl Sim {
         }
         self.plan_step_faults();
         if self.scenario.transaction_kinds.backups {
-            self.schedule.add(Micros(SECOND), Event::BackUp);
+            // Late, because the pause of an operator that dies stops all commits for seconds.
+            self.schedule.add(Micros(self.scenario.fault_phase * 2 / 3), Event::BackUp);
         }
         if self.scenario.transaction_kinds.rights {
             self.schedule.add(Micros(SECOND), Event::ChangeRights);

@@ -12,7 +12,7 @@ use synod_consensus::{GroupId, LogIndex};
 use synod_transaction::{Pause, pause, resume};
 
 /// Longest time between two backups, in microseconds.
-const BACK_UP_EVERY: u64 = SECOND;
+const BACK_UP_EVERY: u64 = 2 * SECOND;
 /// Longest time between the reads of two key spaces, in microseconds.
 const READ_EVERY: u64 = 30 * MILLISECOND;
 

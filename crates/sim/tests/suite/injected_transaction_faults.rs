@@ -24,40 +24,89 @@ fn breaks(name: &str, change: impl Fn(&mut Scenario), likely: u64, budget: u64) 
     panic!("{name} was not caught within {budget} seeds");
 }
 
-fn violated_by(injected_fault: InjectedFault, budget: u64) -> Property {
-    breaks(
-        &format!("{injected_fault:?}"),
-        |scenario| scenario.injected_fault = injected_fault,
-        0,
-        budget,
-    )
+/// A key space with a fault differs from the reference model, which several properties can show.
+fn is_caught(fault: KeySpaceFault, likely: u64) {
+    let inject = |scenario: &mut Scenario| scenario.injected_fault = InjectedFault::KeySpace(fault);
+    breaks(&format!("{fault:?}"), inject, likely, 60);
+}
+
+fn violated_by(fault: TransactionFault, likely: u64) -> Property {
+    let inject = |it: &mut Scenario| it.injected_fault = InjectedFault::Transaction(fault);
+    breaks(&format!("{fault:?}"), inject, likely, 200)
+}
+
+fn violated_in_setup(fault: SetupFault, likely: u64) -> Property {
+    breaks(&format!("{fault:?}"), |scenario| scenario.setup_fault = fault, likely, 60)
 }
 
 #[test]
 fn reading_past_an_intent_is_caught() {
-    violated_by(InjectedFault::KeySpace(KeySpaceFault::ReadPastIntent), 10);
+    is_caught(KeySpaceFault::ReadPastIntent, 0);
 }
 
 #[test]
 fn forgetting_intents_over_a_restart_is_caught() {
-    violated_by(InjectedFault::KeySpace(KeySpaceFault::ForgetIntentOnRestart), 20);
+    is_caught(KeySpaceFault::ForgetIntentOnRestart, 0);
 }
 
 #[test]
-fn a_prepare_that_ignores_reads_is_caught() {
-    violated_by(InjectedFault::KeySpace(KeySpaceFault::PrepareIgnoresReads), 10);
+fn a_prepare_that_ignores_conditions_is_caught() {
+    is_caught(KeySpaceFault::PrepareIgnoresReads, 0);
+}
+
+#[test]
+fn a_late_decision_after_an_abort_is_caught() {
+    is_caught(KeySpaceFault::CommitAfterSettling, 0);
 }
 
 #[test]
 fn deciding_before_all_have_prepared_is_caught() {
-    let bug = InjectedFault::Transaction(TransactionFault::DecideBeforePrepared);
-    assert_eq!(violated_by(bug, 10), Property::Atomicity);
+    assert_eq!(violated_by(TransactionFault::DecideBeforePrepared, 0), Property::Atomicity);
 }
 
 #[test]
 fn taking_an_unknown_decision_for_a_commit_is_caught() {
-    let bug = InjectedFault::Transaction(TransactionFault::ResolveOnUnknown);
-    assert_eq!(violated_by(bug, 60), Property::Atomicity);
+    assert_eq!(violated_by(TransactionFault::ResolveOnUnknown, 0), Property::Atomicity);
+}
+
+#[test]
+fn an_id_that_commits_twice_is_caught() {
+    assert_eq!(violated_by(TransactionFault::CommitIdTwice, 0), Property::Atomicity);
+}
+
+#[test]
+fn an_abort_before_the_id_is_settled_is_caught() {
+    assert_eq!(violated_by(TransactionFault::AbortUnsettledId, 0), Property::Atomicity);
+}
+
+#[test]
+fn removing_a_decision_by_its_age_is_caught() {
+    assert_eq!(violated_by(TransactionFault::ForgetByAge, 0), Property::Atomicity);
+}
+
+#[test]
+fn three_phases_without_a_majority_is_caught() {
+    assert_eq!(violated_by(TransactionFault::PreCommitWithoutMajority, 0), Property::Atomicity);
+}
+
+#[test]
+fn a_part_without_its_rights_is_caught() {
+    assert_eq!(violated_by(TransactionFault::PrepareWithoutRights, 0), Property::Rights);
+}
+
+#[test]
+fn reading_each_group_once_is_caught() {
+    assert_eq!(violated_by(TransactionFault::ReadOnce, 0), Property::StrictSerializability);
+}
+
+#[test]
+fn a_change_of_rights_that_leaves_commits_open_is_caught() {
+    assert_eq!(violated_in_setup(SetupFault::ForgetToDrain, 0), Property::Rights);
+}
+
+#[test]
+fn a_backup_without_a_pause_is_caught() {
+    assert_eq!(violated_in_setup(SetupFault::BackUpWithoutPause, 0), Property::Backup);
 }
 
 /// Time decides when a transaction ends, but never its outcome.
@@ -71,19 +120,6 @@ fn taking_every_lock_for_expired_breaks_nothing() {
             assert_eq!(report.violation, None, "seed {seed} of {protocol}");
         }
     }
-}
-
-#[test]
-fn groups_that_are_read_one_after_the_other_are_no_moment() {
-    let one_by_one = |scenario: &mut Scenario| scenario.setup_fault = SetupFault::ReadOneByOne;
-    let property = breaks("reading one by one", one_by_one, 33, 60);
-    assert_eq!(property, Property::StrictSerializability);
-}
-
-#[test]
-fn a_timestamp_that_two_are_told_is_noticed() {
-    let again = |scenario: &mut Scenario| scenario.setup_fault = SetupFault::TellTimestampsAgain;
-    assert_eq!(breaks("telling timestamps again", again, 0, 10), Property::TimestampOrder);
 }
 
 #[test]

@@ -22,6 +22,7 @@ mod recovery;
 mod regressions;
 mod seeds;
 mod transaction_costs;
+mod transaction_steps;
 mod transactions;
 mod tree;
 mod users;

@@ -1,16 +1,17 @@
-//! Property: all guarantees hold when clients commit over two groups, whatever the seed draws: 50
-//! seeds of each protocol in a whole search, on three and on five stores. More runs: `synod sim
-//! --transactions`.
+//! Property: all guarantees hold when clients commit over several key spaces, whatever the seed
+//! draws: 50 seeds of each protocol in a whole search, on three and on five stores. More runs:
+//! `synod sim --transactions`.
+#![allow(clippy::disallowed_macros, reason = "how much the runs did is worth reading")]
 
 use crate::budget;
 use synod_consensus::Protocol;
-use synod_sim::{Scenario, run};
+use synod_sim::{Counters, Scenario, run};
 
 fn no_promise_breaks(protocol: Protocol, stores: usize) {
     let seeds = budget(12, 50);
     // Runs that commit too little are not meaningful. Among few seeds, their share varies more.
     let invalid_percent_max = budget(25, 10);
-    let mut invalid = 0;
+    let (mut invalid, mut counters) = (0, Vec::new());
     for seed in 0..seeds {
         let report = run(Scenario::transactional(seed, protocol, stores));
         if let Some(violation) = report.violation {
@@ -19,8 +20,27 @@ fn no_promise_breaks(protocol: Protocol, stores: usize) {
             );
         }
         invalid += u64::from(!report.is_valid());
+        counters.push(report.counters);
     }
     assert!(invalid * 100 <= seeds * invalid_percent_max, "{invalid} runs committed too little");
+    everything_has_happened(&counters);
+}
+
+fn everything_has_happened(runs: &[Counters]) {
+    let sum = |counter: fn(&Counters) -> u64| runs.iter().map(counter).sum::<u64>();
+    let sums = [
+        ("commits", sum(|it| it.transactions)),
+        ("in three phases", sum(|it| it.three_phase_commits)),
+        ("repeated", sum(|it| it.repeated_commits)),
+        ("reads", sum(|it| it.snapshot_reads)),
+        ("faults at steps", sum(|it| it.step_faults)),
+        ("outages", sum(|it| it.outages)),
+        ("deletions", sum(|it| it.groups_deleted)),
+        ("changes of rights", sum(|it| it.changes_of_rights)),
+        ("backups", sum(|it| it.backups)),
+    ];
+    println!("{sums:?}");
+    assert!(sums.iter().all(|(_, sum)| *sum > 0), "{sums:?}");
 }
 
 #[test]
