@@ -84,7 +84,8 @@ async fn die_at_each_step(
             matches!(effect.request, Request::Propose(..)) && proposals.next() == Some(step)
         };
         let outsider = nodes.remove("d").unwrap();
-        let spec = Spec { protocol: commit, ..writes_in(&groups, &[&key], "value") };
+        let spec =
+            Spec { protocol: commit, ..in_three_phases(writes_in(&groups, &[&key], "value")) };
         let next = abandon_before(&outsider.handle(), spec, is_last).await;
         assert_eq!(
             next.is_none(),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 use synod_consensus::{GroupId, Protocol};
-use synod_mvcc::{CommitProtocol, KeyValue, Part};
+use synod_mvcc::{KeyValue, Part};
 use synod_node::{Node, NodeHandle};
 use synod_random::SplitMix64;
 use synod_transaction::{Outcome, Spec};
@@ -69,15 +69,20 @@ async fn transfer(
             part.conditions.push(unchanged(&found));
         }
     }
-    let protocol =
-        if amount % 2 == 0 { CommitProtocol::TwoPhase } else { CommitProtocol::ThreePhase };
-    handle.transactions().commit(Spec { protocol, ..Spec::of(parts) }).await.unwrap()
+    let spec = if amount % 2 == 0 { Spec::of(parts) } else { in_three_phases(Spec::of(parts)) };
+    handle.transactions().commit(spec).await.unwrap()
 }
 
 /// The sum of all accounts at one moment, however busy they are.
 async fn audit(handle: &NodeHandle) -> i64 {
-    let keys = accounts().into_iter().take(ACCOUNTS).map(|(_, name)| Bytes::from(name)).collect();
-    let groups = read_together(handle, &GROUPS, keys).await.unwrap();
+    let keys: Vec<_> = accounts().into_iter().take(ACCOUNTS).map(|it| Bytes::from(it.1)).collect();
+    let groups = loop {
+        match read_together(handle, &GROUPS, keys.clone()).await {
+            Ok(groups) => break groups,
+            // A busy machine may use up the time of a read.
+            Err((_, reason)) => assert!(reason.is_transient(), "{reason:?}"),
+        }
+    };
     groups.values().flat_map(|it| &it.keys).map(|found| money(found.as_ref().unwrap())).sum()
 }
 
@@ -142,7 +147,7 @@ async fn conflicting_transfers_through_all_nodes_keep_the_sum() {
         while done.committed.load(Ordering::Relaxed) < transfers() {
             for node in nodes.values() {
                 assert_eq!(
-                    audit(&node.handle()).await,
+                    with_timeout(audit(&node.handle())).await,
                     total(),
                     "{protocol}: a read saw half a transfer"
                 );
@@ -163,7 +168,7 @@ async fn conflicting_transfers_through_all_nodes_keep_the_sum() {
         assert_eq!(unknown, 0, "nothing failed");
         until_nothing_is_left(&nodes).await;
         for node in nodes.values() {
-            assert_eq!(audit(&node.handle()).await, total(), "{protocol}");
+            assert_eq!(with_timeout(audit(&node.handle())).await, total(), "{protocol}");
         }
         stop(nodes).await;
     }
@@ -183,7 +188,7 @@ async fn careless_transfers_lose_the_sum() {
         for task in transactors(&nodes, &done, false) {
             with_timeout(task).await.unwrap();
         }
-        is_lost = audit(&nodes["b"].handle()).await != total();
+        is_lost = with_timeout(audit(&nodes["b"].handle())).await != total();
         if is_lost {
             break;
         }

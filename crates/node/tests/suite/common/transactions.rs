@@ -3,7 +3,7 @@
 use super::{GROUP, TestEnv, put_command, until, until_done, with_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use synod_backend::{Administration, Backend, Context, KeySpaceChange};
 use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{
@@ -78,7 +78,9 @@ pub(crate) fn writes(keys: &[&str], value: &str) -> Spec {
     writes_in(&BOTH, keys, value)
 }
 
-pub(crate) fn in_three_phases(spec: Spec) -> Spec {
+/// Its start is the time, so that the clean-up after earlier commits does not refuse it.
+pub(crate) fn in_three_phases(mut spec: Spec) -> Spec {
+    spec.author.time_ms = UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap();
     Spec { protocol: CommitProtocol::ThreePhase, ..spec }
 }
 
