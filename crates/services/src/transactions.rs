@@ -41,6 +41,11 @@ impl Transactions {
     }
 }
 
+/// Lets a request that does not need the default key space go on while that has no leader.
+fn without_default_leader<T>(request: &mut Request<T>) {
+    request.metadata_mut().remove("hasleader");
+}
+
 impl Client {
     /// The client's access to a key space; the default one has no name.
     async fn access(&self, name: &str, credentials: &[pb::Credentials]) -> Result<Access, Status> {
@@ -74,16 +79,22 @@ impl Client {
 impl pb::transactions_server::Transactions for Transactions {
     async fn commit(
         &self,
-        request: Request<pb::CommitRequest>,
+        mut request: Request<pb::CommitRequest>,
     ) -> Result<Response<pb::CommitResponse>, Status> {
+        if request.get_ref().protocol() == pb::Protocol::ThreePhase {
+            without_default_leader(&mut request);
+        }
         let (client, request) = self.admit(request)?;
         client.commit(self.files.as_ref(), request).await.map(Response::new)
     }
 
     async fn read(
         &self,
-        request: Request<pb::ReadRequest>,
+        mut request: Request<pb::ReadRequest>,
     ) -> Result<Response<pb::ReadResponse>, Status> {
+        if request.get_ref().keys.iter().all(|key| !key.key_space.is_empty()) {
+            without_default_leader(&mut request);
+        }
         let (client, request) = self.admit(request)?;
         client.read(request).await.map(Response::new)
     }

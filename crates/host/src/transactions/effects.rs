@@ -6,6 +6,7 @@ use std::pin::Pin;
 use synod_backend::{Context, Failure, Refused};
 use synod_catalog::{GroupRecord, GroupState};
 use synod_consensus::GroupId;
+use synod_mvcc::Command;
 use synod_transaction::{Answer, Effect, Lost, Query, Rejection, Request, Response};
 use tracing::warn;
 
@@ -26,6 +27,12 @@ pub(super) fn begin_anywhere(transactions: &Transactions, effect: Effect) -> Pen
 /// Starts a request to a group that this node hosts. A proposal is submitted when this returns.
 pub(super) fn begin(host: &HostHandle, group: GroupId, request: Request) -> Pending<Response> {
     match request {
+        // Waiting for a leader would keep the commit's keys in other groups locked. The coordinator retries without them.
+        Request::Propose(Command::Transaction(command), _)
+            if command.part().is_some() && host.leader_of(group).is_none() =>
+        {
+            Box::pin(std::future::ready(Response::Lost(Lost::Refused)))
+        }
         Request::Propose(command, check) => {
             let proposed = host.propose(&Context::new(group).checked(check), &command);
             Box::pin(async move { proposed.await.map_or_else(lost, Response::Applied) })

@@ -58,7 +58,10 @@ pub(super) fn in_key_space(name: &str, failed: Failure) -> Status {
         _ if name.is_empty() => certain(failure(failed)),
         Failure::Refused(Refused::Denied(Denied::NoUser)) => refused(
             Code::PermissionDenied,
-            &format!("{} has users of its own: give credentials for it", place(name)),
+            &format!(
+                "{} has users of its own: give credentials for it, with `synod txn` by --keyspace-user",
+                place(name)
+            ),
         ),
         _ => about(&place(name), &failure(failed)),
     }
@@ -99,7 +102,7 @@ pub(super) fn of_file(change: &FileChange, error: Error) -> Status {
 
 pub(super) fn acl_forbids(key: &Bytes) -> Status {
     let text = format!(
-        "permission denied by an ACL for the znode {}: give a digest that it allows",
+        "permission denied by an ACL for the znode {}: if the ACL names a digest, give that",
         quoted(key)
     );
     refused(Code::PermissionDenied, &text)
