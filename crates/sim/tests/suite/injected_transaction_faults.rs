@@ -2,11 +2,15 @@
 //! its budget of seeds, and every check of transactions is shown to fail.
 #![allow(clippy::disallowed_macros, reason = "the seed that caught a bug is worth reading")]
 
+use crate::transaction_costs::{at_rest, key_spaces};
 use crate::{budget, seeds_from};
 use std::time::Duration;
 use synod_consensus::Protocol;
 use synod_mvcc::KeySpaceFault;
-use synod_sim::{InjectedFault, Property, Scenario, SetupFault, run};
+use synod_sim::{
+    CommitKind, FaultAtStep, InjectedFault, OUTAGE, Property, Scenario, SetupFault, StepFault,
+    finish, run,
+};
 use synod_transaction::TransactionFault;
 
 /// Runs seeds until a property is violated, and returns that property.
@@ -79,9 +83,22 @@ fn an_abort_before_the_id_is_settled_is_caught() {
     assert_eq!(violated_by(TransactionFault::AbortUnsettledId, 0), Property::Atomicity);
 }
 
+/// Too rare for a search: a key space must be down from before its resolution until the decision is old.
 #[test]
 fn removing_a_decision_by_its_age_is_caught() {
-    assert_eq!(violated_by(TransactionFault::ForgetByAge, 0), Property::Atomicity);
+    let violated = |injected_fault| {
+        let (mut sim, leader) = at_rest(Protocol::Raft, Duration::from_secs(1));
+        sim.scenario.injected_fault = injected_fault;
+        sim.fault_at_step = Some(FaultAtStep { after_steps: 5, fault: StepFault::Outage });
+        // A leader would keep the resolution in its log, and commit it after the outage.
+        let follower = (leader + 1) % 3;
+        sim.commit_blindly(follower, &key_spaces(2..=3), CommitKind::TwoPhase, "k").unwrap();
+        sim.wait(OUTAGE).unwrap();
+        finish(&mut sim).err().map(|violation| violation.property)
+    };
+    assert_eq!(violated(InjectedFault::Nothing), None);
+    let by_age = InjectedFault::Transaction(TransactionFault::ForgetByAge);
+    assert_eq!(violated(by_age), Some(Property::Atomicity));
 }
 
 #[test]
