@@ -390,3 +390,32 @@ async fn a_closure_never_returns_what_it_concluded_from_two_moments() {
     assert_eq!(transactions.run(gives_up).await, Err(Error::Invalid("7".into())));
     assert_eq!(shop.ok("get|sum"), "0\n");
 }
+
+/// The commit neither waits in the key space with an unknown outcome, nor demands a leader of the default one.
+#[test]
+fn a_key_space_without_a_leader_refuses_a_commit_for_certain() {
+    use synod_api::outcome;
+    use synod_api::synod::transactions::v1::{self as pb, transactions_client::TransactionsClient};
+    let mut shop = Shop::start("raft", &["n1", "n2", "n3"]);
+    shop.ok("txn|--read|in orders a");
+    shop.cluster.nodes[1..].iter_mut().for_each(|node| node.kill());
+    let put = pb::Put { key_space: "orders".into(), key: "a".into(), value: "1".into() };
+    let operations = vec![pb::Operation { kind: Some(pb::operation::Kind::Put(put)) }];
+    let protocol = pb::Protocol::ThreePhase.into();
+    let commit = pb::CommitRequest { operations, protocol, ..Default::default() };
+    let (endpoint, runtime) =
+        (shop.cluster.nodes[0].endpoint(), tokio::runtime::Runtime::new().unwrap());
+    let url = format!("http://{}", endpoint.trim_start_matches("http://"));
+    let channel =
+        runtime.block_on(tonic::transport::Endpoint::new(url).unwrap().connect()).unwrap();
+    let has_no_leader = || shop.cluster.metrics(0).contains("\netcd_server_has_leader 0");
+    until_some("the loss of the leader", || has_no_leader().then_some(()));
+    let refusal = until_some("a certain refusal", || {
+        let mut request = tonic::Request::new(commit.clone());
+        request.metadata_mut().insert("hasleader", "true".parse().unwrap());
+        let error =
+            runtime.block_on(TransactionsClient::new(channel.clone()).commit(request)).unwrap_err();
+        (error.metadata().get(outcome::KEY).unwrap() == outcome::REFUSED).then_some(error)
+    });
+    assert!(refusal.message().contains("\"orders\""), "{refusal}");
+}
