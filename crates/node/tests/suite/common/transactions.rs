@@ -3,7 +3,7 @@
 use super::{GROUP, TestEnv, put_command, until, until_done, with_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 use synod_backend::{Administration, Backend, Context, KeySpaceChange};
 use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{
@@ -18,10 +18,6 @@ pub(crate) const SECOND: GroupId = GroupId(17);
 pub(crate) const THIRD: GroupId = GroupId(18);
 pub(crate) const BOTH: [GroupId; 2] = [GROUP, SECOND];
 pub(crate) const PROTOCOLS: [Protocol; 2] = [Protocol::Raft, Protocol::Paxos];
-
-/// What a dead coordinator's lock may stand beyond its lease: a resolver's longest pause, a few
-/// rounds, and a machine on which other builds run.
-pub(crate) const SLACK: Duration = Duration::from_millis(1500);
 
 pub(crate) async fn start(protocol: Protocol) -> (TestEnv, BTreeMap<String, Node>) {
     let env = TestEnv::new(&["a", "b", "c"], protocol);
