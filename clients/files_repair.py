@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from cluster import TIMEOUT_SECONDS
 from files_cluster import BUCKET, DISK_BYTES, FilesCluster, Run, in_parallel
 from files_disk import BLOCK_BYTES, MARK_BYTES, copies, mark_of
-from files_http import KIB, MIB, Content, Outcome, Response, hash_of
+from files_http import KIB, MIB, Content, Outcome, hash_of
 from secure_cluster import eventually, expect
 
 # Longer than a writer takes new uploads, plus its lease: a minute each.
@@ -65,23 +65,13 @@ def paused(run: Run) -> None:
             stores = cluster.stores(at="n2")
             expect(all(stores[it].get("bytes") == total_bytes for it in ("n2", "n3")), f"the stores are {stores}")
 
-        def put_with_pause() -> Response:
-            upload = cluster.gateway("n1").begin("PUT", name, len(body)).send([body[:-1]])
-            eventually(lambda: others_have(len(body) - 1))
-            cluster.processes["n1"].send_signal(signal.SIGSTOP)
-            upload.send([body[-1:]])
-            eventually(lambda: others_have(0), TIMEOUT_SECONDS)
-            cluster.processes["n1"].send_signal(signal.SIGCONT)
-            return upload.response()
-
-        response = put_with_pause()
-        for _ in range(4):
-            if response.texts("Code") == ["RequestTimeout"]:
-                # The gateway noticed the silence of the body before it read the last byte. That is a refusal, too,
-                # but not the one that this is about.
-                cluster.await_no_chunks()
-                response = put_with_pause()
-        response.expect(503, "a put whose chunks were freed")
+        upload = cluster.gateway("n1").begin("PUT", name, len(body)).send([body[:-1]])
+        eventually(lambda: others_have(len(body) - 1))
+        cluster.processes["n1"].send_signal(signal.SIGSTOP)
+        upload.send([body[-1:]])
+        eventually(lambda: others_have(0), TIMEOUT_SECONDS)
+        cluster.processes["n1"].send_signal(signal.SIGCONT)
+        response = upload.response().expect(503, "a put whose chunks were freed")
         run.say(response.texts("Message")[0])
         cluster.await_no_chunks()
         for gateway in cluster.gateways():

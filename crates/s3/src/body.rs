@@ -1,6 +1,7 @@
 //! The bytes of a request's body as HTTP delivers them.
 
 use crate::error::{Code, Result};
+use crate::limits::BODY_IDLE_GRACE;
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::EXPECT;
@@ -34,7 +35,11 @@ impl RequestBody {
 
     /// The next bytes. The first call sends `100 Continue` to a client that waits for it.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>> {
-        let frame = timeout(self.idle_timeout, self.body.frame()).await.map_err(|_| {
+        let mut frame = timeout(self.idle_timeout, self.body.frame()).await;
+        if frame.is_err() {
+            frame = timeout(BODY_IDLE_GRACE.min(self.idle_timeout), self.body.frame()).await;
+        }
+        let frame = frame.map_err(|_| {
             let seconds = self.idle_timeout.as_secs();
             Code::RequestTimeout.because(format!(
                 "No byte of the body arrived for {seconds} s. Send the request again."

@@ -14,6 +14,9 @@ pub(crate) const QUERY_PARAMETERS_MAX: usize = 128;
 /// How long a request body may be silent. An upload holds memory that others may wait for.
 pub(crate) const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long a silent body is awaited once more. If this process was the one that stood still, the bytes are in its socket.
+pub(crate) const BODY_IDLE_GRACE: Duration = Duration::from_secs(1);
+
 /// The size limit of an XML request body, in bytes: enough for 10,000 parts with checksums, or 1,000 long keys.
 pub(crate) const XML_BYTES_MAX: usize = 2 << 20;
 

@@ -401,7 +401,7 @@ fn a_key_space_without_a_leader_refuses_a_commit_for_certain() {
     shop.cluster.nodes[1..].iter_mut().for_each(|node| node.kill());
     let put = pb::Put { key_space: "orders".into(), key: "a".into(), value: "1".into() };
     let operations = vec![pb::Operation { kind: Some(pb::operation::Kind::Put(put)) }];
-    let protocol = pb::Protocol::ThreePhase.into();
+    let protocol = Protocol::ThreePhase.into();
     let commit = pb::CommitRequest { operations, protocol, ..Default::default() };
     let (endpoint, runtime) =
         (shop.cluster.nodes[0].endpoint(), tokio::runtime::Runtime::new().unwrap());
