@@ -4,6 +4,7 @@
 //! `cargo run --release -p synod-objects --features measure --example walk DIRECTORY [PIECES]`
 //!
 //! Each piece is an object with one chunk of one byte, because a walk reads no data. A directory that has pieces is only read.
+//! A million pieces take 4 GiB of disk, and five minutes to load.
 #![allow(clippy::disallowed_macros, reason = "an example prints")]
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures")]
 
