@@ -397,7 +397,7 @@ fn a_key_space_without_a_leader_refuses_a_commit_for_certain() {
     use synod_api::outcome;
     use synod_api::synod::transactions::v1::{self as pb, transactions_client::TransactionsClient};
     let mut shop = Shop::start("raft", &["n1", "n2", "n3"]);
-    shop.ok("txn|--read|in orders a");
+    shop.ok("txn|--then|in orders put a 0");
     shop.cluster.nodes[1..].iter_mut().for_each(|node| node.kill());
     let put = pb::Put { key_space: "orders".into(), key: "a".into(), value: "1".into() };
     let operations = vec![pb::Operation { kind: Some(pb::operation::Kind::Put(put)) }];
