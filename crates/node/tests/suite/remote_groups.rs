@@ -84,6 +84,11 @@ async fn die_at_each_step(
             matches!(effect.request, Request::Propose(..)) && proposals.next() == Some(step)
         };
         let outsider = nodes.remove("d").unwrap();
+        // A node that has just started may need a second attempt, which would shift the steps.
+        let (handle, first) = (outsider.handle(), writes_in(&groups, &["first"], "value"));
+        let committed = with_timeout(handle.transactions().commit(first)).await;
+        assert!(matches!(committed, Ok(Outcome::Committed { .. })), "{committed:?}");
+        drop(handle);
         let spec =
             Spec { protocol: commit, ..in_three_phases(writes_in(&groups, &[&key], "value")) };
         let next = abandon_before(&outsider.handle(), spec, is_last).await;

@@ -163,8 +163,8 @@ async fn each_part_needs_the_rights_of_its_own_key_space_and_no_others() {
     let denied = Code::PermissionDenied;
 
     let mut namesake = client(["root", ""]).await;
-    assert_refused(namesake.commit(&both, "").await, Code::Unauthenticated, TEAM);
-    assert_refused(namesake.read(&both).await, Code::Unauthenticated, TEAM);
+    assert_refused(namesake.commit(&both, "").await, denied, TEAM);
+    assert_refused(namesake.read(&both).await, denied, TEAM);
     let token = namesake.token.clone().unwrap();
     namesake.credentials.push(pb::Credentials { key_space: TEAM.into(), token });
     assert_refused(namesake.commit(&both, "").await, Code::Unauthenticated, TEAM);
