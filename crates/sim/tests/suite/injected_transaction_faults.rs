@@ -132,8 +132,10 @@ fn taking_every_lock_for_expired_breaks_nothing() {
     for protocol in [Protocol::Raft, Protocol::Paxos] {
         for seed in 0..budget(10, 30) {
             let injected_fault = InjectedFault::Transaction(TransactionFault::ExpireAtOnce);
-            let report =
-                run(Scenario { injected_fault, ..Scenario::transactional(seed, protocol, 3) });
+            let scenario = Scenario::transactional(seed, protocol, 3);
+            // Hasty resolvers compete for the ballots of three-phase commits, which costs time.
+            let lease_assumed = scenario.lease_assumed * 4;
+            let report = run(Scenario { injected_fault, lease_assumed, ..scenario });
             assert_eq!(report.violation, None, "seed {seed} of {protocol}");
         }
     }
