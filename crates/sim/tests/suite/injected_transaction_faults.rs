@@ -134,7 +134,7 @@ fn taking_every_lock_for_expired_breaks_nothing() {
             let injected_fault = InjectedFault::Transaction(TransactionFault::ExpireAtOnce);
             let scenario = Scenario::transactional(seed, protocol, 3);
             // Hasty resolvers compete for the ballots of three-phase commits, which costs time.
-            let lease_assumed = scenario.lease_assumed * 4;
+            let lease_assumed = Duration::from_secs(10);
             let report = run(Scenario { injected_fault, lease_assumed, ..scenario });
             assert_eq!(report.violation, None, "seed {seed} of {protocol}");
         }
