@@ -167,7 +167,7 @@ async fn locks_outlive_a_restart_of_every_node() {
     stop(nodes).await;
 }
 
-/// Nobody asks for the key: the lessor meets the intent, and the leader ends it.
+/// No request meets the intent: it blocks the expiry until the leader resolves it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_ends_although_a_dead_transaction_holds_its_key() {
     let (_env, nodes) = start(Protocol::Raft).await;
@@ -217,7 +217,7 @@ async fn a_commit_is_one_batch_of_events_to_a_watch() {
     stop(nodes).await;
 }
 
-/// Nobody asks for any key, and the leaders of the groups find everything themselves.
+/// Without any request, the groups' leaders remove all intents and records.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_dead_coordinators_leave_disappears_without_any_request() {
     let (_env, nodes) = start(Protocol::Paxos).await;

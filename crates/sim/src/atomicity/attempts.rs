@@ -170,7 +170,7 @@ impl<'a> LoggedAttempt<'a> {
     }
 
     /// Whether a majority of its voters was deleted while it was open. The others then agree with each
-    /// other, but perhaps not with what the client was told.
+    /// other, but perhaps not with the client's response.
     pub(super) fn has_lost_its_voters(&self, deleted: &Deleted) -> bool {
         let times = self.participants().iter().filter_map(|group| deleted.get(group));
         let mut times: Vec<Micros> = times.copied().collect();

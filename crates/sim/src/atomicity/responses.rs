@@ -70,7 +70,7 @@ impl Requests<'_> {
         }
     }
 
-    /// Whether there is a cause for this failure, and no client was told another.
+    /// Whether there is a cause for this failure, and no response reports another outcome.
     fn has_failed(&self, condition: u32) -> bool {
         let differs = |other: &usize| matches!(self.get(*other).outcome(), Some(Outcome::Failed { condition: told, .. }) if told != condition);
         let is_cause = |other: &usize| match condition {

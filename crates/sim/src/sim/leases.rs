@@ -21,7 +21,7 @@ impl Sim {
         taken.map_err(|fatal| self.broken(fatal.to_string()))?;
         let Some(member) = self.member(place, group) else { return Ok(()) };
         let Some(command) = member.keeper.poll(now) else { return Ok(()) };
-        // Nobody resolves the intents of a deleted key space, so its expiries would never end.
+        // The intents of a deleted key space are never resolved, so its expiries would never end.
         if self.is_deleted(group) {
             return Ok(());
         }

@@ -84,7 +84,7 @@ struct Run {
     world: World,
     written: Vec<Written>,
     withdrawals: Vec<Withdrawal>,
-    /// The highest counter that a client was told of.
+    /// The highest counter in a response to a client.
     counted: u64,
     tally: Tally,
 }
@@ -398,7 +398,7 @@ fn seeds() -> u64 {
     }
 }
 
-/// Runs without a failure, and reaches each case at least so often in a hundred runs.
+/// Asserts that no run fails, and that each case has its minimum count per 100 runs.
 #[track_caller]
 fn holds(setup: Setup, cases: &[(&str, u64)]) {
     let tally = runs(setup, seeds()).unwrap();

@@ -1,4 +1,4 @@
-//! Commits with ids: a retry is harmless, and what a client is told is final.
+//! Commits with ids: a retry is harmless, and a reported outcome is final.
 
 use crate::world::*;
 use synod_mvcc::{Command, LeaseId, Refusal, Revision, RightsCheck};
