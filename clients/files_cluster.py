@@ -1,4 +1,4 @@
-"""Real nodes with ports for S3, and what a scenario of `files.py` gets to start them."""
+"""Real nodes with ports for S3 and WebHDFS, and what a scenario gets to start them."""
 
 import concurrent.futures
 import contextlib
@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from cluster import TIMEOUT_SECONDS
 from files_http import ANY_KEY, MIB, AccessKey, Gateway
-from secure_cluster import CLIENT_PORT, PEER_PORT, S3_PORT, SecureCluster, eventually, expect
+from secure_cluster import CLIENT_PORT, PEER_PORT, S3_PORT, WEBHDFS_PORT, SecureCluster, eventually, expect
 
 BUCKET = "files"
 EXISTING = "--initial-cluster-state=existing"
@@ -44,10 +44,10 @@ class FilesCluster(SecureCluster):
     """TLS is optional, and only for clients. They need no certificate, which few S3 tools could present."""
 
     def __init__(self, directory: pathlib.Path, synod: str, consensus: str, size: int, has_tls: bool,
-                 flags: Iterable[str]) -> None:
+                 flags: Iterable[str], has_webhdfs: bool = False) -> None:
         super().__init__(directory, synod, consensus)
         self.members = [f"n{number + 1}" for number in range(size)]
-        self.flags, self.key = list(flags), ANY_KEY
+        self.flags, self.key, self.has_webhdfs = list(flags), ANY_KEY, has_webhdfs
         self.tls = ssl.create_default_context(cafile=directory / "ca.pem") if has_tls else None
 
     def peer_url(self, name: str) -> str:
@@ -57,6 +57,7 @@ class FilesCluster(SecureCluster):
         url = f"{'https' if self.tls else 'http'}://{self.host(name)}"
         return [
             f"--listen-client-urls={url}:{CLIENT_PORT}", f"--listen-s3-urls={url}:{S3_PORT}",
+            *([f"--listen-webhdfs-urls={url}:{WEBHDFS_PORT}"] if self.has_webhdfs else []),
             "--initial-cluster=" + ",".join(f"{it}={self.peer_url(it)}" for it in self.members),
             f"--files-reserve-bytes={RESERVE_BYTES}", "--bcrypt-cost=4",
             *([f"--cert-file={name}.pem", f"--key-file={name}.key"] if self.tls else []), *self.flags,
@@ -71,6 +72,9 @@ class FilesCluster(SecureCluster):
     def gateways(self) -> list[Gateway]:
         """Those of all members, whether they run or not."""
         return [self.gateway(name) for name in self.members]
+
+    def webhdfs_address(self, name: str) -> str:
+        return f"{self.host(name)}:{WEBHDFS_PORT}"
 
     def start(self, *names: str) -> None:
         for name in names:
@@ -185,17 +189,20 @@ class Run:
         print(f"  {text}", flush=True)
 
     @contextlib.contextmanager
-    def nodes(self, *flags: str, size: int = 3, has_tls: bool = False) -> Iterator[FilesCluster]:
+    def nodes(self, *flags: str, size: int = 3, has_tls: bool = False,
+              has_webhdfs: bool = False) -> Iterator[FilesCluster]:
         """A cluster whose nodes have yet to be started. Prints their logs after a failure."""
         with tempfile.TemporaryDirectory(dir=self.directory) as directory:
-            cluster = FilesCluster(pathlib.Path(directory), self.synod, self.consensus, size, has_tls, flags)
+            cluster = FilesCluster(pathlib.Path(directory), self.synod, self.consensus, size, has_tls, flags,
+                                   has_webhdfs)
             with cluster.supervised():
                 yield cluster
 
     @contextlib.contextmanager
-    def cluster(self, *flags: str, size: int = 3, has_tls: bool = False) -> Iterator[FilesCluster]:
+    def cluster(self, *flags: str, size: int = 3, has_tls: bool = False,
+                has_webhdfs: bool = False) -> Iterator[FilesCluster]:
         """A running cluster with the empty bucket `BUCKET`."""
-        with self.nodes(*flags, size=size, has_tls=has_tls) as cluster:
+        with self.nodes(*flags, size=size, has_tls=has_tls, has_webhdfs=has_webhdfs) as cluster:
             cluster.start(*cluster.members)
             cluster.await_files()
             yield cluster

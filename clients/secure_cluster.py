@@ -14,7 +14,7 @@ from cluster import LOG_LINES, TIMEOUT_SECONDS
 
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 # Each node has a loopback address of its own, so all use the same ports. Outgoing connections take higher ones.
-CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, S3_PORT = 22379, 22380, 22181, 29000
+CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, S3_PORT, WEBHDFS_PORT = 22379, 22380, 22181, 29000, 29870
 ROOT_USER = ("root", "password of the cluster's root")
 # The exit code of a refused client command.
 REFUSED = 5
