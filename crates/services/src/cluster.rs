@@ -10,8 +10,12 @@ use synod_etcd::errors::failure;
 use synod_etcd::extension::{Call, ServiceBase, header};
 use tonic::{Request, Response, Status};
 
+/// The ports of this member's other protocols. The service finds them among the extensions of its frontend.
+#[derive(Clone, Debug, Default)]
+pub struct ProtocolPorts(pub Vec<pb::Port>);
+
 /// The service.
-pub(crate) struct Cluster(pub(crate) ServiceBase);
+pub(crate) struct Cluster(pub(crate) ServiceBase, pub(crate) ProtocolPorts);
 
 #[tonic::async_trait]
 impl pb::cluster_server::Cluster for Cluster {
@@ -114,6 +118,16 @@ impl pb::cluster_server::Cluster for Cluster {
             header: Some(header::without_revision(&call)),
             nodes,
         }))
+    }
+
+    async fn ports(
+        &self,
+        request: Request<pb::PortsRequest>,
+    ) -> Result<Response<pb::PortsResponse>, Status> {
+        let (call, pb::PortsRequest {}) = self.0.admit(request)?;
+        call.access.require_login().await.map_err(failure)?;
+        let (header, ProtocolPorts(ports)) = (header::without_revision(&call), self.1.clone());
+        Ok(Response::new(pb::PortsResponse { header: Some(header), ports }))
     }
 }
 

@@ -24,5 +24,6 @@ mod server;
 mod transactions;
 mod tree;
 
+pub use cluster::ProtocolPorts;
 pub use files::add_file_metrics;
 pub use server::{serve, serve_with};

@@ -3,7 +3,7 @@
 use crate::access::Access;
 use crate::backup::{Backup, FileBackup};
 use crate::broadcasts::Broadcasts;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, ProtocolPorts};
 use crate::files::Files;
 use crate::key_spaces::KeySpaces;
 use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
@@ -32,6 +32,7 @@ fn add_services(
     base: &ServiceBase,
     locks: &LockPort,
     files: Option<synod_files::Files>,
+    ports: ProtocolPorts,
 ) -> Routes {
     // Responses are not limited: a list may be larger than any request.
     macro_rules! service {
@@ -51,7 +52,7 @@ fn add_services(
         .add_service(service!(AccessServer, Access(base.clone())))
         .add_service(service!(BackupServer, Backup(base.clone(), files.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
-        .add_service(service!(ClusterServer, Cluster(base.clone())))
+        .add_service(service!(ClusterServer, Cluster(base.clone(), ports)))
         .add_service(service!(FileBackupServer, FileBackup(base.clone(), files.clone())))
         .add_service(service!(FilesServer, Files { base: base.clone(), files }))
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
@@ -83,7 +84,9 @@ pub fn serve_with(
     extend: impl FnOnce(Routes) -> Routes,
 ) -> BoxFuture<'static, ()> {
     let files = frontend.extensions.get().cloned();
-    let extend =
-        Box::new(|routes, base: &_, locks: &_| extend(add_services(routes, base, locks, files)));
+    let ports = frontend.extensions.get().cloned().unwrap_or_default();
+    let extend = Box::new(|routes, base: &_, locks: &_| {
+        extend(add_services(routes, base, locks, files, ports))
+    });
     synod_etcd::serve_with(port, frontend, limits, extend)
 }

@@ -5,6 +5,7 @@
 //! are bound before the data directory is touched. A line on stdout tells when the node listens,
 //! and another when it serves.
 
+mod advertised;
 mod audit;
 mod bound;
 mod clients;

@@ -178,6 +178,29 @@ pub struct Node {
     #[prost(string, tag = "8")]
     pub service: ::prost::alloc::string::String,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PortsRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PortsResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(message, repeated, tag = "2")]
+    pub ports: ::prost::alloc::vec::Vec<Port>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Port {
+    /// `s3`, `webhdfs` or `zookeeper`. Later releases may add others.
+    #[prost(string, tag = "1")]
+    pub protocol: ::prost::alloc::string::String,
+    /// `<http://HOST:PORT`> or `<https://HOST:PORT`.> A port on all addresses has the host of an advertised client URL.
+    #[prost(string, tag = "2")]
+    pub url: ::prost::alloc::string::String,
+    /// Whether it refuses clients without a certificate.
+    #[prost(bool, tag = "3")]
+    pub needs_certificate: bool,
+}
 /// Generated client implementations.
 pub mod cluster_client {
     #![allow(
@@ -417,6 +440,28 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("synod.cluster.v1.Cluster", "Nodes"));
             self.inner.unary(req, path, codec).await
         }
+        /// Where the asked member serves the protocols that have ports of their own. Needs no majority.
+        pub async fn ports(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PortsRequest>,
+        ) -> std::result::Result<tonic::Response<super::PortsResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.cluster.v1.Cluster/Ports",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.cluster.v1.Cluster", "Ports"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -469,6 +514,11 @@ pub mod cluster_server {
             &self,
             request: tonic::Request<super::NodesRequest>,
         ) -> std::result::Result<tonic::Response<super::NodesResponse>, tonic::Status>;
+        /// Where the asked member serves the protocols that have ports of their own. Needs no majority.
+        async fn ports(
+            &self,
+            request: tonic::Request<super::PortsRequest>,
+        ) -> std::result::Result<tonic::Response<super::PortsResponse>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct ClusterServer<T> {
@@ -832,6 +882,49 @@ pub mod cluster_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = NodesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.cluster.v1.Cluster/Ports" => {
+                    #[allow(non_camel_case_types)]
+                    struct PortsSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::PortsRequest>
+                    for PortsSvc<T> {
+                        type Response = super::PortsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PortsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::ports(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PortsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -163,6 +163,7 @@ const ROUTES: &[Route] = &[
     ("synod.cluster.v1.Cluster/Events", &[], Login),
     ("synod.cluster.v1.Cluster/Nodes", &[], Login),
     ("synod.cluster.v1.Cluster/Plan", &[], Login),
+    ("synod.cluster.v1.Cluster/Ports", &[], Login),
     ("synod.cluster.v1.Cluster/Status", &[], Login),
     ("synod.cluster.v1.Cluster/Upgrade", &[], Root),
     // This server has no files. The tests of `synod files` cover the rights to buckets and keys.

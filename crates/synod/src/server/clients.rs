@@ -15,6 +15,7 @@ use synod_consensus::GroupId;
 use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Opened, Origins};
+use synod_services::ProtocolPorts;
 use synod_tls::ServerTls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -34,6 +35,8 @@ pub(super) struct ClientPorts {
     pub(super) metrics: Vec<ClientPort>,
     /// The protocols with ports of their own.
     pub(super) protocols: Vec<Opened>,
+    /// Their URLs, for clients that ask.
+    pub(super) advertised: ProtocolPorts,
     pub(super) tls: Option<ServerTls>,
     /// The same for ports that ask for no client certificate.
     pub(super) anonymous_tls: Option<ServerTls>,
@@ -78,6 +81,7 @@ pub(super) async fn serve_clients(
     let mut frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
     synod_services::add_file_metrics(&frontend.metrics, files.clone());
     frontend.extensions.insert(files);
+    frontend.extensions.insert(ports.advertised);
     for port in ports.metrics {
         servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
     }

@@ -1,5 +1,6 @@
 //! Starts a node and its client listeners, and stops them.
 
+use super::advertised;
 use super::audit;
 use super::bound::Bound;
 use super::clients::{ClientPorts, Services, serve_clients};
@@ -116,6 +117,7 @@ fn open_ports(
     let bound = bound.collect::<Result<Vec<_>, _>>()?;
     print_state("listening", &client.urls, &peer.urls);
     let (tls, descriptors) = (PortTls::load(plan)?, files.of_clients());
+    let advertised = advertised::protocol_ports(plan, &client.urls, &bound);
     let mut protocols = Vec::new();
     for (planned, bound) in plan.protocols.iter().zip(bound) {
         let tls = if planned.waives_certificates { &tls.anonymous } else { &tls.client };
@@ -131,6 +133,7 @@ fn open_ports(
         api,
         metrics: metrics.into_ports(tls.client.as_ref(), descriptors.for_monitoring())?,
         protocols,
+        advertised,
         tls: tls.client,
         anonymous_tls: tls.anonymous,
         descriptors,
