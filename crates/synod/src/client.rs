@@ -1,5 +1,5 @@
 //! The client commands: `synod put`, `get`, `del`, `txn`, `watch`, `lease`, `lock`, `elect`,
-//! `status`, `member`, `cluster`, `keyspace`, `files`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`
+//! `status`, `member`, `cluster`, `keyspace`, `files`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`
 //! and `mapreduce`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; `sql` and `mapreduce` use
@@ -17,6 +17,7 @@ mod elect;
 mod etcd_data;
 mod files;
 mod get;
+mod hadoop_token;
 mod import;
 pub(crate) mod keyspace;
 mod lease;
@@ -32,6 +33,7 @@ mod put;
 mod range;
 mod role;
 mod service;
+mod spark;
 mod sql;
 mod status;
 mod text;
@@ -130,6 +132,9 @@ pub(crate) enum Command {
     /// Store and read files, and check that they have all their copies
     #[command(subcommand)]
     Files(files::Files),
+    /// Run Apache Spark on the cluster's files
+    #[command(subcommand)]
+    Spark(spark::Spark),
     /// Send small messages to listeners on all members
     #[command(subcommand)]
     Broadcast(broadcast::Broadcast),
@@ -223,6 +228,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Cluster(command) => command.run(&cluster).await,
         Command::Keyspace(command) => command.run(&cluster).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
+        Command::Spark(command) => command.run(&cluster, global).await,
         Command::User(command) => command.run(&cluster).await,
         Command::Role(command) => command.run(&cluster, global).await,
         Command::Auth(command) => command.run(&cluster).await,

@@ -42,7 +42,7 @@ pub(crate) use logging::{LogLevel, print_error, print_line, set_up as set_up_log
 pub(crate) use open_files::raise_open_files;
 pub(crate) use plan::{Plan, check_name};
 pub(crate) use signals::StopRequests;
-pub(crate) use url::HostPort;
+pub(crate) use url::{HostPort, Scheme};
 
 use crate::exit::Exit;
 use std::num::NonZero;

@@ -27,7 +27,10 @@ pub struct PublicKey {
 }
 
 /// Returns the certificates of a file; at least one.
-pub(crate) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, Problem> {
+///
+/// # Errors
+/// The file has no certificate.
+pub fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, Problem> {
     let (found, others): (Vec<_>, Vec<_>) =
         sections(file)?.into_iter().partition(|section| section.label == CERTIFICATE);
     if found.is_empty() {

@@ -65,6 +65,8 @@ fn client(
 pub(super) struct Cluster {
     client: Client,
     members: Vec<(String, Client)>,
+    /// The name and the password, which may have come from a pipe that cannot be read again.
+    user: Option<(String, String)>,
     /// How long a request may take.
     pub(super) timeout: Duration,
 }
@@ -81,6 +83,7 @@ impl Cluster {
         Ok(Self {
             client: client(&settings, global, user.as_ref())?,
             members,
+            user,
             timeout: global.timeout,
         })
     }
@@ -88,6 +91,17 @@ impl Cluster {
     /// All endpoints.
     pub(super) fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// The name that `--user` gives.
+    pub(super) fn user_name(&self) -> Option<&str> {
+        self.user.as_ref().map(|(name, _)| name.as_str())
+    }
+
+    /// A client of one address, which need not be an endpoint, with the same user and TLS settings.
+    pub(super) fn client_of(&self, address: &str, global: &Global) -> Result<Client, Problem> {
+        let global = Global { endpoints: vec![address.to_owned()], ..global.clone() };
+        client(&endpoint_settings(&global)?, &global, self.user.as_ref())
     }
 
     /// Sends a request to one member after the other, each at most once, until one answers.

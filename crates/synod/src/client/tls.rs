@@ -8,7 +8,7 @@ use super::problem::Problem;
 use clap::Args;
 use hyper_util::rt::TokioIo;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_tls::{ClientFiles, ClientTls, Identity, Stream, Trust};
 use tokio::net::TcpStream;
@@ -47,6 +47,11 @@ impl TlsFlags {
     /// The flags with this `--cacert`.
     pub(crate) fn trusting(authority: Option<PathBuf>) -> Self {
         Self { cacert: authority, ..Self::default() }
+    }
+
+    /// The file of `--cacert`.
+    pub(super) fn authority(&self) -> Option<&Path> {
+        self.cacert.as_deref()
     }
 
     fn is_given(&self) -> bool {

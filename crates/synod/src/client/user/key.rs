@@ -1,6 +1,7 @@
 //! `synod user key`.
 
 use crate::client::connection::Cluster;
+use crate::client::hadoop_token::{Credential, FileSystem, TOKEN_VARIABLE};
 use crate::client::output::Report;
 use crate::client::problem::Problem;
 use crate::client::text::{self, readable};
@@ -27,6 +28,16 @@ Example:
   synod user grant-role ann photos
   eval \"$(synod user key create ann)\"";
 
+/// Notes for the help of `synod user key token`.
+const TOKEN_HELP: &str = "\
+Reads the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and contacts no member. The token
+contains the key's secret, and works until the key is deleted. Hadoop sends it only to the file
+systems that are named here; a URL without a port names an HA name service.
+
+Example:
+  eval \"$(synod user key token webhdfs://127.0.0.1:9870)\"
+  hdfs dfs -ls webhdfs://127.0.0.1:9870/photos/ann";
+
 /// Subcommands of `synod user key`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Key {
@@ -46,6 +57,13 @@ pub(crate) enum Key {
         /// The key's id, as in AWS_ACCESS_KEY_ID
         id: String,
     },
+    /// Print an access key as the variable HADOOP_TOKEN, for Hadoop's shell and for notebooks
+    #[command(after_help = TOKEN_HELP)]
+    Token {
+        /// The file systems, such as webhdfs://HOST:PORT or swebhdfs://synod
+        #[arg(required = true, value_name = "URL", value_parser = FileSystem::parse)]
+        file_systems: Vec<FileSystem>,
+    },
     /// Save the master secret, with which `synod backup restore --key-secret-file` keeps the access keys
     ExportSecret {
         /// A new file. Keep it secret: with it, a key's id is enough to use that key
@@ -59,6 +77,7 @@ impl Key {
             Self::Create { name } => create(cluster, name).await,
             Self::List { name } => list(cluster, name.unwrap_or_default()).await,
             Self::Delete { id } => delete(cluster, id).await,
+            Self::Token { file_systems } => token(&file_systems),
             Self::ExportSecret { file } => export_secret(cluster, &file).await,
         }
     }
@@ -130,6 +149,17 @@ async fn delete(cluster: &Cluster, id: String) -> Result<Report, Problem> {
     };
     cluster.call(Kind::Once, delete).await?;
     Ok(Report::default())
+}
+
+fn token(file_systems: &[FileSystem]) -> Result<Report, Problem> {
+    let tokens = Credential::of_environment("NAME")?.tokens(file_systems)?;
+    Ok(Report {
+        plain: format!("export {TOKEN_VARIABLE}={tokens}\n").into_bytes(),
+        columns: vec!["token"],
+        json: json!({ "token": tokens }),
+        rows: vec![vec![tokens]],
+        ..Report::default()
+    })
 }
 
 async fn export_secret(cluster: &Cluster, file: &Path) -> Result<Report, Problem> {

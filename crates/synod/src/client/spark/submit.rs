@@ -1,0 +1,181 @@
+//! `synod spark submit`. Spark replaces this process, so its output, signals and exit code are its own.
+
+use super::arguments::Arguments;
+use super::discovery::Storage;
+use super::installation::Installation;
+use super::private_directory::PrivateDirectory;
+use super::properties::{self, Setting};
+use super::user_settings::UserSettings;
+use super::{HdfsHosts, settings, trust_store};
+use crate::client::Global;
+use crate::client::connection::Cluster;
+use crate::client::hadoop_token::{Credential, TOKEN_VARIABLE};
+use crate::client::problem::Problem;
+use clap::Args;
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::{env, io};
+use synod_api::synod::access::v1::{ListKeysRequest, access_client::AccessClient};
+use synod_client::{Call, Kind};
+
+/// Notes for the help.
+pub(super) const HELP: &str = "\
+Synod's flags come first. All arguments from the first other one on, or after `--`, go to
+spark-submit. Spark is found in SPARK_HOME, or else as the package pyspark of python3. Your own
+settings win over those that `synod spark settings` prints. Once Spark runs, the output and the exit
+code are its own.
+
+With authentication enabled, the job uses the access key in AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, which must be one of --user.
+
+Examples:
+  synod spark submit report.py
+  synod spark submit --user ann --master spark://a:7077,b:7077 report.py --day 2026-01-31";
+
+/// The name of the trust store, which Spark copies into the working directory of each executor.
+const TRUST_STORE_FILE: &str = "synod-trust-store.jks";
+
+/// The path of the trust store, which differs between driver and executors. Hadoop expands variables in each process.
+const TRUST_STORE_VARIABLE: &str = "SYNOD_SPARK_TRUST_STORE";
+
+/// Flags of `synod spark submit`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Submit {
+    #[command(flatten)]
+    hosts: HdfsHosts,
+    /// Options of spark-submit, the application, and its arguments
+    #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+/// What Synod gives a job.
+struct Additions {
+    settings: Vec<Setting>,
+    token: Option<String>,
+    trust_store: Option<Vec<u8>>,
+}
+
+impl Submit {
+    /// Returns only if Spark cannot be started.
+    pub(super) async fn run(
+        self,
+        cluster: &Cluster,
+        global: &Global,
+    ) -> Result<Infallible, Problem> {
+        let spark = Installation::find()?;
+        let arguments = Arguments::parse(&self.arguments);
+        let user = UserSettings::read(&arguments, &spark.configuration("spark-defaults.conf"))?;
+        let storage = Storage::discover(cluster, global, &self.hosts.names).await?;
+        let authority = global.tls.authority().filter(|_| storage.has_tls);
+        let additions = Additions {
+            settings: settings_for(&storage, &user)?,
+            token: token(cluster, &storage).await?,
+            trust_store: authority.map(trust_store::of_pem_file).transpose()?,
+        };
+        additions.check_deploy_mode(&user)?;
+        additions.exec(&spark, &arguments, &user).map_err(|error| {
+            let (program, directory) = (spark.submit_program(), env::temp_dir());
+            Problem::Usage(format!(
+                "cannot run {} with its settings in {}: {error}",
+                program.display(),
+                directory.display()
+            ))
+        })
+    }
+}
+
+fn settings_for(storage: &Storage, user: &UserSettings) -> Result<Vec<Setting>, Problem> {
+    if storage.needs_certificate && !user.has("spark.hadoop.ssl.client.keystore.location") {
+        return Err(Problem::Usage(
+            "found no member whose WebHDFS accepts clients without a certificate, and Spark has none: \
+             enable authentication, and start the nodes with --webhdfs-without-client-certs"
+                .into(),
+        ));
+    }
+    let mut all = settings::webhdfs(storage);
+    if !user.has("spark.hadoop.fs.s3a.endpoint") {
+        all.extend(settings::s3a(storage));
+    }
+    // Spark refuses a master beside a Spark Connect server.
+    if !user.has("spark.remote") {
+        all.push(("spark.master".into(), settings::LOCAL_MASTER.into()));
+    }
+    Ok(all)
+}
+
+/// The job's token, if the cluster needs one.
+async fn token(cluster: &Cluster, storage: &Storage) -> Result<Option<String>, Problem> {
+    if !storage.has_authentication {
+        return Ok(None);
+    }
+    let credential = Credential::of_environment(cluster.user_name().unwrap_or("NAME"))?;
+    if let Some(user) = cluster.user_name() {
+        check_owner(cluster, user, &credential.id).await?;
+    }
+    credential.tokens(&[storage.name_service()]).map(Some)
+}
+
+/// A key that was left in the environment must not give the job the rights of another user.
+async fn check_owner(cluster: &Cluster, user: &str, id: &str) -> Result<(), Problem> {
+    let list = |call: Call| {
+        let request = ListKeysRequest { user: user.to_owned() };
+        async move { AccessClient::new(call.user_channel()).list_keys(request).await }
+    };
+    if cluster.client().call(Kind::Read, list).await?.keys.iter().any(|key| key.id == id) {
+        return Ok(());
+    }
+    Err(Problem::Usage(format!(
+        "the access key {id} in AWS_ACCESS_KEY_ID is not one of user `{user}`: `synod user key create \
+         {user} --user root` prints a new one"
+    )))
+}
+
+impl Additions {
+    /// A driver on a worker gets all settings on its command line, and no files before it starts.
+    fn check_deploy_mode(&self, user: &UserSettings) -> Result<(), Problem> {
+        let has_private_parts = self.token.is_some() || self.trust_store.is_some();
+        if has_private_parts && user.get("spark.submit.deployMode") == Some("cluster") {
+            return Err(Problem::Usage(
+                "with authentication or TLS, the driver must run here: on a worker, it would lack the CA \
+                 and show the token in its command line. Use --deploy-mode client"
+                    .into(),
+            ));
+        }
+        Ok(())
+    }
+
+    fn exec(
+        self,
+        spark: &Installation,
+        arguments: &Arguments<'_>,
+        user: &UserSettings,
+    ) -> io::Result<Infallible> {
+        let Self { mut settings, token, trust_store } = self;
+        let for_executors =
+            |name, value: &str| (format!("spark.executorEnv.{name}"), value.to_owned());
+        let directory = PrivateDirectory::create()?;
+        let mut command = Command::new(spark.submit_program());
+        let mut options: Vec<OsString> = Vec::new();
+        if let Some(token) = token {
+            let others = env::var(TOKEN_VARIABLE).map(|tokens| tokens + ",").unwrap_or_default();
+            // Of two tokens for one service, Hadoop keeps the last.
+            command.env(TOKEN_VARIABLE, others + &token);
+            settings.push(for_executors(TOKEN_VARIABLE, &token));
+        }
+        if let Some(store) = trust_store {
+            let path = directory.write(TRUST_STORE_FILE, &store)?;
+            command.env(TRUST_STORE_VARIABLE, &path);
+            settings.push(for_executors(TRUST_STORE_VARIABLE, TRUST_STORE_FILE));
+            settings.extend(settings::trust_store(&format!("${{env.{TRUST_STORE_VARIABLE}}}")));
+            let others =
+                user.get("spark.files").map(|files| format!("{files},")).unwrap_or_default();
+            options.extend(["--files".into(), format!("{others}{}", path.display()).into()]);
+        }
+        settings.retain(|(name, _)| !user.has(name));
+        let contents = [properties::format(&settings).as_bytes(), &user.displaced].concat();
+        options.extend([user.file_option.into(), directory.write("spark.conf", &contents)?.into()]);
+        Err(command.env("SPARK_HOME", &spark.home).args(arguments.with_options(options)).exec())
+    }
+}
