@@ -9,7 +9,7 @@ use synod_backend::{Backend, Context, Failure, Refused, Unknown};
 use synod_catalog::{GroupState, Service};
 use synod_consensus::GroupId;
 use synod_mvcc::Command;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 impl NodeHandle {
@@ -57,7 +57,18 @@ impl NodeHandle {
     /// Completes once `group` requires this version or a newer one, and the commits that it prepared before have ended.
     async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
         let context = Context::new(group);
-        self.propose(&context, &Command::RequireRights { version }).await?;
+        let deadline = Instant::now() + self.host().config().request_timeout;
+        // The command can be repeated, so a change of rights outlasts the leader of any group.
+        while let Err(failure) = self.propose(&context, &Command::RequireRights { version }).await {
+            let may_pass = matches!(
+                failure,
+                Failure::Unknown(_) | Failure::Refused(Refused::NoLeader | Refused::LeaderChanged)
+            );
+            if !may_pass || Instant::now() > deadline {
+                return Err(failure);
+            }
+            sleep(MEMBERS_STEP_INTERVAL).await;
+        }
         if self.reader(&context)?.intents() == 0 {
             return Ok(());
         }

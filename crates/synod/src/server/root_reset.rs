@@ -102,7 +102,13 @@ async fn serve_once(node: &NodeHandle, directory: &Path, audit: &Audit) -> io::R
     let taken = spawn_blocking(move || take(&own, REQUEST_FILE)).await??;
     let Some(ResetRequest { id, key_space, password }) = taken else { return Ok(()) };
     let password = Password::decode(password.into()).map_err(io::Error::other)?;
-    let outcome = reset(node, key_space.as_deref(), password).await;
+    let mut outcome = reset(node, key_space.as_deref(), password.clone()).await;
+    // A leader may have died with the change, which does no harm twice.
+    if let ResetOutcome::Unknown(_) = outcome
+        && let ResetOutcome::Done = reset(node, key_space.as_deref(), password).await
+    {
+        outcome = ResetOutcome::Done;
+    }
     let result = match &outcome {
         ResetOutcome::Done => {
             warn!(key_space, "an operator has reset the password of `root`");
