@@ -1,5 +1,6 @@
 //! What operators see of files: the state of every store, checks, and lost objects.
 
+use crate::cluster::confirm;
 use crate::limits::SLOW_TIMEOUT;
 use crate::shared::{Shared, blocking};
 use crate::stores::{self, Request, Response};
@@ -147,6 +148,8 @@ impl Files {
     /// byte. This takes as long as the data is large. For administrators.
     pub async fn check(&self, access: &Access, verifies: bool) -> Result<Check, Error> {
         access.require_root().await?;
+        // Group 0 says whether a restore is pending.
+        confirm(&self.shared.cluster.meta).await?;
         let state = self.shared.cluster.confirmed_state().await?;
         let (records, stores) = tokio::join!(
             blocking(move || state.check()),

@@ -72,7 +72,12 @@ impl Member {
         let server =
             tokio::spawn(synod_services::serve_with(listener.into(), frontend, limits, |it| it));
         let ready = async {
-            while files.buckets(&access).await.is_err() || access.linearize().await.is_err() {
+            // After a restart, the local state of each group is behind until it has a leader.
+            let meta = access.in_group(GroupId::META);
+            while files.buckets(&access).await.is_err()
+                || access.linearize().await.is_err()
+                || meta.linearize().await.is_err()
+            {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
