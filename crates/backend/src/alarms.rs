@@ -133,7 +133,7 @@ pub fn adds_data(command: &Command) -> bool {
 
 fn puts(txn: &Txn) -> bool {
     txn.success.iter().chain(&txn.failure).any(|operation| match operation {
-        TxnOperation::Put(_) => true,
+        TxnOperation::Put(_) | TxnOperation::Move(_) => true,
         TxnOperation::Txn(nested) => puts(nested),
         TxnOperation::Range(_) | TxnOperation::Delete(_) => false,
     })

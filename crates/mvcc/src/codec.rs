@@ -44,6 +44,7 @@ pub(crate) mod operation_tag {
     pub(crate) const PUT: u8 = 2;
     pub(crate) const DELETE: u8 = 3;
     pub(crate) const TXN: u8 = 4;
+    pub(crate) const MOVE: u8 = 5;
 }
 
 /// The kinds of range ends.
@@ -61,6 +62,8 @@ pub(crate) mod target_tag {
     pub(crate) const VALUE: u8 = 4;
     pub(crate) const LEASE: u8 = 5;
     pub(crate) const LAST_CHANGE: u8 = 6;
+    pub(crate) const COUNT: u8 = 7;
+    pub(crate) const KEY_BYTES: u8 = 8;
 }
 
 /// The operators of a compare.

@@ -127,6 +127,29 @@ pub struct Delete {
     pub want_previous: bool,
 }
 
+/// Give the keys below one prefix another one. They keep their values, lose their leases, and replace keys with their new
+/// names. Needs cluster version 3.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Move {
+    /// The prefix that they have. A key that equals it stays.
+    pub from: Bytes,
+    /// The prefix that they get. Neither prefix may begin with the other one.
+    pub to: Bytes,
+}
+
+impl Move {
+    /// The keys that it deletes, and those that it may write.
+    #[must_use]
+    pub fn ranges(&self) -> [KeyRange; 2] {
+        [KeyRange::below(&self.from), KeyRange::below(&self.to)]
+    }
+
+    /// The new name of a key below `from`.
+    pub(crate) fn renamed(&self, key: &[u8]) -> Bytes {
+        [&self.to, &key[self.from.len()..]].concat().into()
+    }
+}
+
 /// Read keys.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Range {
@@ -215,6 +238,8 @@ pub enum TxnOperation {
     Delete(Delete),
     /// A nested transaction. Its compares are evaluated with the outermost ones, before any write.
     Txn(Txn),
+    /// Rename keys. Its reply is that of their deletion.
+    Move(Move),
 }
 
 /// A condition on every key of a range. If the range has no keys, the condition is evaluated
@@ -258,4 +283,8 @@ pub enum CompareTarget {
     /// The revision that last wrote or deleted the key, and at least the compact revision: replicas differ in which older
     /// tombstones they still have. For a range of keys, it is the newest revision. Needs cluster version 3.
     LastChange(Revision),
+    /// The number of keys in the range. The compare reads at most one key more than this. Needs cluster version 3.
+    Count(u64),
+    /// The length of the key, in bytes. Needs cluster version 3.
+    KeyBytes(u64),
 }

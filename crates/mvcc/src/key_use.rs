@@ -54,6 +54,12 @@ impl Txn {
                 TxnOperation::Put(put) => put.each_use(visit)?,
                 TxnOperation::Delete(delete) => delete.each_use(visit)?,
                 TxnOperation::Txn(txn) => txn.each_use(visit)?,
+                TxnOperation::Move(moved) => {
+                    let [from, to] = moved.ranges();
+                    visit(KeyUse::Read(&from))?;
+                    visit(KeyUse::Write(&from))?;
+                    visit(KeyUse::Write(&to))?;
+                }
             }
         }
         Ok(())

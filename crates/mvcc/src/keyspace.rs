@@ -12,6 +12,7 @@ mod changed_keys;
 mod count;
 mod draft;
 mod garbage;
+mod move_keys;
 mod put;
 mod txn;
 

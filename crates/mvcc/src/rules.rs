@@ -1,6 +1,6 @@
 //! Rules on transactions that need no state. The API layer and the key space both check them.
 
-use crate::{Delete, Refusal, Txn, TxnOperation};
+use crate::{KeyRange, Refusal, Txn, TxnOperation};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -28,7 +28,8 @@ impl Txn {
 
     /// Refuses a transaction that may change one key twice: by two puts, or by a put and a deletion
     /// of a range, in any order, in operations that can happen together. The two branches of one
-    /// transaction cannot; deletions may overlap. This is etcd's rule, and needs no state.
+    /// transaction cannot; deletions may overlap. This is etcd's rule, and needs no state. The
+    /// ranges of a move overlap no other write.
     pub fn check_duplicates(&self) -> Result<(), Refusal> {
         Writes::of_branch(&self.success)?;
         Writes::of_branch(&self.failure)?;
@@ -58,7 +59,7 @@ impl TxnOperation {
     fn is_read_only(&self) -> bool {
         match self {
             Self::Range(_) => true,
-            Self::Put(_) | Self::Delete(_) => false,
+            Self::Put(_) | Self::Delete(_) | Self::Move(_) => false,
             Self::Txn(txn) => txn.is_read_only(),
         }
     }
@@ -68,7 +69,8 @@ impl TxnOperation {
 #[derive(Default)]
 struct Writes<'a> {
     puts: BTreeSet<&'a Bytes>,
-    deletes: Vec<&'a Delete>,
+    deletes: Vec<&'a KeyRange>,
+    moves: Vec<KeyRange>,
 }
 
 impl<'a> Writes<'a> {
@@ -78,7 +80,13 @@ impl<'a> Writes<'a> {
             match operation {
                 TxnOperation::Range(_) => {}
                 TxnOperation::Put(put) => writes.add_put(&put.key)?,
-                TxnOperation::Delete(delete) => writes.add_delete(delete)?,
+                TxnOperation::Delete(delete) => writes.add_delete(&delete.range)?,
+                TxnOperation::Move(moved) => {
+                    for range in moved.ranges() {
+                        writes.check_move(&range)?;
+                        writes.moves.push(range);
+                    }
+                }
                 TxnOperation::Txn(txn) => writes.add(Self::of_either_branch(txn)?)?,
             }
         }
@@ -92,6 +100,7 @@ impl<'a> Writes<'a> {
         let other = Self::of_branch(&txn.failure)?;
         writes.puts.extend(other.puts);
         writes.deletes.extend(other.deletes);
+        writes.moves.extend(other.moves);
         Ok(writes)
     }
 
@@ -104,6 +113,10 @@ impl<'a> Writes<'a> {
         for key in &other.puts {
             self.check_put(key)?;
         }
+        for range in &other.moves {
+            self.check_move(range)?;
+        }
+        self.moves.extend(other.moves);
         self.puts.extend(other.puts);
         self.deletes.extend(other.deletes);
         Ok(())
@@ -115,30 +128,37 @@ impl<'a> Writes<'a> {
         Ok(())
     }
 
-    fn add_delete(&mut self, delete: &'a Delete) -> Result<(), Refusal> {
+    fn add_delete(&mut self, delete: &'a KeyRange) -> Result<(), Refusal> {
         self.check_delete(delete)?;
         self.deletes.push(delete);
         Ok(())
     }
 
     fn check_put(&self, key: &Bytes) -> Result<(), Refusal> {
-        let deleted = self.deletes.iter().any(|delete| delete.range.contains(key));
+        let deleted = self.deletes.iter().copied().chain(&self.moves).any(|it| it.contains(key));
         if deleted || self.puts.contains(key) { Err(Refusal::DuplicateKey) } else { Ok(()) }
     }
 
-    fn check_delete(&self, delete: &Delete) -> Result<(), Refusal> {
-        let put = self.puts.range::<&Bytes, _>(&delete.range.start..).next();
-        match put {
-            Some(key) if delete.range.contains(key) => Err(Refusal::DuplicateKey),
-            _ => Ok(()),
+    fn check_delete(&self, range: &KeyRange) -> Result<(), Refusal> {
+        let put = self.puts.range::<&Bytes, _>(&range.start..).next();
+        let is_moved = self.moves.iter().any(|it| it.overlaps(range));
+        if is_moved || put.is_some_and(|key| range.contains(key)) {
+            Err(Refusal::DuplicateKey)
+        } else {
+            Ok(())
         }
+    }
+
+    fn check_move(&self, range: &KeyRange) -> Result<(), Refusal> {
+        let is_deleted = self.deletes.iter().any(|it| it.overlaps(range));
+        if is_deleted { Err(Refusal::DuplicateKey) } else { self.check_delete(range) }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{KeyRange, Put, RangeEnd};
+    use crate::{Delete, Move, Put, RangeEnd};
 
     fn put(key: &'static str) -> TxnOperation {
         TxnOperation::Put(Put { key: Bytes::from_static(key.as_bytes()), ..Put::default() })
@@ -191,6 +211,24 @@ mod tests {
         assert_eq!(check(vec![nested(vec![put("b")], vec![delete("a", "c")])]), Ok(()));
         let both = Txn { success: vec![put("a")], failure: vec![put("a")], ..Txn::default() };
         assert_eq!(both.check_duplicates(), Ok(()));
+    }
+
+    #[test]
+    fn a_move_overlaps_no_other_write_and_not_itself() {
+        let moved = |from: &'static str, to: &'static str| {
+            TxnOperation::Move(Move { from: from.into(), to: to.into() })
+        };
+        assert_eq!(check(vec![moved("a/", "b/"), put("a/"), put("b/"), moved("c", "d")]), Ok(()));
+        assert_eq!(check(vec![moved("a/", "a/b/")]), Err(Refusal::DuplicateKey));
+        for other in [put("a/1"), put("b/1"), delete("b", "c"), moved("c", "b")] {
+            for other in [nested(vec![], vec![other.clone()]), other] {
+                assert_eq!(
+                    check(vec![moved("a/", "b/"), other.clone()]),
+                    Err(Refusal::DuplicateKey)
+                );
+                assert_eq!(check(vec![other, moved("a/", "b/")]), Err(Refusal::DuplicateKey));
+            }
+        }
     }
 
     #[test]

@@ -45,6 +45,16 @@ impl KeyRange {
         Self { start, end: RangeEnd::Before(end.into()) }
     }
 
+    /// The keys that begin with `prefix` and are longer.
+    #[must_use]
+    pub fn below(prefix: &[u8]) -> Self {
+        let end = match prefix.iter().rposition(|it| *it < u8::MAX) {
+            Some(last) => RangeEnd::Before([&prefix[..last], &[prefix[last] + 1]].concat().into()),
+            None => RangeEnd::Unbounded,
+        };
+        Self { start: [prefix, &[0]].concat().into(), end }
+    }
+
     /// Whether a key is in both ranges.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {

@@ -36,6 +36,7 @@ pub enum ClusterVersion {
     /// - Key spaces that are restored into the running cluster (`key_spaces/restore.rs`).
     /// - Files: their keys in the group of `Service::Files`, and their chunks, which travel over `Service::CHUNKS`.
     /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
+    /// - Moves of keys (`TxnOperation::Move`), and the compares of counts and lengths that bound them.
     /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
     /// - Access keys and rights to files (`accounts.rs`).
     /// - Transactions over several groups: their commands, records and requests to other nodes.

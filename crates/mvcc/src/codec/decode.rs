@@ -5,7 +5,7 @@ use super::{
     range_end_tag, sort_tag, target_tag,
 };
 use crate::{
-    Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Put, Range,
+    Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Move, Put, Range,
     RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation,
     leases, transactions, znodes,
 };
@@ -172,6 +172,9 @@ fn read_operation(reader: &mut Reader, depth: usize) -> Result<TxnOperation, Dec
         operation_tag::PUT => TxnOperation::Put(read_put(reader)?),
         operation_tag::DELETE => TxnOperation::Delete(read_delete(reader)?),
         operation_tag::TXN => TxnOperation::Txn(read_txn(reader, depth + 1)?),
+        operation_tag::MOVE => {
+            TxnOperation::Move(Move { from: reader.bytes()?, to: reader.bytes()? })
+        }
         other => return Err(DecodeError::UnknownTag("operation", other.into())),
     })
 }
@@ -192,6 +195,8 @@ pub(crate) fn read_compare(reader: &mut Reader) -> Result<Compare, DecodeError> 
         target_tag::VALUE => CompareTarget::Value(reader.bytes()?),
         target_tag::LEASE => CompareTarget::Lease(read_lease(reader)?),
         target_tag::LAST_CHANGE => CompareTarget::LastChange(Revision(reader.signed()?)),
+        target_tag::COUNT => CompareTarget::Count(reader.varint()?),
+        target_tag::KEY_BYTES => CompareTarget::KeyBytes(reader.varint()?),
         other => return Err(DecodeError::UnknownTag("compare target", other.into())),
     };
     Ok(Compare { range, operator, target })

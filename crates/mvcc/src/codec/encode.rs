@@ -153,6 +153,9 @@ fn write_operation(writer: &mut Writer, operation: &TxnOperation) {
         TxnOperation::Put(put) => write_put(writer.u8(operation_tag::PUT), put),
         TxnOperation::Delete(delete) => write_delete(writer.u8(operation_tag::DELETE), delete),
         TxnOperation::Txn(txn) => write_txn(writer.u8(operation_tag::TXN), txn),
+        TxnOperation::Move(moved) => {
+            writer.u8(operation_tag::MOVE).bytes(&moved.from).bytes(&moved.to);
+        }
     }
 }
 
@@ -173,5 +176,7 @@ pub(crate) fn write_compare(writer: &mut Writer, compare: &Compare) {
         CompareTarget::LastChange(revision) => {
             writer.u8(target_tag::LAST_CHANGE).signed(revision.0)
         }
+        CompareTarget::Count(keys) => writer.u8(target_tag::COUNT).varint(*keys),
+        CompareTarget::KeyBytes(bytes) => writer.u8(target_tag::KEY_BYTES).varint(*bytes),
     };
 }

@@ -3,6 +3,7 @@
 use super::KeySpace;
 use super::apply::Outcome;
 use super::draft::Draft;
+use super::move_keys::{check_move, move_checked};
 use super::put::write_checked;
 use crate::read::{TakenBranch, check_ranges, choose_branches};
 use crate::transactions::check_txn_intents;
@@ -26,6 +27,7 @@ impl KeySpace {
         for operation in taken.branch(txn) {
             match operation {
                 TxnOperation::Put(put) => self.check_put(draft, put)?,
+                TxnOperation::Move(moved) => check_move(draft, moved)?,
                 TxnOperation::Txn(txn) => {
                     let taken = nested.next().expect("every nested transaction has its branch");
                     self.check_puts(draft, txn, taken)?;
@@ -47,6 +49,7 @@ impl KeySpace {
             replies.push(match operation {
                 TxnOperation::Range(range) => TxnOperationReply::Range(draft.read(range)?),
                 TxnOperation::Put(put) => TxnOperationReply::Put(write_checked(draft, put)?),
+                TxnOperation::Move(moved) => TxnOperationReply::Delete(move_checked(draft, moved)?),
                 TxnOperation::Delete(delete) => {
                     TxnOperationReply::Delete(Self::delete(draft, delete)?)
                 }

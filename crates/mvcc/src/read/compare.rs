@@ -70,23 +70,38 @@ pub(crate) fn holds(compare: &Compare, source: &mut dyn CompareSource) -> Result
         let mod_revision = source.last_change(&compare.range)?;
         return Ok(holds_for(compare, &KeyValue { mod_revision, ..KeyValue::default() }));
     }
+    if let CompareTarget::Count(given) = compare.target {
+        let mut count = 0;
+        each(source, &compare.range, &mut |_| {
+            count += 1;
+            count <= given
+        })?;
+        return Ok(satisfies(compare.operator, count.cmp(&given)));
+    }
     let mut all_hold = None;
     let mut check = |kv: &KeyValue| {
         let holds = holds_for(compare, kv);
         all_hold = Some(holds);
         holds
     };
-    match compare.range.end {
-        RangeEnd::Single => {
-            source.one(&compare.range.start)?.as_ref().map(&mut check);
-        }
-        _ => source.each(&compare.range, &mut check)?,
-    }
+    each(source, &compare.range, &mut check)?;
     Ok(all_hold.unwrap_or_else(|| {
         // There is no value to compare; all other fields are zero.
         let on_value = matches!(compare.target, CompareTarget::Value(_));
         !on_value && holds_for(compare, &KeyValue::default())
     }))
+}
+
+fn each(
+    source: &mut dyn CompareSource,
+    range: &KeyRange,
+    goes_on: &mut GoesOn<'_>,
+) -> Result<(), Fatal> {
+    match range.end {
+        RangeEnd::Single => _ = source.one(&range.start)?.as_ref().map(goes_on),
+        _ => source.each(range, goes_on)?,
+    }
+    Ok(())
 }
 
 fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
@@ -98,8 +113,14 @@ fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
         }
         CompareTarget::Value(value) => kv.value.cmp(value),
         CompareTarget::Lease(lease) => kv.lease.cmp(lease),
+        CompareTarget::KeyBytes(bytes) => (kv.key.len() as u64).cmp(bytes),
+        CompareTarget::Count(_) => unreachable!("a count is not a field of one key"),
     };
-    match compare.operator {
+    satisfies(compare.operator, order)
+}
+
+fn satisfies(operator: CompareOperator, order: Ordering) -> bool {
+    match operator {
         CompareOperator::Equal => order == Ordering::Equal,
         CompareOperator::NotEqual => order != Ordering::Equal,
         CompareOperator::Greater => order == Ordering::Greater,

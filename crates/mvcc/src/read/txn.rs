@@ -52,7 +52,7 @@ impl Reader {
                     let taken = nested.next().expect("every nested transaction has its branch");
                     TxnOperationReply::Txn(self.read_branch(txn, taken)?)
                 }
-                TxnOperation::Put(_) | TxnOperation::Delete(_) => {
+                TxnOperation::Put(_) | TxnOperation::Delete(_) | TxnOperation::Move(_) => {
                     unreachable!("a read-only transaction has no writes")
                 }
             });
@@ -72,7 +72,7 @@ pub(crate) fn check_ranges(txn: &Txn, taken: &TakenBranch, state: &State) -> Res
                 let taken = nested.next().expect("every nested transaction has its branch");
                 check_ranges(txn, taken, state)?;
             }
-            TxnOperation::Put(_) | TxnOperation::Delete(_) => {}
+            TxnOperation::Put(_) | TxnOperation::Delete(_) | TxnOperation::Move(_) => {}
         }
     }
     Ok(())

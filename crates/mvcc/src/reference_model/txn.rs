@@ -4,9 +4,10 @@
 use super::query::is_newest;
 use super::{ReferenceModel, check_length};
 use crate::{
-    Compare, CompareOperator, CompareTarget, KeyRange, Put, Range, Refusal, Txn, TxnOperation,
-    TxnOperationReply, TxnReply,
+    Compare, CompareOperator, CompareTarget, DeleteReply, KeyRange, Move, Put, Range, Refusal, Txn,
+    TxnOperation, TxnOperationReply, TxnReply,
 };
+use bytes::Bytes;
 use std::cmp::Ordering;
 
 impl ReferenceModel {
@@ -54,6 +55,9 @@ impl ReferenceModel {
                     self.check_writable(&KeyRange::single(put.key.clone()))?
                 }
                 TxnOperation::Delete(delete) => self.check_writable(&delete.range)?,
+                TxnOperation::Move(moved) => {
+                    moved.ranges().iter().try_for_each(|it| self.check_writable(it))?
+                }
                 TxnOperation::Txn(txn) => self.check_operations(txn)?,
             }
         }
@@ -67,9 +71,9 @@ impl ReferenceModel {
         let (mut puts, mut ranges) = (Vec::new(), Vec::new());
         self.gather(txn, &mut puts, &mut ranges);
         for put in puts {
-            check_length(put)?;
-            self.check_kept(put)?;
-            self.check_lease(put)?;
+            check_length(&put)?;
+            self.check_kept(&put)?;
+            self.check_lease(&put)?;
         }
         for range in ranges {
             self.check_revision_in_txn(range.revision)?;
@@ -77,10 +81,13 @@ impl ReferenceModel {
         Ok(())
     }
 
-    fn gather<'a>(&self, txn: &'a Txn, puts: &mut Vec<&'a Put>, ranges: &mut Vec<&'a Range>) {
+    fn gather<'a>(&self, txn: &'a Txn, puts: &mut Vec<Put>, ranges: &mut Vec<&'a Range>) {
         for operation in self.branch(txn) {
             match operation {
-                TxnOperation::Put(put) => puts.push(put),
+                TxnOperation::Put(put) => puts.push(put.clone()),
+                TxnOperation::Move(moved) => {
+                    puts.extend(self.moves(moved).into_iter().map(|(_, put)| put))
+                }
                 TxnOperation::Range(range) => ranges.push(range),
                 TxnOperation::Delete(_) => {}
                 TxnOperation::Txn(txn) => self.gather(txn, puts, ranges),
@@ -96,9 +103,30 @@ impl ReferenceModel {
                 TxnOperation::Put(put) => TxnOperationReply::Put(self.put(put)),
                 TxnOperation::Delete(delete) => TxnOperationReply::Delete(self.delete(delete)),
                 TxnOperation::Txn(txn) => TxnOperationReply::Txn(self.run(txn, before)),
+                TxnOperation::Move(moved) => {
+                    let moves = before.moves(moved);
+                    for (key, put) in &moves {
+                        self.put(put);
+                        self.delete_key(key);
+                    }
+                    TxnOperationReply::Delete(DeleteReply {
+                        deleted: moves.len() as u64,
+                        previous: Vec::new(),
+                    })
+                }
             });
         }
         TxnReply { succeeded: before.succeeds(txn), replies }
+    }
+
+    /// Each key that a move deletes, with the put of its new name.
+    fn moves(&self, moved: &Move) -> Vec<(Bytes, Put)> {
+        let of_key = |kv: &crate::KeyValue| {
+            let rest = kv.key.strip_prefix(&moved.from[..]).filter(|rest| !rest.is_empty())?;
+            let key = [&moved.to, rest].concat().into();
+            Some((kv.key.clone(), Put { key, value: kv.value.clone(), ..Put::default() }))
+        };
+        self.live.values().filter_map(of_key).collect()
     }
 
     fn branch<'a>(&self, txn: &'a Txn) -> &'a [TxnOperation] {
@@ -127,6 +155,7 @@ impl ReferenceModel {
                 CompareTarget::Create(given) | CompareTarget::Mod(given) => vec![0.cmp(&given.0)],
                 CompareTarget::Lease(given) => vec![0.cmp(&given.0)],
                 CompareTarget::Value(_) => return false,
+                CompareTarget::Count(given) | CompareTarget::KeyBytes(given) => vec![0.cmp(given)],
             }
         } else {
             let order = |kv: &crate::KeyValue| match &compare.target {
@@ -136,6 +165,8 @@ impl ReferenceModel {
                 CompareTarget::Lease(given) => kv.lease.0.cmp(&given.0),
                 CompareTarget::Value(given) => kv.value.cmp(given),
                 CompareTarget::LastChange(given) => last_change(given),
+                CompareTarget::Count(given) => (keys.len() as u64).cmp(given),
+                CompareTarget::KeyBytes(given) => (kv.key.len() as u64).cmp(given),
             };
             keys.iter().map(order).collect()
         };

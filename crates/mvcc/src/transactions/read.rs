@@ -48,6 +48,11 @@ pub(crate) fn check_txn_intents(
                 source.check_intents(&KeyRange::single(put.key.clone()), Access::Write)?;
             }
             TxnOperation::Delete(delete) => source.check_intents(&delete.range, Access::Write)?,
+            TxnOperation::Move(moved) => {
+                for range in moved.ranges() {
+                    source.check_intents(&range, Access::Write)?;
+                }
+            }
             TxnOperation::Txn(txn) => {
                 let taken = nested.next().expect("every nested transaction has its branch");
                 check_txn_intents(txn, taken, source)?;

@@ -109,7 +109,7 @@ fn check_txn(txn: &Txn) -> Result<(), RestoreError> {
     txn.success.iter().chain(&txn.failure).try_for_each(|operation| match operation {
         TxnOperation::Put(put) => check(&put.key, &put.value),
         TxnOperation::Txn(txn) => check_txn(txn),
-        TxnOperation::Range(_) | TxnOperation::Delete(_) => Ok(()),
+        TxnOperation::Range(_) | TxnOperation::Delete(_) | TxnOperation::Move(_) => Ok(()),
     })
 }
 

@@ -65,6 +65,11 @@ fn delete() -> impl Strategy<Value = Delete> {
     (key_range(), any::<bool>()).prop_map(|(range, want_previous)| Delete { range, want_previous })
 }
 
+fn prefix() -> impl Strategy<Value = Bytes> {
+    const PREFIXES: [&[u8]; 6] = [b"a", b"a\0", b"b", b"b/", b"c", b"\xff"];
+    prop::sample::select(&PREFIXES[..]).prop_map(Bytes::from_static)
+}
+
 fn filter() -> impl Strategy<Value = RevisionFilter> {
     prop_oneof![
         3 => Just(RevisionFilter::default()),
@@ -106,6 +111,8 @@ fn compare() -> impl Strategy<Value = Compare> {
         value().prop_map(CompareTarget::Value),
         lease().prop_map(CompareTarget::Lease),
         revision().prop_map(CompareTarget::LastChange),
+        (0u64..4).prop_map(CompareTarget::Count),
+        (0u64..4).prop_map(CompareTarget::KeyBytes),
     ];
     (key_range(), prop::sample::select(operators), target)
         .prop_map(|(range, operator, target)| Compare { range, operator, target })
@@ -126,6 +133,7 @@ fn operations() -> impl Strategy<Value = Vec<TxnOperation>> {
         2 => range_in_txn().prop_map(TxnOperation::Range),
         3 => put().prop_map(TxnOperation::Put),
         1 => delete().prop_map(TxnOperation::Delete),
+        1 => (prefix(), prefix()).prop_map(|(from, to)| TxnOperation::Move(synod_mvcc::Move { from, to })),
     ];
     let operation = leaf.prop_recursive(2, 8, 3, |inner| {
         let branch = || vec(inner.clone(), 0..3);
