@@ -25,6 +25,13 @@ pub enum FileNeed {
         /// The object's name.
         key: String,
     },
+    /// Any right to an object that begins with `key`: enough to learn that this directory exists.
+    Enter {
+        /// The bucket.
+        bucket: String,
+        /// The prefix of the directory.
+        key: String,
+    },
     /// Any right in the bucket.
     See {
         /// The bucket.
@@ -60,7 +67,7 @@ impl fmt::Display for FilesRefusal {
             ),
             Self::InvalidBucket => write!(
                 f,
-                "a bucket's name has {} to {} lower-case letters, digits, dots and hyphens; \
+                "a bucket's name has {} to {} ASCII letters, digits, dots, hyphens and underscores; \
                  `{ALL_BUCKETS}` stands for all buckets",
                 BUCKET_BYTES.start(),
                 BUCKET_BYTES.end()
@@ -81,7 +88,7 @@ impl fmt::Display for FilesRefusal {
 
 /// Refuses a grant that could cover no object.
 pub(crate) fn check_grant(bucket: &str, prefix: &str) -> Result<(), FilesRefusal> {
-    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-');
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
     let is_name = BUCKET_BYTES.contains(&bucket.len()) && bucket.bytes().all(is_allowed);
     if !is_name && bucket != ALL_BUCKETS {
         return Err(FilesRefusal::InvalidBucket);
@@ -102,6 +109,9 @@ impl FileRights {
         match need {
             FileNeed::Read { bucket, key } => self.covering(bucket, key).any(Permission::reads),
             FileNeed::Write { bucket, key } => self.covering(bucket, key).any(Permission::writes),
+            FileNeed::Enter { bucket, key } => self
+                .within(bucket)
+                .any(|(prefix, _)| prefix.starts_with(key) || key.starts_with(prefix)),
             FileNeed::See { bucket } => self.within(bucket).next().is_some(),
         }
     }
@@ -149,6 +159,12 @@ mod tests {
             assert!(!rights.meet(&need), "{need:?}");
         }
         assert!(rights.meet(&see("photos")) && rights.meet(&see("inbox")));
+        let enter =
+            |key: &str| rights.meet(&FileNeed::Enter { bucket: "photos".into(), key: key.into() });
+        assert_eq!(
+            ["", "ann/", "ann/a/", "an/", "bob/"].map(enter),
+            [true, true, true, false, false]
+        );
         rights.add(ALL_BUCKETS, "public/", Permission::Read);
         assert!(rights.meet(&read("other", "public/a")) && rights.meet(&see("other")));
         assert!(!rights.meet(&write("other", "public/a")) && !rights.meet(&read("other", "a")));
@@ -157,8 +173,8 @@ mod tests {
     #[test]
     fn a_grant_names_a_possible_bucket_and_prefix() {
         assert_eq!(check_grant("*", ""), Ok(()));
-        assert_eq!(check_grant("a.b-1", &"x".repeat(PREFIX_BYTES_MAX)), Ok(()));
-        for bucket in ["", "ab", "Photos", "photos*", "a/b", &"a".repeat(64)] {
+        assert_eq!(check_grant("A.b-1_", &"x".repeat(PREFIX_BYTES_MAX)), Ok(()));
+        for bucket in ["", "a b", "photos*", "a/b", &"a".repeat(256)] {
             assert_eq!(check_grant(bucket, ""), Err(FilesRefusal::InvalidBucket), "{bucket}");
         }
         let long = "x".repeat(PREFIX_BYTES_MAX + 1);

@@ -18,8 +18,8 @@ pub(crate) const LOGINS_KNOWN_MAX: usize = 100_000;
 /// them all with their user.
 pub const ACCESS_KEYS_MAX: usize = 32;
 
-/// The length of a bucket's name, as in S3.
-pub(crate) const BUCKET_BYTES: RangeInclusive<usize> = 3..=63;
+/// The length of a bucket's name, as that of a directory in HDFS.
+pub(crate) const BUCKET_BYTES: RangeInclusive<usize> = 1..=255;
 
 /// The longest prefix in a right to files: that of the longest name of an object in S3.
 pub(crate) const PREFIX_BYTES_MAX: usize = 1024;

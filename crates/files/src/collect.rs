@@ -1,4 +1,4 @@
-//! Deletes the pieces of deleted objects, while this node leads the group of files.
+//! Deletes the pieces of deleted objects, and old receipts, while this node leads the group of files.
 
 use crate::Error;
 use crate::limits::{COLLECT_PAUSE, KEEP_DELETED_WHEN_FULL, TICK};
@@ -28,6 +28,10 @@ async fn step(shared: &Arc<Shared>) -> Result<bool, Error> {
         return Ok(false);
     }
     let state = shared.cluster.state()?;
+    if let Some(command) = state.collect_receipts(time_ms())? {
+        node.propose(&command).await?;
+        return Ok(true);
+    }
     let counts = state.counts()?;
     if counts.deleted == 0 {
         return Ok(false);

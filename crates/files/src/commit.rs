@@ -6,7 +6,7 @@
 
 use crate::Error;
 use crate::cluster::{Cluster, confirm};
-use crate::error::is_transient;
+use crate::error::{CONTENDED, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use crate::shared::now;
 use synod_auth::{FileNeed, Need};
@@ -61,8 +61,11 @@ impl<'a> Request<'a> {
         }
         self.require_rights().await?;
         for need in self.needs {
-            if let Need::Files(FileNeed::Read { bucket, key } | FileNeed::Write { bucket, key }) =
-                need
+            if let Need::Files(
+                FileNeed::Read { bucket, key }
+                | FileNeed::Write { bucket, key }
+                | FileNeed::Enter { bucket, key },
+            ) = need
             {
                 for commit in state.open_commits(bucket, key)? {
                     self.access.resolve_intent(commit).await?;
@@ -116,12 +119,12 @@ impl<'a> Request<'a> {
                 }
             }
             if Instant::now() > deadline {
-                return Err(Error::Unavailable("other clients keep changing this object"));
+                return Err(CONTENDED);
             }
         }
     }
 
-    async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {
+    pub(crate) async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {
         self.propose(&[entry]).await?.pop().flatten().ok_or(Error::Unknown)
     }
 

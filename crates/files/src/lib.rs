@@ -36,6 +36,8 @@ mod shared;
 mod status;
 mod store;
 mod stores;
+mod stream;
+mod tree;
 mod writers;
 
 pub use error::Error;
@@ -47,9 +49,11 @@ pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
 pub use restore::{Restore, RestoreItem, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
+pub use stream::FileStream;
 pub use synod_objects::{
-    Algorithm, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, CompletedPart, Completion,
-    Conditions, Counts, Digests, Etag, Etags, FileChange, Hasher, Headers, ListRequest, Listed,
-    Name, Object, Original, Page, Piece, PutOptions, RecordCheck, Refusal, Run, Saved, State,
-    Upload, check_bucket_name, md5,
+    Algorithm, Attributes, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, Children,
+    CompletedPart, Completion, Conditions, Counts, Digests, Directory, Etag, Etags, FileChange,
+    Hasher, Headers, IfExists, Item, ListRequest, Listed, Name, NewFile, Object, Original, Page,
+    Path, Piece, PutOptions, RecordCheck, Refusal, Run, Saved, State, Summary, Upload,
+    check_bucket_name, check_s3_bucket_name, md5,
 };

@@ -20,6 +20,9 @@ pub const RESERVE_BYTES_MIN: u64 = 4 << 30;
 /// The share of a large disk that a store leaves free by default, as a divisor: 5%.
 pub const RESERVE_DIVISOR: u64 = 20;
 
+/// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
+pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
+
 /// The number of downloads on one node. Each holds a few hundred KiB.
 pub const DOWNLOADS_MAX: usize = 512;
 

@@ -51,7 +51,7 @@ pub struct Put<T> {
 pub struct Written<T> {
     common: Common,
     target: T,
-    content: Content,
+    pub(crate) content: Content,
     _writer: Option<Arc<LeasedKey>>,
 }
 
@@ -106,6 +106,24 @@ impl Files {
         Put::begin(common, PartTarget(algorithm), body, false).await
     }
 
+    /// Begins a piece of a stream, of at most `size` bytes.
+    pub(crate) async fn begin_piece(
+        &self,
+        access: &Access,
+        name: Name,
+        id: PieceId,
+        size: u64,
+    ) -> Result<Put<()>, Error> {
+        let is_inline = id.part == 1 && size <= INLINE_BYTES_MAX as u64;
+        Put::begin(
+            self.common(access, name, id),
+            (),
+            Body { size, algorithms: Vec::new() },
+            is_inline,
+        )
+        .await
+    }
+
     fn common(&self, access: &Access, name: Name, id: PieceId) -> Common {
         Common { files: self.clone(), access: access.clone(), needs: [writing(&name)], name, id }
     }
@@ -150,6 +168,22 @@ impl<T> Put<T> {
             }
         }
         Ok(())
+    }
+
+    /// The number of bytes that it still takes.
+    pub(crate) fn rest(&self) -> u64 {
+        self.rest
+    }
+
+    /// Ends the body before its size is reached.
+    pub(crate) async fn finish_early(mut self) -> Result<Written<T>, Error> {
+        // The memory of a chunk on its way is counted by its length.
+        if self.buffer.len() < self.buffer.capacity() / 2 {
+            let mut fitting = Buffer::with_capacity(self.buffer.len());
+            fitting.extend_from_slice(&self.buffer);
+            self.buffer = fitting;
+        }
+        Self { rest: 0, ..self }.finish().await
     }
 
     /// Ends the body, and waits until its bytes are safe.

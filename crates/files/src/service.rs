@@ -2,7 +2,7 @@
 
 use crate::Files;
 use crate::cluster::Cluster;
-use crate::limits::KEEP_DELETED_DEFAULT;
+use crate::limits::{KEEP_DELETED_DEFAULT, STREAM_PIECE_BYTES};
 use crate::memory::Memory;
 use crate::shared::Shared;
 use crate::store::Store;
@@ -30,13 +30,20 @@ pub struct FilesOptions {
     pub reserve_bytes: Option<u64>,
     /// How long a deleted object stays readable for downloads that have begun. The leader's setting counts.
     pub keep_deleted: Duration,
+    /// [`STREAM_PIECE_BYTES`], except in tests.
+    pub stream_piece_bytes: u64,
 }
 
 impl FilesOptions {
     /// The defaults.
     #[must_use]
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory, reserve_bytes: None, keep_deleted: KEEP_DELETED_DEFAULT }
+        Self {
+            directory,
+            reserve_bytes: None,
+            keep_deleted: KEEP_DELETED_DEFAULT,
+            stream_piece_bytes: STREAM_PIECE_BYTES,
+        }
     }
 }
 
@@ -120,6 +127,13 @@ impl Files {
     #[must_use]
     pub fn runtime(&self) -> &Handle {
         &self.shared.runtime
+    }
+
+    /// Runs a server on that runtime, until it ends or this future is dropped. Connections belong to the runtime that accepts them.
+    pub async fn run(&self, server: impl Future<Output = ()> + Send + 'static) {
+        let mut serving = JoinSet::new();
+        serving.spawn_on(server, self.runtime());
+        serving.join_next().await;
     }
 }
 

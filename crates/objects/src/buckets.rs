@@ -12,15 +12,22 @@ impl State {
     /// # Errors
     /// [`Refusal::InvalidBucketName`] or [`Refusal::TooManyBuckets`].
     pub fn create_bucket(&self, name: &str, now: Now) -> Result<Decision<()>, Error> {
-        check_bucket_name(name)?;
         if self.find(keys::bucket(name))?.is_some() {
             return Ok(Decision::Done(()));
         }
+        Ok(Decision::Propose(
+            Entry::putting(self, keys::bucket(name), self.new_bucket(name, now)?),
+            (),
+        ))
+    }
+
+    /// The record of a bucket that does not exist yet.
+    pub(crate) fn new_bucket(&self, name: &str, now: Now) -> Result<Bytes, Error> {
+        check_bucket_name(name)?;
         if self.count(keys::BUCKETS)? >= BUCKETS_MAX {
             return Err(Refusal::TooManyBuckets.into());
         }
-        let record = encode_bucket(now.time_ms, now.write_id);
-        Ok(Decision::Propose(Entry::putting(self, keys::bucket(name), record), ()))
+        Ok(encode_bucket(now.time_ms, now.write_id))
     }
 
     /// Takes the next step of deleting a bucket: aborts one of its uploads, or deletes it. The result says whether it is gone.

@@ -2,9 +2,10 @@
 //!
 //! # Invariants
 //! - An entry takes effect at most once, however often it is proposed: it changes a key, and requires that key unchanged.
-//! - An entry that was refused is refused ever after. Only the deletion of a bucket is not, and says so.
+//! - An entry that was refused is refused ever after. Only the deletion of a bucket is not, and says so. An entry with
+//!   other conditions that may hold again later is [fenced](Entry::fenced).
 
-use crate::{Error, State};
+use crate::{Error, State, keys};
 use bytes::Bytes;
 use synod_mvcc::{
     Applied, Command, Compare, CompareOperator, CompareTarget, Delete, Event, KeyRange, Put,
@@ -73,6 +74,14 @@ impl Entry {
         })
     }
 
+    /// Records a refusal in a key that the entry requires unchanged, so that a delayed proposal is refused too.
+    pub(crate) fn fenced(self, now: Now) -> Self {
+        let key = crate::receipts::fence(now);
+        let mut entry = self.if_unchanged(key.clone());
+        entry.txn.failure.push(TxnOperation::Put(Put { key, ..Put::default() }));
+        entry
+    }
+
     pub(crate) fn only_if(mut self, compare: Compare) -> Self {
         self.txn.compares.push(compare);
         self
@@ -89,6 +98,28 @@ impl Entry {
     pub(crate) fn and(mut self, operation: TxnOperation) -> Self {
         self.txn.success.push(operation);
         self
+    }
+
+    /// The buckets, objects and directories that it changes.
+    #[must_use]
+    pub fn changed_names(&self) -> Vec<ChangedName> {
+        let mut names = Vec::new();
+        for operation in &self.txn.success {
+            match operation {
+                TxnOperation::Put(put) => names.extend(ChangedName::of(&put.key, false)),
+                TxnOperation::Delete(delete) => {
+                    names.extend(ChangedName::of(&delete.range.start, true))
+                }
+                TxnOperation::Move(moved) => {
+                    names.extend(ChangedName::of(&moved.from, true));
+                    names.extend(ChangedName::of(&moved.to, false));
+                }
+                TxnOperation::Range(_) | TxnOperation::Txn(_) => {
+                    unreachable!("an entry only writes")
+                }
+            }
+        }
+        names
     }
 
     /// The command for entries that change different keys. Each takes effect or not by itself.
@@ -132,6 +163,31 @@ impl Entry {
             _ => Some(false),
         })
     }
+}
+
+/// See [`Entry::changed_names`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ChangedName {
+    /// The bucket.
+    pub bucket: String,
+    /// A key, a prefix of keys, or empty for the bucket itself.
+    pub key: String,
+    /// Whether the name is gone afterwards.
+    pub is_removed: bool,
+}
+
+impl ChangedName {
+    fn of(key: &[u8], is_removed: bool) -> Option<Self> {
+        let name = key.strip_prefix(keys::OBJECTS).or_else(|| key.strip_prefix(keys::BUCKETS))?;
+        let name = String::from_utf8_lossy(name);
+        let (bucket, key) = name.split_once('\0').unwrap_or((&name, ""));
+        Some(Self { bucket: bucket.to_owned(), key: key.to_owned(), is_removed })
+    }
+}
+
+/// The condition that a range has a key.
+pub(crate) fn has_keys(range: KeyRange) -> Compare {
+    Compare { range, operator: CompareOperator::Greater, target: CompareTarget::Count(0) }
 }
 
 /// The condition that a range has no key.

@@ -9,6 +9,8 @@ use synod_mvcc::ReadError;
 pub enum Refusal {
     /// See [`crate::check_bucket_name`].
     InvalidBucketName,
+    /// See [`crate::check_s3_bucket_name`].
+    InvalidS3BucketName,
     /// The key is empty or contains a zero byte.
     InvalidKey,
     /// The key is longer than [`KEY_BYTES_MAX`].
@@ -47,12 +49,38 @@ pub enum Refusal {
     SizeMismatch,
     /// The gateway lost its lease during the upload, so stores may have freed the chunks.
     WriterEnded,
+    /// A file or directory has this path.
+    AlreadyExists,
+    /// The path is that of a directory, and a file is required.
+    IsDirectory,
+    /// The path is that of a file, and a directory is required.
+    IsFile,
+    /// A file has the path of a directory above this one.
+    ParentIsFile,
+    /// The directory that would contain the new name does not exist.
+    NoSuchParent,
+    /// The directory has objects.
+    DirectoryNotEmpty,
+    /// The new name of a directory lies below it.
+    IntoItself,
+    /// The directory has more than [`RENAMED_OBJECTS_MAX`] objects.
+    TooManyObjects,
+    /// A file would have the path of a bucket.
+    FileAtTop,
+    /// A bucket that would be renamed has open uploads.
+    OpenUploads,
+    /// A stream has more than [`PARTS_MAX`] pieces.
+    StreamTooLong,
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::InvalidBucketName => f.write_str(
+            Self::InvalidBucketName => write!(
+                f,
+                "the name of a bucket, or top-level directory, has 1 to {BUCKET_BYTES_MAX} ASCII letters, digits, dots, hyphens and underscores"
+            ),
+            Self::InvalidS3BucketName => f.write_str(
                 "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, begins and ends with a letter or digit, and is no IP address",
             ),
             Self::InvalidKey => f.write_str("a key is not empty and contains no zero byte"),
@@ -77,6 +105,17 @@ impl fmt::Display for Refusal {
             Self::ChecksumMismatch => f.write_str("the object does not have the declared checksum"),
             Self::SizeMismatch => f.write_str("the object does not have the declared size"),
             Self::WriterEnded => f.write_str("this node lost contact with the cluster during the upload: upload again"),
+            Self::AlreadyExists => f.write_str("a file or directory with this name exists already"),
+            Self::IsDirectory => f.write_str("this is a directory, not a file"),
+            Self::IsFile => f.write_str("this is a file, not a directory"),
+            Self::ParentIsFile => f.write_str("a parent of this path is a file, not a directory"),
+            Self::NoSuchParent => f.write_str("the parent directory of the new name does not exist: create it first"),
+            Self::DirectoryNotEmpty => f.write_str("the directory is not empty"),
+            Self::IntoItself => f.write_str("a directory cannot move into itself"),
+            Self::TooManyObjects => write!(f, "one rename moves at most {RENAMED_OBJECTS_MAX} files and directories: rename the parts of this directory separately"),
+            Self::FileAtTop => f.write_str("a file cannot be directly in /, where each directory is a bucket: use a path such as /data/NAME"),
+            Self::OpenUploads => f.write_str("the bucket has open uploads: `synod files uploads` lists and aborts them"),
+            Self::StreamTooLong => write!(f, "a file has at most {PARTS_MAX} GiB: split it"),
         }
     }
 }

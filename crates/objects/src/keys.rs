@@ -9,6 +9,7 @@ pub(crate) const CORS: &[u8] = b"c";
 pub(crate) const DELETED: &[u8] = b"d";
 pub(crate) const HOLDS: &[u8] = b"h";
 pub(crate) const INLINE: &[u8] = b"i";
+pub(crate) const RECEIPTS: &[u8] = b"m";
 pub(crate) const OBJECTS: &[u8] = b"o";
 pub(crate) const PIECES: &[u8] = b"p";
 pub(crate) const RESTORES: &[u8] = b"r";
@@ -50,6 +51,10 @@ pub(crate) fn pieces_of(blob: Blob) -> KeyRange {
 
 pub(crate) fn deleted(since_ms: u64, blob: Blob) -> Bytes {
     [DELETED, &since_ms.to_be_bytes(), &blob.0].concat().into()
+}
+
+pub(crate) fn receipt(until_ms: u64, request: [u8; 16]) -> Bytes {
+    [RECEIPTS, &until_ms.to_be_bytes(), &request].concat().into()
 }
 
 pub(crate) fn restore(backup: u64) -> Bytes {

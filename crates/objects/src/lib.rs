@@ -5,6 +5,8 @@
 //! consist of [`Piece`]s, whose chunks are on the members that the [`Placement`] names. [`State::compare`] tells a store which
 //! chunks it lacks and which it may free. `docs/internals/files.md` explains the design, `docs/format/files.md` the bytes.
 //!
+//! For protocols of file systems, the same objects form a tree of [`Path`]s, with directories that are renamed in one entry.
+//!
 //! The crate does no I/O: `synod-files` runs it on nodes, and `synod-sim` in the simulator.
 //!
 //! # Invariants
@@ -34,8 +36,10 @@ mod multipart;
 mod name;
 mod part;
 mod placement;
+mod receipts;
 mod records;
 mod state;
+mod tree;
 mod write;
 
 pub use backup::{Progress, Saved};
@@ -43,16 +47,20 @@ pub use check::RecordCheck;
 pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
 pub use compare::{Comparison, Finding, Span};
 pub use conditions::{Conditions, Etags};
-pub use entry::{Decision, Entry, Now};
+pub use entry::{ChangedName, Decision, Entry, Now};
 pub use error::{Error, Refusal};
 pub use ids::{Blob, ChunkId, PieceId, Stamp, WriterId};
 pub use keys::{all_pieces, piece_in};
 pub use leased::Leased;
 pub use list::{ListRequest, Listed, Page};
 pub use multipart::{CompletedPart, Completion};
-pub use name::{Name, check_bucket_name};
+pub use name::{Name, check_bucket_name, check_s3_bucket_name};
 pub use part::FileChange;
 pub use placement::Placement;
+pub use receipts::Receipt;
 pub use records::{Bucket, Etag, Headers, Object, Original, Piece, Run, Upload, check_headers};
 pub use state::{Counts, State};
+pub use tree::{
+    Attributes, Children, Directory, IfExists, Item, NewFile, Path, Removal, Summary, Unlink,
+};
 pub use write::{Content, PutOptions};

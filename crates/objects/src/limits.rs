@@ -6,6 +6,15 @@ pub const KEY_BYTES_MAX: usize = 1024;
 /// The number of buckets of a cluster, as in S3. They are listed in one response.
 pub const BUCKETS_MAX: u64 = 10_000;
 
+/// The longest name of a bucket, in bytes: that of a directory in HDFS.
+pub const BUCKET_BYTES_MAX: usize = 255;
+
+/// The number of objects in a directory that is renamed. One entry moves them all, and delays other groups meanwhile.
+pub const RENAMED_OBJECTS_MAX: u64 = 10_000;
+
+/// How long the receipt of a rename or deletion is found at least, in milliseconds. Clients fail over within seconds.
+pub(crate) const RECEIPT_MS: u64 = 60_000;
+
 /// The size of the names and values of an object's headers, in bytes. S3 allows 2 KiB of user metadata in a request head of 8 KiB.
 pub const HEADERS_BYTES_MAX: usize = 8 << 10;
 
@@ -28,7 +37,7 @@ pub const PARTS_MAX: u16 = 10_000;
 pub const PAGE_RESULTS_MAX: usize = 1000;
 
 /// The number of keys that one entry changes. All groups share the thread that applies entries, and this takes it a few
-/// milliseconds.
+/// milliseconds. Only the rename of a directory and a stream of hundreds of pieces change more.
 pub const ENTRY_KEYS_MAX: usize = 500;
 
 /// The time to live of the lease of a writer or a backup, in seconds. It outlasts several elections, and the chunks of a

@@ -168,7 +168,7 @@ impl CompletedPart {
     }
 }
 
-fn assemble(
+pub(crate) fn assemble(
     blob: Blob,
     upload: Upload,
     parts: &[(u16, Piece)],

@@ -1,7 +1,7 @@
 //! The names that clients give to buckets and objects.
 
 use crate::Refusal;
-use crate::limits::KEY_BYTES_MAX;
+use crate::limits::{BUCKET_BYTES_MAX, KEY_BYTES_MAX};
 use std::fmt;
 
 /// The bucket and key of an object. Both are valid.
@@ -45,11 +45,23 @@ impl fmt::Display for Name {
     }
 }
 
-/// Checks the name of a new bucket by S3's rules, which make it a valid host name.
+/// Checks that a bucket can have this name. Buckets are also the top-level directories of Hadoop's users.
 ///
 /// # Errors
 /// [`Refusal::InvalidBucketName`].
 pub fn check_bucket_name(name: &str) -> Result<(), Refusal> {
+    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b".-_".contains(&it);
+    let is_valid = !matches!(name, "" | "." | "..")
+        && name.len() <= BUCKET_BYTES_MAX
+        && name.bytes().all(is_allowed);
+    if is_valid { Ok(()) } else { Err(Refusal::InvalidBucketName) }
+}
+
+/// Checks the name of a new bucket by S3's rules, which make it a valid host name.
+///
+/// # Errors
+/// [`Refusal::InvalidS3BucketName`].
+pub fn check_s3_bucket_name(name: &str) -> Result<(), Refusal> {
     let is_label = |label: &str| {
         let is_allowed = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-';
         let has_ends = !label.is_empty() && !label.starts_with('-') && !label.ends_with('-');
@@ -58,7 +70,7 @@ pub fn check_bucket_name(name: &str) -> Result<(), Refusal> {
     let is_number = |label: &str| label.bytes().all(|it| it.is_ascii_digit());
     let is_address = name.split('.').count() == 4 && name.split('.').all(is_number);
     let is_valid = (3..=63).contains(&name.len()) && name.split('.').all(is_label) && !is_address;
-    if is_valid { Ok(()) } else { Err(Refusal::InvalidBucketName) }
+    if is_valid { Ok(()) } else { Err(Refusal::InvalidS3BucketName) }
 }
 
 #[cfg(test)]
@@ -68,10 +80,20 @@ mod tests {
     #[test]
     fn bucket_names_follow_the_rules_of_s3() {
         for name in ["abc", "a.b-c", "1.2.3", &"a".repeat(63)] {
-            assert_eq!(check_bucket_name(name), Ok(()), "{name}");
+            assert_eq!(check_s3_bucket_name(name), Ok(()), "{name}");
         }
         for name in ["ab", "Abc", "a_b", "-ab", "ab.", "a..b", "10.0.0.1", "a\0b", &"a".repeat(64)]
         {
+            assert_eq!(check_s3_bucket_name(name), Err(Refusal::InvalidS3BucketName), "{name}");
+        }
+    }
+
+    #[test]
+    fn top_level_directories_may_have_more_names() {
+        for name in ["a", "My_Data", ".x", "10.0.0.1", &"a".repeat(255)] {
+            assert_eq!(check_bucket_name(name), Ok(()), "{name}");
+        }
+        for name in ["", ".", "..", "a b", "a/b", "*", "ä", "a\0b", &"a".repeat(256)] {
             assert_eq!(check_bucket_name(name), Err(Refusal::InvalidBucketName), "{name}");
         }
     }

@@ -42,6 +42,26 @@ impl Content {
             Self::Inline(_, digests) | Self::Piece(Piece { digests, .. }) => digests,
         }
     }
+
+    /// The object that has these bytes alone.
+    pub(crate) fn object(&self, blob: Blob, options: &PutOptions, now: Now) -> Object {
+        let digests = self.digests();
+        let checksum = options.checksum.and_then(|algorithm| digests.checksum(algorithm).cloned());
+        Object {
+            blob,
+            write_id: now.write_id,
+            size: digests.size,
+            modified_ms: now.time_ms,
+            etag: Etag { md5: digests.md5, parts: 0 },
+            crc64: digests.crc64(),
+            checksum: checksum.map(|checksum| (checksum, ChecksumType::FullObject)),
+            headers: options.headers.clone(),
+            runs: match self {
+                Self::Inline(..) => Vec::new(),
+                Self::Piece(_) => vec![Run { first: 1, count: 1, size: digests.size }],
+            },
+        }
+    }
 }
 
 impl State {
@@ -69,34 +89,28 @@ impl State {
         (blob, content): (Blob, &Content),
         now: Now,
     ) -> Result<Decision<Object>, Error> {
-        let digests = content.digests();
-        let checksum = options.checksum.and_then(|algorithm| digests.checksum(algorithm).cloned());
-        let mut object = Object {
-            blob,
-            write_id: now.write_id,
-            size: digests.size,
-            modified_ms: now.time_ms,
-            etag: Etag { md5: digests.md5, parts: 0 },
-            crc64: digests.crc64(),
-            checksum: checksum.map(|checksum| (checksum, ChecksumType::FullObject)),
-            headers: options.headers.clone(),
-            runs: match content {
-                Content::Inline(..) => Vec::new(),
-                Content::Piece(_) => vec![Run { first: 1, count: 1, size: digests.size }],
-            },
-        };
+        let mut object = content.object(blob, options, now);
         if let Some(original) = &options.original {
             object = original.applied_to(object)?;
         }
         let entry = self.replacing(name, &object, &options.conditions, now)?;
-        let entry = match content {
+        Ok(Decision::Propose(self.storing(entry, PieceId { blob, part: 1 }, content)?, object))
+    }
+
+    /// Adds the record of bytes that were written.
+    pub(crate) fn storing(
+        &self,
+        entry: Entry,
+        id: PieceId,
+        content: &Content,
+    ) -> Result<Entry, Error> {
+        Ok(match content {
             Content::Inline(bytes, _) if bytes.is_empty() => entry,
-            Content::Inline(bytes, _) => entry.put(keys::inline(blob), bytes.clone()),
-            Content::Piece(piece) => self
-                .while_writing(entry, piece)?
-                .put(keys::piece(PieceId { blob, part: 1 }), piece.encode()),
-        };
-        Ok(Decision::Propose(entry, object))
+            Content::Inline(bytes, _) => entry.put(keys::inline(id.blob), bytes.clone()),
+            Content::Piece(piece) => {
+                self.while_writing(entry, piece)?.put(keys::piece(id), piece.encode())
+            }
+        })
     }
 
     /// Deletes an object. The state must have been confirmed after the request began: only then can another deletion that
@@ -200,7 +214,7 @@ impl State {
 }
 
 /// Gives up the bytes of an object. Pieces stay for a while, for downloads that have begun.
-fn releasing(entry: Entry, object: &Object, now: Now) -> Entry {
+pub(crate) fn releasing(entry: Entry, object: &Object, now: Now) -> Entry {
     if object.runs.is_empty() {
         entry.delete(keys::inline(object.blob))
     } else {

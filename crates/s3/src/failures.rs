@@ -39,7 +39,7 @@ impl From<Failure> for Error {
 
 fn code_of(refusal: Refusal) -> Code {
     match refusal {
-        Refusal::InvalidBucketName => Code::InvalidBucketName,
+        Refusal::InvalidBucketName | Refusal::InvalidS3BucketName => Code::InvalidBucketName,
         Refusal::InvalidKey | Refusal::InvalidPartNumber => Code::InvalidArgument,
         Refusal::KeyTooLong => Code::KeyTooLongError,
         Refusal::MetadataTooLarge => Code::MetadataTooLarge,
@@ -57,6 +57,18 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::PartTooSmall(_) => Code::EntityTooSmall,
         Refusal::ChecksumMismatch => Code::BadDigest,
         Refusal::SizeMismatch => Code::InvalidRequest,
+        // S3 has no directories and no streams.
+        Refusal::AlreadyExists
+        | Refusal::IsDirectory
+        | Refusal::IsFile
+        | Refusal::ParentIsFile
+        | Refusal::NoSuchParent
+        | Refusal::DirectoryNotEmpty
+        | Refusal::IntoItself
+        | Refusal::TooManyObjects
+        | Refusal::FileAtTop
+        | Refusal::OpenUploads
+        | Refusal::StreamTooLong => Code::InvalidRequest,
         Refusal::WriterEnded => Code::ServiceUnavailable,
     }
 }

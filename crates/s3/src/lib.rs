@@ -51,7 +51,6 @@ use synod_backend::Failure;
 use synod_files::Files;
 use synod_port::http::serve_transfers;
 use synod_port::{ClientPort, Opened, Protocol};
-use tokio::task::JoinSet;
 
 /// The region that clients should use. Any other works too, but boto3 signs presigned URLs with version 2 for old AWS regions.
 pub const REGION: &str = "synod";
@@ -74,13 +73,7 @@ impl Protocol for S3 {
                 let (counters, closing) =
                     (frontend.metrics.add_protocol(PROTOCOL), frontend.closing.clone());
                 let services = Service::boxed(frontend, files.clone(), counters.clone());
-                // Connections belong to the runtime that accepts them. The set ends the task if this future is dropped.
-                let mut serving = JoinSet::new();
-                serving.spawn_on(
-                    serve_transfers(ports, &services, &counters, &closing),
-                    files.runtime(),
-                );
-                serving.join_next().await;
+                files.run(serve_transfers(ports, &services, &counters, &closing)).await;
                 Ok(())
             })
         })

@@ -9,10 +9,14 @@ use crate::time::xml_time;
 use crate::xml::{Document, Element};
 use http::StatusCode;
 use std::num::NonZeroUsize;
-use synod_files::Bucket;
+use synod_files::{Bucket, check_s3_bucket_name};
 
 pub(super) async fn create(call: &Call, payload: Payload<'_>) -> Result<Response> {
     payload.document(check_configuration).await?;
+    // Tools create their bucket before an upload, and it may be a directory of Hadoop's.
+    if let Err(refusal) = check_s3_bucket_name(&call.head.bucket) {
+        call.files.bucket(&call.access, &call.head.bucket).await.map_err(|_| refusal)?;
+    }
     call.files.create_bucket(&call.access, &call.head.bucket).await?;
     Ok(Response::ok().with_header("location", format!("/{}", call.head.bucket)))
 }

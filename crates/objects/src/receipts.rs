@@ -1,0 +1,83 @@
+//! Short-lived records of renames and deletions.
+//!
+//! Hadoop's client repeats a request at another node if the first one dies, and would then find its source gone. A receipt
+//! tells that node who carried the request out.
+
+use crate::entry::deletion;
+use crate::limits::{ENTRY_KEYS_MAX, RECEIPT_MS};
+use crate::{Entry, Error, Now, State, keys, md5};
+use bytes::Bytes;
+use synod_mvcc::{Command, Txn};
+
+/// What an entry records of its request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Receipt {
+    request: [u8; 16],
+    gateway: u64,
+}
+
+impl Receipt {
+    /// For a request that these texts identify, at the member with the id `gateway`.
+    #[must_use]
+    pub fn new(texts: &[&str], gateway: u64) -> Self {
+        Self { request: md5(texts.join("\0").as_bytes()), gateway }
+    }
+
+    /// One that no repetition finds.
+    pub(crate) fn unique(now: Now) -> Self {
+        Self { request: u128::from(now.write_id).to_le_bytes(), gateway: 0 }
+    }
+
+    /// The key and the value. No other decision has this value.
+    pub(crate) fn record(self, now: Now) -> (Bytes, Bytes) {
+        let value = [self.gateway.to_le_bytes(), now.write_id.to_le_bytes()].concat();
+        (keys::receipt(end_of(now.time_ms), self.request), value.into())
+    }
+
+    /// A fenced entry that is recognized by this receipt.
+    pub(crate) fn entry(self, state: &State, now: Now) -> Entry {
+        let (key, value) = self.record(now);
+        Entry::putting(state, key, value).fenced(now)
+    }
+}
+
+/// When the receipts of this time may be deleted. It is rounded, so that few keys have to be tried.
+fn end_of(time_ms: u64) -> u64 {
+    (time_ms / RECEIPT_MS + 2) * RECEIPT_MS
+}
+
+/// The key in which the entry of this decision records its refusal.
+pub(crate) fn fence(now: Now) -> Bytes {
+    keys::receipt(end_of(now.time_ms), u128::from(now.write_id).to_be_bytes())
+}
+
+impl State {
+    /// The member that has lately carried out the same request.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn gateway_of(&self, receipt: Receipt, time_ms: u64) -> Result<Option<u64>, Error> {
+        // Its clock may be ahead.
+        for end_ms in [end_of(time_ms) + RECEIPT_MS, end_of(time_ms), end_of(time_ms) - RECEIPT_MS]
+        {
+            if let Some(found) = self.find(keys::receipt(end_ms, receipt.request))? {
+                return Ok(found.value.first_chunk().copied().map(u64::from_le_bytes));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The command that deletes the next receipts whose time has passed; `None` if there are none.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn collect_receipts(&self, time_ms: u64) -> Result<Option<Command>, Error> {
+        let start = keys::receipt(0, [0; 16]);
+        let due =
+            self.page((start.clone()..keys::receipt(time_ms, [0; 16])).into(), ENTRY_KEYS_MAX)?;
+        Ok(due.keys.last().map(|last| {
+            let success = vec![deletion((start..keys::next(&last.key)).into())];
+            Command::Txn(Txn { success, ..Txn::default() })
+        }))
+    }
+}
