@@ -203,6 +203,18 @@ impl pb::files_server::Files for Files {
         Ok(Response::new(pb::RenameResponse { header: header(&call), object }))
     }
 
+    async fn rename_directory(
+        &self,
+        request: Request<pb::RenameDirectoryRequest>,
+    ) -> Result<Response<pb::RenameDirectoryResponse>, Status> {
+        let (call, files, pb::RenameDirectoryRequest { from, to }) = self.admit(request).await?;
+        let renamed = files
+            .rename_prefix(&call.access, convert::directory_of(from)?, convert::directory_of(to)?)
+            .await;
+        let synod_files::Summary { files: objects, bytes, .. } = renamed.map_err(status_of)?;
+        Ok(Response::new(pb::RenameDirectoryResponse { header: header(&call), objects, bytes }))
+    }
+
     async fn list_uploads(
         &self,
         request: Request<pb::ListUploadsRequest>,

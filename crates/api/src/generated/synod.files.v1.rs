@@ -393,6 +393,26 @@ pub struct RenameResponse {
     pub object: ::core::option::Option<Object>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenameDirectoryRequest {
+    /// The keys are those of directories: empty for a whole bucket, or with a slash at the end.
+    #[prost(message, optional, tag = "1")]
+    pub from: ::core::option::Option<Name>,
+    #[prost(message, optional, tag = "2")]
+    pub to: ::core::option::Option<Name>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RenameDirectoryResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// What the directory had just before the rename.
+    #[prost(uint64, tag = "2")]
+    pub objects: u64,
+    #[prost(uint64, tag = "3")]
+    pub bytes: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Upload {
     #[prost(string, tag = "1")]
     pub key: ::prost::alloc::string::String,
@@ -842,6 +862,31 @@ pub mod files_client {
                 .insert(GrpcMethod::new("synod.files.v1.Files", "Rename"));
             self.inner.unary(req, path, codec).await
         }
+        /// Atomic, for up to 10,000 objects. The target must have no objects.
+        pub async fn rename_directory(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RenameDirectoryRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenameDirectoryResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/RenameDirectory",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "RenameDirectory"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn list_uploads(
             &mut self,
             request: impl tonic::IntoRequest<super::ListUploadsRequest>,
@@ -1034,6 +1079,14 @@ pub mod files_server {
             &self,
             request: tonic::Request<super::RenameRequest>,
         ) -> std::result::Result<tonic::Response<super::RenameResponse>, tonic::Status>;
+        /// Atomic, for up to 10,000 objects. The target must have no objects.
+        async fn rename_directory(
+            &self,
+            request: tonic::Request<super::RenameDirectoryRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RenameDirectoryResponse>,
+            tonic::Status,
+        >;
         async fn list_uploads(
             &self,
             request: tonic::Request<super::ListUploadsRequest>,
@@ -1693,6 +1746,51 @@ pub mod files_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenameSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/RenameDirectory" => {
+                    #[allow(non_camel_case_types)]
+                    struct RenameDirectorySvc<T: Files>(pub Arc<T>);
+                    impl<
+                        T: Files,
+                    > tonic::server::UnaryService<super::RenameDirectoryRequest>
+                    for RenameDirectorySvc<T> {
+                        type Response = super::RenameDirectoryResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RenameDirectoryRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::rename_directory(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RenameDirectorySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -183,6 +183,7 @@ const ROUTES: &[Route] = &[
     ("synod.files.v1.Files/Lost", &[], RootReads),
     ("synod.files.v1.Files/Put", &[], Login),
     ("synod.files.v1.Files/Rename", &[], Login),
+    ("synod.files.v1.Files/RenameDirectory", &[], Login),
     ("synod.files.v1.Files/Status", &[], RootReads),
     ("synod.keyspace.v1.KeySpaces/Create", &[("name", "new"), ("port", "4000")], Root),
     ("synod.keyspace.v1.KeySpaces/Delete", &[("name", "none")], Root),

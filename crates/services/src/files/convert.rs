@@ -114,3 +114,12 @@ fn store(MemberStore { id: member, name, status }: MemberStore) -> pb::Store {
         uncommitted: status.problems.uncommitted,
     }
 }
+
+pub(super) fn directory_of(name: Option<pb::Name>) -> Result<synod_files::Path, Status> {
+    let pb::Name { bucket, key } = name.unwrap_or_default();
+    let directory =
+        if key.is_empty() { Some("") } else { key.strip_suffix('/').filter(|it| !it.is_empty()) };
+    let directory = directory
+        .ok_or_else(|| invalid("the key of a directory is empty, or a name and a slash"))?;
+    synod_files::Path::new(bucket, directory).map_err(status_of)
+}

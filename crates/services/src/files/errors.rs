@@ -20,6 +20,17 @@ pub(crate) fn status_of(error: impl Into<Error>) -> Status {
         Error::Refused(Refusal::BucketNotEmpty | Refusal::TooManyBuckets) | Error::OldCluster => {
             Code::FailedPrecondition
         }
+        Error::Refused(refusal @ (Refusal::DirectoryNotEmpty | Refusal::TooManyObjects)) => {
+            let why = if *refusal == Refusal::TooManyObjects {
+                refusal.to_string()
+            } else {
+                "the target has objects".to_owned()
+            };
+            let text = format!(
+                "synod: {why}; `synod files mv --one-by-one` renames each object by itself"
+            );
+            return status(Code::FailedPrecondition, &text, true);
+        }
         Error::Refused(_) => Code::InvalidArgument,
         Error::Full => Code::ResourceExhausted,
         Error::Lost => Code::DataLoss,

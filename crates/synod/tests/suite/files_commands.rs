@@ -140,7 +140,11 @@ fn files_and_directories_are_stored_listed_renamed_and_deleted() {
 
     assert_ends(&shell.run("files mv -r box/t box/t/inner"), 2, "within");
     shell.ok("files mv box/t/a box/u/");
-    shell.ok("files mv -r box/t/d box/u");
+    assert_ends(&shell.run("files mv -r box/t/d box/u"), 5, "--one-by-one");
+    assert_ends(&shell.run("files mv -r box/none box/v"), 1, "does not exist");
+    shell.ok("files mv -r box/t/d box/v");
+    assert_eq!(shell.names("files ls -r box/v"), ["box/v/b", "box/v/e/c"]);
+    shell.ok("files mv -r --one-by-one box/v box/u");
     assert_eq!(shell.names("files ls -r box/u"), ["box/u/a", "box/u/b", "box/u/e/c"]);
     shell.ok("files get box/u/b");
     assert_eq!(fs::read(shell.path("b")).unwrap(), pattern(100));

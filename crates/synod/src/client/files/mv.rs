@@ -11,8 +11,8 @@ use synod_client::Kind;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
-Each object is renamed atomically, also into another bucket, and replaces one with its new name. A
-directory is renamed object by object.
+A rename is atomic, also into another bucket. An object replaces one with its new name. A directory
+may have up to 10,000 objects, and its new name none; --one-by-one renames any other.
 
 Examples:
   synod files mv photos/cat.jpg photos/2026/
@@ -30,13 +30,18 @@ pub(crate) struct Mv {
     /// Rename all objects in this directory
     #[arg(short, long)]
     recursive: bool,
+    /// Rename each object by itself, which is not atomic: for more than 10,000, or to merge directories
+    #[arg(long, requires = "recursive")]
+    one_by_one: bool,
 }
 
 impl Mv {
     pub(super) async fn run(self, remote: Remote<'_>) -> Result<Report, Problem> {
-        let (Self { from, to, recursive }, progress) = (self, Progress::of_objects());
-        let result = if recursive {
+        let (Self { from, to, recursive, one_by_one }, progress) = (self, Progress::of_objects());
+        let result = if one_by_one {
             rename_all(remote, &from.directory(), &to.directory(), &progress).await
+        } else if recursive {
+            rename_directory(remote, &from.directory(), &to.directory(), &progress).await
         } else {
             let to = if to.is_directory() { to.joined(from.file_name()) } else { to };
             rename(remote, &from, &to, &progress).await
@@ -45,23 +50,41 @@ impl Mv {
     }
 }
 
+/// An object that stays within its directory could replace one that has not moved yet, or be listed and moved again.
+fn require_outside(from: &Location, target: &Location) -> Result<(), Problem> {
+    if target.bucket != from.bucket || !target.key.starts_with(&from.key) {
+        return Ok(());
+    }
+    Err(Problem::Usage(format!("{target} is within {from}: move it elsewhere first")))
+}
+
+async fn rename_directory(
+    remote: Remote<'_>,
+    from: &Location,
+    to: &Location,
+    progress: &Progress,
+) -> Result<(), Problem> {
+    require_outside(from, to)?;
+    let name = |it: &Location| Some(pb::Name { bucket: it.bucket.clone(), key: it.key.clone() });
+    let request = pb::RenameDirectoryRequest { from: name(from), to: name(to) };
+    let rename =
+        |mut client: Client, request| async move { client.rename_directory(request).await };
+    let renamed = remote.call(Kind::Once, request, rename).await;
+    let renamed = renamed.map_err(|problem| problem.about(format!("{from} to {to}")))?;
+    progress.count(renamed.objects, renamed.bytes);
+    Ok(())
+}
+
 async fn rename_all(
     remote: Remote<'_>,
     from: &Location,
     to: &Location,
     progress: &Progress,
 ) -> Result<(), Problem> {
-    // Such an object could replace one that has not moved yet, or be listed and moved again.
-    let require_outside = |target: &Location| {
-        if target.bucket != from.bucket || !target.key.starts_with(&from.key) {
-            return Ok(());
-        }
-        Err(Problem::Usage(format!("{target} is within {from}: move it elsewhere first")))
-    };
-    require_outside(to)?;
+    require_outside(from, to)?;
     let work = async |object: pb::Object| {
         let (source, target) = (from.with_key(&object.key), to.joined(from.rest_of(&object.key)));
-        require_outside(&target).map_err(|problem| problem.about(&source))?;
+        require_outside(from, &target).map_err(|problem| problem.about(&source))?;
         rename(remote, &source, &target, progress).await
     };
     // Without the bucket, every object would be skipped.
