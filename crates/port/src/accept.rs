@@ -40,6 +40,7 @@ impl From<RelayedClient> for Accepted {
             address,
             certified_name: certified_name.map(Into::into),
             certified_subject: None,
+            is_encrypted: stream.is_encrypted(),
         });
         Self { stream, introduced }
     }
@@ -50,6 +51,7 @@ impl Accepted {
     #[must_use]
     pub fn peer(&self) -> Peer {
         let own = || Peer {
+            is_encrypted: self.stream.is_encrypted(),
             certified_subject: self.stream.certified_subject().map(Into::into),
             address: self.stream.socket().peer_addr().ok().map(|address| address.ip()),
             certified_name: self.stream.certified_name().map(Into::into),

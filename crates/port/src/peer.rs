@@ -8,6 +8,8 @@ use std::sync::Arc;
 pub struct Peer {
     /// Where it connected from.
     pub address: Option<IpAddr>,
+    /// Whether the connection to this node has TLS.
+    pub is_encrypted: bool,
     /// The common name of the client's certificate, which was verified.
     pub certified_name: Option<Arc<str>>,
     /// The whole subject of that certificate, for the ACLs of znodes. Not known of a client that another node has passed on.

@@ -29,6 +29,15 @@ pub(crate) struct ProtocolFlags {
     /// none. Enable authentication first, or anyone who can connect can read and write all files
     #[arg(long)]
     s3_without_client_certs: bool,
+
+    /// URLs to serve files on with WebHDFS, for Hadoop and Spark
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_webhdfs_urls: Vec<String>,
+
+    /// Ask clients of WebHDFS for no certificate, despite --trusted-ca-file: jobs send tokens instead.
+    /// Enable authentication first, or anyone who can connect can read and write all files
+    #[arg(long)]
+    webhdfs_without_client_certs: bool,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -68,6 +77,14 @@ impl ProtocolFlags {
             Offer {
                 waives_certificates: self.s3_without_client_certs,
                 ..Offer::new("listen-s3-urls", &self.listen_s3_urls, synod_s3::S3)
+            },
+            Offer {
+                waives_certificates: self.webhdfs_without_client_certs,
+                ..Offer::new(
+                    "listen-webhdfs-urls",
+                    &self.listen_webhdfs_urls,
+                    synod_webhdfs::WebHdfs,
+                )
             },
         ])
     }
