@@ -20,7 +20,9 @@ use super::output::Report;
 use super::problem::Problem;
 use clap::{Args, Subcommand};
 use discovery::Storage;
+use properties::Setting;
 use serde_json::Value;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Notes for the help of `synod spark settings`.
@@ -42,9 +44,9 @@ pub(crate) enum Spark {
     Settings {
         #[command(flatten)]
         hosts: HdfsHosts,
-        /// Write the CAs of --cacert to this file as a Java trust store, and name it in the settings
-        #[arg(long, value_name = "FILE")]
-        trust_store: Option<PathBuf>,
+        /// Save the CAs of --cacert for Java in this directory, and put it on Spark's class paths
+        #[arg(long, value_name = "DIRECTORY")]
+        tls_dir: Option<PathBuf>,
     },
 }
 
@@ -68,9 +70,9 @@ impl Spark {
     pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Submit(command) => match command.run(cluster, global).await? {},
-            Self::Settings { hosts, trust_store } => {
+            Self::Settings { hosts, tls_dir } => {
                 let storage = Storage::discover(cluster, global, &hosts.names).await?;
-                print_settings(&storage, global.tls.authority(), trust_store.as_deref())
+                print_settings(&storage, global.tls.authority(), tls_dir.as_deref())
             }
         }
     }
@@ -79,17 +81,17 @@ impl Spark {
 fn print_settings(
     storage: &Storage,
     authority: Option<&Path>,
-    trust_store: Option<&Path>,
+    tls_directory: Option<&Path>,
 ) -> Result<Report, Problem> {
     let mut all = [settings::webhdfs(storage), settings::s3a(storage)].concat();
     let mut notes =
         vec![format!("On one machine, retry tasks: spark.master {}", settings::LOCAL_MASTER)];
-    if let Some(file) = trust_store {
-        let location = save_trust_store(authority, file)?;
-        all.extend(settings::trust_store(&location.to_string_lossy()));
+    if let Some(directory) = tls_directory {
+        all.extend(save_trust_store(authority, directory)?);
     } else if storage.has_tls {
-        notes
-            .push("Java must trust the members' CA: add --trust-store FILE to this command".into());
+        notes.push(
+            "Java must trust the members' CA: add --tls-dir DIRECTORY to this command".into(),
+        );
     }
     if storage.has_authentication {
         let url = storage.name_service().url();
@@ -105,16 +107,23 @@ fn print_settings(
     })
 }
 
-/// Returns the file's absolute path. Never replaces other contents, which may be the PEM file or a key store.
-fn save_trust_store(authority: Option<&Path>, file: &Path) -> Result<PathBuf, Problem> {
-    let missing = || Problem::Usage("--trust-store needs the members' CA: set --cacert".into());
+/// Returns the settings that make Spark use it.
+fn save_trust_store(authority: Option<&Path>, directory: &Path) -> Result<[Setting; 3], Problem> {
+    let missing = || Problem::Usage("--tls-dir needs the members' CA: set --cacert".into());
     let store = trust_store::of_pem_file(authority.ok_or_else(missing)?)?;
-    let failed = |why: String| Problem::Usage(format!("cannot write {}: {why}", file.display()));
-    if file.metadata().is_ok_and(|it| it.len() > 0)
-        && !std::fs::read(file).is_ok_and(|old| old == store)
-    {
-        return Err(failed("it exists with other contents; remove it, or name a new file".into()));
-    }
-    let saved = std::fs::write(file, store).and_then(|()| std::path::absolute(file));
-    saved.map_err(|error| failed(error.to_string()))
+    let save = || -> std::io::Result<String> {
+        fs::create_dir_all(directory)?;
+        let absolute = std::path::absolute(directory)?.to_string_lossy().into_owned();
+        fs::write(directory.join(trust_store::STORE_FILE), store)?;
+        fs::write(directory.join(trust_store::XML_FILE), trust_store::xml(&absolute))?;
+        Ok(absolute)
+    };
+    let saved = save().map_err(|error| {
+        Problem::Usage(format!("--tls-dir: cannot write to {}: {error}", directory.display()))
+    })?;
+    Ok([
+        trust_store::xml_setting(),
+        (trust_store::DRIVER_CLASS_PATH.into(), saved.clone()),
+        (trust_store::EXECUTOR_CLASS_PATH.into(), saved),
+    ])
 }

@@ -5,7 +5,7 @@ use std::fs::{OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
@@ -32,9 +32,13 @@ impl PrivateDirectory {
         Ok(Self { directory, _remover: remover })
     }
 
+    pub(super) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+
     /// Creates a file, and returns its path.
     pub(super) fn write(&self, name: &str, contents: &[u8]) -> io::Result<PathBuf> {
-        let path = self.directory.path().join(name);
+        let path = self.path().join(name);
         OpenOptions::new()
             .write(true)
             .create_new(true)

@@ -77,14 +77,6 @@ pub(super) fn s3a(storage: &Storage) -> Vec<Setting> {
     settings
 }
 
-/// Makes `swebhdfs://` trust the CAs in a file.
-pub(super) fn trust_store(location: &str) -> [Setting; 2] {
-    [
-        hadoop("ssl.client.truststore.location", location),
-        hadoop("ssl.client.truststore.type", "jks"),
-    ]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,8 +5,9 @@ use super::discovery::Storage;
 use super::installation::Installation;
 use super::private_directory::PrivateDirectory;
 use super::properties::{self, Setting};
+use super::trust_store::{self, DRIVER_CLASS_PATH, EXECUTOR_CLASS_PATH};
 use super::user_settings::UserSettings;
-use super::{HdfsHosts, settings, trust_store};
+use super::{HdfsHosts, settings};
 use crate::client::Global;
 use crate::client::connection::Cluster;
 use crate::client::hadoop_token::{Credential, TOKEN_VARIABLE};
@@ -34,11 +35,11 @@ Examples:
   synod spark submit report.py
   synod spark submit --user ann --master spark://a:7077,b:7077 report.py --day 2026-01-31";
 
-/// The name of the trust store, which Spark copies into the working directory of each executor.
-const TRUST_STORE_FILE: &str = "synod-trust-store.jks";
+/// The directory of the trust store, which differs between driver and executors. Hadoop expands it in each process.
+const TLS_DIRECTORY_VARIABLE: &str = "SYNOD_SPARK_TLS_DIR";
 
-/// The path of the trust store, which differs between driver and executors. Hadoop expands variables in each process.
-const TRUST_STORE_VARIABLE: &str = "SYNOD_SPARK_TRUST_STORE";
+/// Where Spark puts the job's files for an executor: its working directory.
+const EXECUTOR_DIRECTORY: &str = ".";
 
 /// Flags of `synod spark submit`.
 #[derive(Args, Clone, Debug)]
@@ -68,7 +69,10 @@ impl Submit {
         let arguments = Arguments::parse(&self.arguments);
         let user = UserSettings::read(&arguments, &spark.configuration("spark-defaults.conf"))?;
         let storage = Storage::discover(cluster, global, &self.hosts.names).await?;
-        let authority = global.tls.authority().filter(|_| storage.has_tls);
+        let authority = global
+            .tls
+            .authority()
+            .filter(|_| storage.has_tls && !user.has(trust_store::XML_SETTING));
         let additions = Additions {
             settings: settings_for(&storage, &user)?,
             token: token(cluster, &storage).await?,
@@ -87,7 +91,7 @@ impl Submit {
 }
 
 fn settings_for(storage: &Storage, user: &UserSettings) -> Result<Vec<Setting>, Problem> {
-    if storage.needs_certificate && !user.has("spark.hadoop.ssl.client.keystore.location") {
+    if storage.needs_certificate && !user.has(trust_store::XML_SETTING) {
         return Err(Problem::Usage(
             "found no member whose WebHDFS accepts clients without a certificate, and Spark has none: \
              enable authentication, and start the nodes with --webhdfs-without-client-certs"
@@ -165,17 +169,37 @@ impl Additions {
             settings.push(for_executors(TOKEN_VARIABLE, &token));
         }
         if let Some(store) = trust_store {
-            let path = directory.write(TRUST_STORE_FILE, &store)?;
-            command.env(TRUST_STORE_VARIABLE, &path);
-            settings.push(for_executors(TRUST_STORE_VARIABLE, TRUST_STORE_FILE));
-            settings.extend(settings::trust_store(&format!("${{env.{TRUST_STORE_VARIABLE}}}")));
-            let others =
-                user.get("spark.files").map(|files| format!("{files},")).unwrap_or_default();
-            options.extend(["--files".into(), format!("{others}{}", path.display()).into()]);
+            command.env(TLS_DIRECTORY_VARIABLE, directory.path());
+            settings.push(for_executors(TLS_DIRECTORY_VARIABLE, EXECUTOR_DIRECTORY));
+            settings.push(trust_store::xml_setting());
+            options.extend(distribute(&store, &directory, user)?.map(OsString::from));
         }
         settings.retain(|(name, _)| !user.has(name));
         let contents = [properties::format(&settings).as_bytes(), &user.displaced].concat();
         options.extend([user.file_option.into(), directory.write("spark.conf", &contents)?.into()]);
         Err(command.env("SPARK_HOME", &spark.home).args(arguments.with_options(options)).exec())
     }
+}
+
+/// Saves the trust store. Returns the options that add it to the user's files and class paths.
+fn distribute(
+    store: &[u8],
+    directory: &PrivateDirectory,
+    user: &UserSettings,
+) -> io::Result<[String; 6]> {
+    let xml = trust_store::xml(&format!("${{env.{TLS_DIRECTORY_VARIABLE}}}"));
+    let xml = directory.write(trust_store::XML_FILE, xml.as_bytes())?;
+    let store = directory.write(trust_store::STORE_FILE, store)?;
+    let extended = |name, separator, more: &str| match user.get(name) {
+        None | Some("") => more.to_owned(),
+        Some(given) => format!("{given}{separator}{more}"),
+    };
+    Ok([
+        "--files".into(),
+        extended("spark.files", ',', &format!("{},{}", xml.display(), store.display())),
+        "--driver-class-path".into(),
+        extended(DRIVER_CLASS_PATH, ':', &directory.path().to_string_lossy()),
+        "--conf".into(),
+        format!("{EXECUTOR_CLASS_PATH}={}", extended(EXECUTOR_CLASS_PATH, ':', EXECUTOR_DIRECTORY)),
+    ])
 }

@@ -1,7 +1,22 @@
-//! Converts CAs from PEM to a trust store in Java's format JKS, because Hadoop reads no PEM.
+//! The two files that make Hadoop trust the members' CAs.
+//!
+//! Hadoop reads no PEM, so the CAs go into a trust store in Java's format JKS. Hadoop 3.3, in Spark 3.5, takes the path
+//! of that store only from an XML file on the class path.
 
+use super::properties::Setting;
 use crate::client::problem::Problem;
 use std::path::Path;
+
+pub(super) const STORE_FILE: &str = "synod-trust-store.jks";
+
+pub(super) const XML_FILE: &str = "synod-ssl-client.xml";
+
+/// The setting with the name of the XML file.
+pub(super) const XML_SETTING: &str = "spark.hadoop.hadoop.ssl.client.conf";
+
+pub(super) const DRIVER_CLASS_PATH: &str = "spark.driver.extraClassPath";
+
+pub(super) const EXECUTOR_CLASS_PATH: &str = "spark.executor.extraClassPath";
 
 /// The magic number, and version 2.
 const HEADER: [u8; 8] = [0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2];
@@ -11,6 +26,19 @@ const TRUSTED_CERTIFICATE: u32 = 2;
 
 /// The store ends with a SHA-1 digest, which Java checks only if it is given a password. This store has none.
 const NO_DIGEST: [u8; 20] = [0; 20];
+
+pub(super) fn xml_setting() -> Setting {
+    (XML_SETTING.into(), XML_FILE.into())
+}
+
+/// The contents of [`XML_FILE`], for a store in this directory.
+pub(super) fn xml(directory: &str) -> String {
+    let directory = directory.replace('&', "&amp;").replace('<', "&lt;");
+    format!(
+        "<configuration><property><name>ssl.client.truststore.location</name>\
+         <value>{directory}/{STORE_FILE}</value></property></configuration>\n"
+    )
+}
 
 /// Returns a store with all certificates of a file.
 pub(super) fn of_pem_file(file: &Path) -> Result<Vec<u8>, Problem> {

@@ -13,7 +13,8 @@ const MAIN_FILE: &str = "--properties-file";
 const EXTRA_FILE: &str = "--extra-properties-file";
 
 /// Options that stand for a setting, and win over it.
-const OPTIONS: [(&str, &str); 4] = [
+const OPTIONS: [(&str, &str); 5] = [
+    ("--driver-class-path", "spark.driver.extraClassPath"),
     ("--master", "spark.master"),
     ("--remote", "spark.remote"),
     ("--deploy-mode", "spark.submit.deployMode"),
