@@ -127,7 +127,16 @@ fn plans(directory: &Path) -> std::io::Result<Vec<NodePlan>> {
         let name = format!("n{number}");
         let data = directory.join(&name);
         let (client_port, peer_port) = (ports[0], ports[1]);
-        NodePlan { number, name, client_port, peer_port, zookeeper_port: None, s3_port: None, data }
+        NodePlan {
+            number,
+            name,
+            client_port,
+            peer_port,
+            zookeeper_port: None,
+            s3_port: None,
+            webhdfs_port: None,
+            data,
+        }
     };
     Ok((1..).zip(ports.chunks(2)).map(plan).collect())
 }

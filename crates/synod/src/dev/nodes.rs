@@ -30,6 +30,8 @@ pub(crate) struct NodePlan {
     pub(crate) zookeeper_port: Option<u16>,
     /// `None` if the node has no port for S3.
     pub(crate) s3_port: Option<u16>,
+    /// `None` if the node has no port for WebHDFS.
+    pub(crate) webhdfs_port: Option<u16>,
     pub(crate) data: PathBuf,
 }
 
@@ -38,6 +40,9 @@ const ZOOKEEPER_PORT_BEFORE: u16 = 198;
 
 /// The distance from a client port to the port for S3: from 2379 to 9000, which other local S3 servers use, too.
 const S3_PORT_AFTER: u16 = 6621;
+
+/// The distance from a client port to the port for WebHDFS: from 2379 to 9870, that of HDFS's name node.
+const WEBHDFS_PORT_AFTER: u16 = 7491;
 
 /// The disk space that chunks of files leave free: less than a node's default, so that small disks can store files.
 const FILES_RESERVE_BYTES: u64 = 512 << 20;
@@ -66,7 +71,17 @@ pub(crate) fn plan(
         let zookeeper_port =
             client_port.checked_sub(ZOOKEEPER_PORT_BEFORE).filter(|port| *port > 0);
         let s3_port = client_port.checked_add(S3_PORT_AFTER);
-        Some(NodePlan { number, name, client_port, peer_port, zookeeper_port, s3_port, data })
+        let webhdfs_port = client_port.checked_add(WEBHDFS_PORT_AFTER);
+        Some(NodePlan {
+            number,
+            name,
+            client_port,
+            peer_port,
+            zookeeper_port,
+            s3_port,
+            webhdfs_port,
+            data,
+        })
     };
     let plans: Option<Vec<NodePlan>> = numbers.into_iter().map(node).collect();
     plans.filter(|_| base_port > 0).ok_or_else(|| {
@@ -89,16 +104,18 @@ pub(crate) fn check_ports<'a>(plans: impl IntoIterator<Item = &'a NodePlan>) -> 
     Ok(())
 }
 
-/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper, and replaces those for S3 by free ones.
+/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper, and replaces those for files by free ones.
 pub(crate) fn avoid_taken_ports<'a>(plans: impl IntoIterator<Item = &'a mut NodePlan>) {
     let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
     // They stay open until the end, so that no port is chosen twice.
     let mut listeners = Vec::new();
     for plan in plans {
         plan.zookeeper_port = plan.zookeeper_port.filter(|port| bind(*port).is_some());
-        let listener = plan.s3_port.and_then(bind).or_else(|| bind(0));
-        plan.s3_port = listener.as_ref().and_then(|it| Some(it.local_addr().ok()?.port()));
-        listeners.push(listener);
+        for port in [&mut plan.s3_port, &mut plan.webhdfs_port] {
+            let listener = port.and_then(bind).or_else(|| bind(0));
+            *port = listener.as_ref().and_then(|it| Some(it.local_addr().ok()?.port()));
+            listeners.push(listener);
+        }
     }
 }
 
@@ -123,7 +140,6 @@ pub(crate) fn join_arguments(
 }
 
 fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<String> {
-    let zookeeper = plan.zookeeper_port;
     let mut arguments = vec![
         "start".to_owned(),
         format!("--name={}", plan.name),
@@ -136,8 +152,11 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         "--auto-upgrade".to_owned(),
         format!("--files-reserve-bytes={FILES_RESERVE_BYTES}"),
     ];
-    arguments.extend(plan.s3_port.map(|it| format!("--listen-s3-urls=http://127.0.0.1:{it}")));
-    arguments.extend(zookeeper.map(|it| format!("--listen-zookeeper-urls=http://127.0.0.1:{it}")));
+    let ports =
+        [("s3", plan.s3_port), ("webhdfs", plan.webhdfs_port), ("zookeeper", plan.zookeeper_port)];
+    for (protocol, port) in ports {
+        arguments.extend(port.map(|it| format!("--listen-{protocol}-urls=http://127.0.0.1:{it}")));
+    }
     // Each node needs the same ports for key spaces. Not every system has these addresses.
     let host = Ipv4Addr::from(u32::from(Ipv4Addr::LOCALHOST) + u32::from(plan.number) - 1);
     if plan.number > 1 && TcpListener::bind((host, 0)).is_ok() {
@@ -281,17 +300,19 @@ mod tests {
         assert_eq!(ports.collect::<Vec<_>>(), expected);
         assert_eq!(plans[2].data, Path::new("d/n3"));
         assert_eq!([plans[0].s3_port, plans[2].s3_port], [Some(9000), Some(9004)]);
+        assert_eq!([plans[0].webhdfs_port, plans[2].webhdfs_port], [Some(9870), Some(9874)]);
     }
 
     #[test]
-    fn a_port_for_s3_that_is_taken_or_beyond_the_last_is_replaced() {
+    fn a_port_for_files_that_is_taken_or_beyond_the_last_is_replaced() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = Some(taken.local_addr().unwrap().port());
         let mut plans = plan(Path::new("d"), 1..=2, 65_000).unwrap();
-        plans[0].s3_port = port;
+        (plans[0].s3_port, plans[0].webhdfs_port) = (port, port);
         avoid_taken_ports(&mut plans);
-        let [one, other] = [plans[0].s3_port, plans[1].s3_port];
-        assert!(one.is_some() && other.is_some() && one != port && one != other, "{plans:?}");
+        let chosen = plans.iter().flat_map(|plan| [plan.s3_port, plan.webhdfs_port]);
+        let different: std::collections::BTreeSet<u16> = chosen.chain([port]).flatten().collect();
+        assert_eq!(different.len(), 5, "{plans:?}");
     }
 
     #[test]
@@ -312,6 +333,7 @@ mod tests {
             peer_port: port,
             zookeeper_port: None,
             s3_port: None,
+            webhdfs_port: None,
             data: PathBuf::new(),
         };
         let text = check_ports([&plan]).unwrap_err().text;

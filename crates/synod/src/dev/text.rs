@@ -39,6 +39,7 @@ pub(super) fn welcome(
     }
     out.push_str(&zookeeper(plans));
     out.push_str(&s3(plans, identity, program));
+    out.push_str(&webhdfs(plans, identity));
     out.push_str(&commands(plans, identity, program));
     out
 }
@@ -72,6 +73,17 @@ fn s3(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String
          Any key works until you enable authentication; then use `{program} user key create`.\n",
         urls.join(",")
     )
+}
+
+/// Where Hadoop's clients connect. A URL names one node.
+fn webhdfs(plans: &[&NodePlan], identity: Option<&Identity>) -> String {
+    let scheme = if identity.is_some() { "swebhdfs" } else { "webhdfs" };
+    let url = |plan: &&NodePlan| Some(format!("{scheme}://127.0.0.1:{}", plan.webhdfs_port?));
+    let urls: Vec<String> = plans.iter().filter_map(url).collect();
+    if urls.is_empty() {
+        return String::new();
+    }
+    format!("\nHadoop's clients connect to {}\n", urls.join(" or "))
 }
 
 /// A path as a shell reads it, in any working directory.
