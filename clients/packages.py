@@ -88,6 +88,7 @@ def check_deb(directory: pathlib.Path) -> None:
     expect("synod" in (root / "etc/passwd").read_text(), "the service has a user")
     for page in ("man1/synod.1.gz", "man1/synod-start.1.gz"):
         expect((root / "usr/share/man" / page).exists(), f"{page} is installed")
+    expect((root / "usr/share/doc/synod/spark/spark-master.service").exists(), "Spark's units are among the examples")
     # Every service requires this unit.
     shutil.copy("/usr/lib/systemd/system/sysinit.target", root / "usr/lib/systemd/system")
     run("systemd-analyze", "verify", "--man=no", f"--root={root}", "synod.service")
