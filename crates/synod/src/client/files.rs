@@ -68,12 +68,6 @@ pub(crate) enum Files {
     AbandonRestore,
 }
 
-/// The names of the buckets that the user may see.
-pub(super) async fn bucket_names(cluster: &Cluster) -> Result<Vec<String>, Problem> {
-    let buckets = Remote(cluster).buckets().await?;
-    Ok(buckets.into_iter().map(|bucket| bucket.name).collect())
-}
-
 impl Files {
     pub(super) async fn run(self, cluster: &Cluster, format: Format) -> Result<Report, Problem> {
         let remote = Remote(cluster);

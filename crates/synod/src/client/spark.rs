@@ -71,8 +71,8 @@ impl Spark {
         match self {
             Self::Submit(command) => match command.run(cluster, global).await? {},
             Self::Settings { hosts, tls_dir } => {
-                let storage = Storage::discover(cluster, global, &hosts.names).await?;
-                print_settings(&storage, global.tls.authority(), tls_dir.as_deref())
+                let storage = Storage::discover(cluster, global).await?;
+                print_settings(&storage, &hosts, global.tls.authority(), tls_dir.as_deref())
             }
         }
     }
@@ -80,10 +80,12 @@ impl Spark {
 
 fn print_settings(
     storage: &Storage,
+    hosts: &HdfsHosts,
     authority: Option<&Path>,
     tls_directory: Option<&Path>,
 ) -> Result<Report, Problem> {
-    let mut all = [settings::webhdfs(storage), settings::s3a(storage)].concat();
+    let hdfs = settings::hdfs_hosts(storage, &hosts.names);
+    let mut all = [settings::webhdfs(storage), hdfs, settings::s3a(storage)].concat();
     let mut notes =
         vec![format!("On one machine, retry tasks: spark.master {}", settings::LOCAL_MASTER)];
     if let Some(directory) = tls_directory {

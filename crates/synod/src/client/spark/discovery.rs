@@ -2,19 +2,25 @@
 
 use crate::client::Global;
 use crate::client::connection::Cluster;
-use crate::client::files::bucket_names;
 use crate::client::hadoop_token::FileSystem;
 use crate::client::problem::Problem;
 use crate::server::{HostPort, Scheme};
 use futures::future::join_all;
+use std::time::Duration;
 use synod_api::etcdserverpb::auth_client::AuthClient;
 use synod_api::etcdserverpb::{self as etcd, cluster_client::ClusterClient as MembersClient};
 use synod_api::synod::cluster::v1::{self as pb, cluster_client::ClusterClient};
 use synod_client::{Call, Error, Kind};
+use tokio::time::{Instant, sleep};
 use tonic::Code;
 
 /// The name of the cluster in Hadoop's URLs.
 const NAME_SERVICE: &str = "synod";
+
+/// A new member publishes its client URLs soon after it serves. One that has never run delays a command by this much.
+const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(3);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What Spark has to know about the cluster.
 #[derive(Debug, Default)]
@@ -26,28 +32,16 @@ pub(super) struct Storage {
     pub(super) needs_certificate: bool,
     pub(super) has_authentication: bool,
     pub(super) s3_url: Option<String>,
-    /// The hosts of `hdfs://` URLs that stand for the cluster.
-    pub(super) hdfs_hosts: Vec<String>,
-    /// Empty without `hdfs_hosts`.
-    pub(super) buckets: Vec<String>,
 }
 
 impl Storage {
     /// Leaves out members that do not respond.
-    pub(super) async fn discover(
-        cluster: &Cluster,
-        global: &Global,
-        hdfs_hosts: &[String],
-    ) -> Result<Self, Problem> {
+    pub(super) async fn discover(cluster: &Cluster, global: &Global) -> Result<Self, Problem> {
         let mut storage = Self::of_ports(&ports_of_members(cluster, global).await?)?;
         let status = |call: Call| async move {
             AuthClient::new(call.user_channel()).auth_status(etcd::AuthStatusRequest {}).await
         };
         storage.has_authentication = cluster.client().call(Kind::Read, status).await?.enabled;
-        if !hdfs_hosts.is_empty() {
-            storage.hdfs_hosts = hdfs_hosts.to_vec();
-            storage.buckets = bucket_names(cluster).await?;
-        }
         Ok(storage)
     }
 
@@ -105,17 +99,29 @@ fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
-/// The ports of each member that responds, those of the endpoints first.
-async fn ports_of_members(
-    cluster: &Cluster,
-    global: &Global,
-) -> Result<Vec<Vec<pb::Port>>, Problem> {
+/// Lists the members. In a cluster that has just started, it waits briefly for their client URLs.
+async fn members(cluster: &Cluster) -> Result<Vec<etcd::Member>, Problem> {
     let list = |call: Call| async move {
         MembersClient::new(call.user_channel())
             .member_list(etcd::MemberListRequest::default())
             .await
     };
-    let members = cluster.client().call(Kind::Read, list).await?.members;
+    let deadline = Instant::now() + PUBLICATION_WAIT_MAX;
+    loop {
+        let members = cluster.client().call(Kind::Read, list).await?.members;
+        if members.iter().all(|it| !it.client_ur_ls.is_empty()) || Instant::now() >= deadline {
+            return Ok(members);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The ports of each member that responds, those of the endpoints first.
+async fn ports_of_members(
+    cluster: &Cluster,
+    global: &Global,
+) -> Result<Vec<Vec<pb::Port>>, Problem> {
+    let members = members(cluster).await?;
     let mut addresses: Vec<&String> = global.endpoints.iter().collect();
     for url in members.iter().flat_map(|member| &member.client_ur_ls) {
         if !addresses.iter().any(|known| without_scheme(known) == without_scheme(url)) {

@@ -1,11 +1,11 @@
 //! Finds Spark and Java.
 
 use crate::client::problem::Problem;
-use std::env;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::{env, fs};
 
 /// The program, in Spark's directory.
 const SUBMIT: &str = "bin/spark-submit";
@@ -34,6 +34,16 @@ impl Installation {
 
     pub(super) fn submit_program(&self) -> PathBuf {
         self.home.join(SUBMIT)
+    }
+
+    /// Whether Spark SQL has a class. A jar lists the names of its entries without compression.
+    pub(super) fn has_sql_class(&self, class: &str) -> bool {
+        let entry = class.replace('.', "/") + ".class";
+        let has_entry =
+            |jar: Vec<u8>| jar.windows(entry.len()).rev().any(|it| it == entry.as_bytes());
+        let jars = fs::read_dir(self.home.join("jars")).into_iter().flatten().flatten();
+        let mut of_sql = jars.filter(|jar| jar.file_name().as_bytes().starts_with(b"spark-sql_"));
+        of_sql.any(|jar| fs::read(jar.path()).is_ok_and(has_entry))
     }
 
     /// A file in Spark's directory of configuration.

@@ -34,27 +34,33 @@ pub(super) fn webhdfs(storage: &Storage) -> Vec<Setting> {
     for (name, address) in names.iter().zip(&storage.addresses) {
         settings.push(hadoop(&format!("dfs.namenode.{scheme}-address.{service}.{name}"), address));
     }
-    settings.extend(mount_tables(storage));
     settings
 }
 
-/// Maps `hdfs://HOST/BUCKET` to the cluster, with a link for each bucket.
-fn mount_tables(storage: &Storage) -> Vec<Setting> {
-    if storage.hdfs_hosts.is_empty() {
+/// Maps `hdfs://HOST/PATH` to `/PATH`. A mount table with only a fallback also covers buckets that the job creates.
+pub(super) fn hdfs_hosts(storage: &Storage, hosts: &[String]) -> Vec<Setting> {
+    if hosts.is_empty() {
         return Vec::new();
     }
-    let root = storage.name_service().url();
-    let mut settings = vec![
+    let root = storage.name_service().url() + "/";
+    let table = |host| hadoop(&format!("fs.viewfs.mounttable.{host}.linkFallback"), &root);
+    let scheme = [
         hadoop("fs.hdfs.impl", "org.apache.hadoop.fs.viewfs.ViewFileSystemOverloadScheme"),
         hadoop("fs.viewfs.ignore.port.in.mount.table.name", "true"),
     ];
-    for host in &storage.hdfs_hosts {
-        let table = format!("fs.viewfs.mounttable.{host}");
-        settings.push(hadoop(&format!("{table}.linkFallback"), &format!("{root}/")));
-        let link = |bucket| hadoop(&format!("{table}.link./{bucket}"), &format!("{root}/{bucket}"));
-        settings.extend(storage.buckets.iter().map(link));
-    }
-    settings
+    scheme.into_iter().chain(hosts.iter().map(table)).collect()
+}
+
+/// Makes streams use Hadoop's `FileSystem` for checkpoints. Their default, `FileContext`, ignores [`hdfs_hosts`].
+///
+/// `has_class` tells whether Spark has a class: this one has moved between releases.
+pub(super) fn checkpoint_manager(has_class: impl Fn(&str) -> bool) -> Option<Setting> {
+    let class = |package| {
+        format!("org.apache.spark.sql.execution.{package}.FileSystemBasedCheckpointFileManager")
+    };
+    let found =
+        ["streaming.checkpointing", "streaming"].map(class).into_iter().find(|it| has_class(it))?;
+    Some(("spark.sql.streaming.checkpointFileManagerClass".into(), found))
 }
 
 /// Sends `s3a://` to a member's port for S3, if there is one. Spark copies the access key from the driver's variables.
@@ -86,16 +92,14 @@ mod tests {
         let storage = Storage {
             addresses: vec!["a:1".into(), "b:2".into()],
             has_tls: true,
-            hdfs_hosts: vec!["old".into()],
-            buckets: vec!["data".into()],
             ..Storage::default()
         };
-        let settings = webhdfs(&storage);
+        let settings = [webhdfs(&storage), hdfs_hosts(&storage, &["old".into()])].concat();
         for (name, value) in [
             ("fs.defaultFS", "swebhdfs://synod"),
             ("dfs.ha.namenodes.synod", "m1,m2"),
             ("dfs.namenode.https-address.synod.m2", "b:2"),
-            ("fs.viewfs.mounttable.old.link./data", "swebhdfs://synod/data"),
+            ("fs.viewfs.mounttable.old.linkFallback", "swebhdfs://synod/"),
         ] {
             assert!(settings.contains(&hadoop(name, value)), "{name}: {settings:?}");
         }

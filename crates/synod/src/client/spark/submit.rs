@@ -68,13 +68,13 @@ impl Submit {
         let spark = Installation::find()?;
         let arguments = Arguments::parse(&self.arguments);
         let user = UserSettings::read(&arguments, &spark.configuration("spark-defaults.conf"))?;
-        let storage = Storage::discover(cluster, global, &self.hosts.names).await?;
+        let storage = Storage::discover(cluster, global).await?;
         let authority = global
             .tls
             .authority()
             .filter(|_| storage.has_tls && !user.has(trust_store::XML_SETTING));
         let additions = Additions {
-            settings: settings_for(&storage, &user)?,
+            settings: self.settings(&spark, &storage, &user)?,
             token: token(cluster, &storage).await?,
             trust_store: authority.map(trust_store::of_pem_file).transpose()?,
         };
@@ -88,25 +88,34 @@ impl Submit {
             ))
         })
     }
-}
 
-fn settings_for(storage: &Storage, user: &UserSettings) -> Result<Vec<Setting>, Problem> {
-    if storage.needs_certificate && !user.has(trust_store::XML_SETTING) {
-        return Err(Problem::Usage(
+    fn settings(
+        &self,
+        spark: &Installation,
+        storage: &Storage,
+        user: &UserSettings,
+    ) -> Result<Vec<Setting>, Problem> {
+        if storage.needs_certificate && !user.has(trust_store::XML_SETTING) {
+            return Err(Problem::Usage(
             "found no member whose WebHDFS accepts clients without a certificate, and Spark has none: \
              enable authentication, and start the nodes with --webhdfs-without-client-certs"
                 .into(),
         ));
+        }
+        let mut all = settings::webhdfs(storage);
+        if !self.hosts.names.is_empty() {
+            all.extend(settings::hdfs_hosts(storage, &self.hosts.names));
+            all.extend(settings::checkpoint_manager(|class| spark.has_sql_class(class)));
+        }
+        if !user.has("spark.hadoop.fs.s3a.endpoint") {
+            all.extend(settings::s3a(storage));
+        }
+        // Spark refuses a master beside a Spark Connect server.
+        if !user.has("spark.remote") {
+            all.push(("spark.master".into(), settings::LOCAL_MASTER.into()));
+        }
+        Ok(all)
     }
-    let mut all = settings::webhdfs(storage);
-    if !user.has("spark.hadoop.fs.s3a.endpoint") {
-        all.extend(settings::s3a(storage));
-    }
-    // Spark refuses a master beside a Spark Connect server.
-    if !user.has("spark.remote") {
-        all.push(("spark.master".into(), settings::LOCAL_MASTER.into()));
-    }
-    Ok(all)
 }
 
 /// The job's token, if the cluster needs one.
