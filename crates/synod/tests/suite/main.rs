@@ -18,6 +18,7 @@ mod lock_command;
 mod members;
 mod operate;
 mod services;
+mod spark;
 mod start;
 mod surroundings;
 mod tls;
