@@ -24,6 +24,7 @@ mod replication;
 mod s3;
 mod tokens;
 mod typed_files;
+mod webhdfs;
 mod zookeeper;
 
 /// A parser under test.
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     s3::HEAD,
     s3::CHUNKS,
     s3::XML,
+    webhdfs::HEAD,
     chunks::SEGMENT,
     gossip::GOSSIP,
     gossip::BROADCAST,

@@ -15,8 +15,8 @@
 //! - `synod-files` decides on rights and paths. Only this crate has Hadoop's exceptions.
 //!
 //! # Tests
-//! `tests/suite/` sends raw HTTP to a real node. `clients/hadoop.py` and `clients/spark.py` run the real programs, and compare
-//! responses with those of HDFS.
+//! `webhdfs.rs` in the suite of `synod-s3` sends raw HTTP to both ports of a real node. `clients/hadoop.py` and `clients/spark.py`
+//! run the real programs, and compare responses with those of HDFS.
 
 mod authentication;
 mod error;

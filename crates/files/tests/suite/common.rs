@@ -76,6 +76,7 @@ impl Cluster {
             directory,
             reserve_bytes: Some(reserve_bytes),
             keep_deleted: Duration::ZERO,
+            stream_piece_bytes: synod_files::limits::PART_BYTES_MIN,
         };
         let control = AccessControl::from(node.handle());
         let access = control.as_node(Context::new(GroupId::DEFAULT));

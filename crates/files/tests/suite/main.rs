@@ -5,3 +5,4 @@
 mod common;
 mod objects;
 mod repair;
+mod tree;

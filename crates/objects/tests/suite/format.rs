@@ -4,7 +4,10 @@ use crate::common::{BUCKET, Group, digests, inline, name};
 use bytes::Bytes;
 use proptest::prelude::*;
 use synod_mvcc::{KeyRange, Range};
-use synod_objects::{Algorithm, ChecksumType, Content, Object, Piece, PutOptions, Upload};
+use synod_objects::{
+    Algorithm, Attributes, ChecksumType, Content, IfExists, Object, Path, Piece, PutOptions,
+    Receipt, Unlink, Upload,
+};
 
 #[test]
 fn the_records_keep_their_format() {
@@ -29,6 +32,14 @@ fn the_records_keep_their_format() {
     group.put("deleted", &content);
     group.delete("deleted");
     group.run(|state, _| state.set_cors(BUCKET, Some(&Bytes::from_static(b"<xml/>")))).unwrap();
+    let (path, receipt) =
+        (Path::new(BUCKET, "directory/name").unwrap(), Receipt::new(&["request"], 9));
+    let attributes =
+        Attributes { owner: Some("ann".into()), permission: Some(0o750), ..Attributes::default() };
+    group.run(|state, now| state.make_directory(&path, &attributes, now)).unwrap();
+    let (unlink, to) =
+        (Unlink { path, keeps_parent: true, receipt }, Path::new(BUCKET, "moved").unwrap());
+    group.run(|state, now| state.rename_path(&unlink, &to, IfExists::Refuse, now)).unwrap();
     let records = group.state().0.range(&Range::of(KeyRange::all())).unwrap().keys;
     let hex = |bytes: &Bytes| bytes.iter().map(|it| format!("{it:02x}")).collect::<String>();
     let lines = records.iter().map(|it| format!("{} ={}\n", hex(&it.key), hex(&it.value)));

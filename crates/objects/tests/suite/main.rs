@@ -8,3 +8,4 @@ mod format;
 mod list;
 mod multipart;
 mod outcomes;
+mod tree;

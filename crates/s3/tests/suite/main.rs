@@ -1,4 +1,4 @@
-//! Raw HTTP over real sockets, against the S3 port of a real node.
+//! Raw HTTP over real sockets, against the ports for S3 and WebHDFS of a real node.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
@@ -12,3 +12,4 @@ mod objects;
 mod server;
 mod signatures;
 mod uploads;
+mod webhdfs;

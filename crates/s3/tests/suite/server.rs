@@ -1,4 +1,4 @@
-//! A cluster of one real node with an S3 port, and the bucket `bucket`.
+//! A cluster of one real node with ports for S3 and WebHDFS, and the bucket `bucket`.
 
 use crate::client::{Connection, Request, Response, request};
 use std::net::{SocketAddr, TcpListener};
@@ -24,6 +24,7 @@ pub(crate) struct Server {
 
 struct Addresses {
     s3: SocketAddr,
+    webhdfs: SocketAddr,
     metrics: SocketAddr,
 }
 
@@ -69,6 +70,10 @@ impl Server {
 
     pub(crate) fn connect(&self) -> Connection {
         Connection::open(self.addresses.s3)
+    }
+
+    pub(crate) fn connect_webhdfs(&self) -> Connection {
+        Connection::open(self.addresses.webhdfs)
     }
 
     /// Sends a request that must succeed.
@@ -142,9 +147,14 @@ async fn start_node(directory: &TempDir) -> Node {
 async fn serve(frontend: Frontend) -> Addresses {
     let port =
         async || ClientPort::from(tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (s3, metrics) = (port().await, port().await);
-    let addresses = Addresses { s3: s3.address().unwrap(), metrics: metrics.address().unwrap() };
+    let (s3, webhdfs, metrics) = (port().await, port().await, port().await);
+    let addresses = Addresses {
+        s3: s3.address().unwrap(),
+        webhdfs: webhdfs.address().unwrap(),
+        metrics: metrics.address().unwrap(),
+    };
     tokio::spawn(S3.open(vec![s3])(frontend.clone()));
+    tokio::spawn(synod_webhdfs::WebHdfs.open(vec![webhdfs])(frontend.clone()));
     let status_of = |failure: Failure| tonic::Status::internal(failure.to_string());
     let dialect = Dialect { version: "", version_page: |_| String::new(), status_of };
     tokio::spawn(Pages { frontend, dialect, quota_bytes: 0 }.serve(metrics));
