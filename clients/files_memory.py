@@ -3,6 +3,7 @@
 import itertools
 import pathlib
 import re
+import subprocess
 import threading
 
 from cluster import TIMEOUT_SECONDS
@@ -14,9 +15,13 @@ RESIDENT_BYTES_MAX = 300 * MIB
 TRANSFERS = 100
 
 
+def peak_bytes(process: subprocess.Popen[bytes]) -> int:
+    """The highest resident memory that a process has had."""
+    return int(re.findall(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{process.pid}/status").read_text())[0]) << 10
+
+
 def report_peak(run: Run, cluster: FilesCluster, what: str) -> int:
-    statuses = (pathlib.Path(f"/proc/{cluster.processes[it].pid}/status").read_text() for it in cluster.members)
-    peaks = [int(re.findall(r"VmHWM:\s*(\d+) kB", status)[0]) << 10 for status in statuses]
+    peaks = [peak_bytes(cluster.processes[it]) for it in cluster.members]
     run.say(f"{what}: the nodes' peaks are {', '.join(str(peak // MIB) for peak in peaks)} MiB")
     return max(peaks)
 

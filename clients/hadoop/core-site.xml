@@ -1,0 +1,2 @@
+<!-- The shell does not start without this file. -->
+<configuration/>

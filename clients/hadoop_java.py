@@ -1,0 +1,136 @@
+"""Hadoop's own clients: their installation, and a JVM that runs their commands. The programs are in `hadoop/`."""
+
+import base64
+import contextlib
+import dataclasses
+import functools
+import json
+import pathlib
+import subprocess
+import threading
+import zlib
+from collections.abc import Iterator, Sequence
+
+from cluster import TIMEOUT_SECONDS
+from files_http import Fields
+from files_tools import HERE, TARGET, clean_environment
+from installs import run
+from secure_cluster import expect
+
+SOURCES = HERE / "hadoop"
+BUILD = TARGET / "clients" / "hadoop"
+SHELL = "org.apache.hadoop.fs.FsShell"
+# Halves the CPU time of a JVM that runs for seconds.
+SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+# Stands for all nodes, with the settings of `failover`.
+SERVICE = "webhdfs://synod"
+
+
+def build_directory(name: str, sources: Sequence[pathlib.Path]) -> pathlib.Path:
+    return BUILD / f"{name}-{zlib.crc32(b''.join(it.read_bytes() for it in sources)):08x}"
+
+
+@functools.cache
+def class_path() -> str:
+    """Fetches the jars and compiles the programs. A directory gets its name once it is complete."""
+    project, programs, partial = SOURCES / "pom.xml", sorted(SOURCES.glob("*.java")), BUILD / "partial"
+    jars, classes = build_directory("jars", [project]), build_directory("classes", [project, *programs])
+    if not jars.exists():
+        run(["mvn", "--quiet", "--batch-mode", "--file", project, "dependency:copy-dependencies",
+             "-DincludeScope=runtime", f"-DoutputDirectory={partial}-jars"])
+        pathlib.Path(f"{partial}-jars").rename(jars)
+    if not classes.exists():
+        run(["javac", "-proc:none", "--class-path", f"{jars}/*", "-d", f"{partial}-classes", *programs])
+        pathlib.Path(f"{partial}-classes").rename(classes)
+    # `SOURCES` has the settings. The working directory has what a server needs besides.
+    return f".:{SOURCES}:{classes}:{jars}/*"
+
+
+def java(*words: str) -> list[str]:
+    """The words are flags of the JVM, a class, and its arguments."""
+    return ["java", "-Xmx1g", "-Djava.net.preferIPv4Stack=true", "--class-path", class_path(), *words]
+
+
+def failover(addresses: Sequence[str]) -> dict[str, str]:
+    """Lets `SERVICE` stand for several `HOST:PORT`. A client begins with the first."""
+    names = [f"n{number}" for number in range(len(addresses))]
+    return {
+        "dfs.nameservices": "synod", "dfs.ha.namenodes.synod": ",".join(names),
+        "dfs.client.failover.proxy.provider.synod":
+            "org.apache.hadoop.hdfs.server.namenode.ha.ConfiguredFailoverProxyProvider",
+        **{f"dfs.namenode.http-address.synod.{name}": it for name, it in zip(names, addresses, strict=True)},
+    }
+
+
+@dataclasses.dataclass(frozen=True)
+class Ended:
+    code: int
+    out: bytes
+    err: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Hadoop:
+    """A running `Driver.java`, and the settings of its commands."""
+
+    process: subprocess.Popen[bytes]
+    settings: Fields
+
+    def configured(self, settings: Fields) -> "Hadoop":
+        return Hadoop(self.process, {**self.settings, **settings})
+
+    def at(self, url: str) -> "Hadoop":
+        """Paths without a scheme are at this URL."""
+        return self.configured({"fs.defaultFS": url})
+
+    def attempt(self, *words: str | pathlib.Path, tool: str = "shell") -> Ended:
+        assert self.process.stdin and self.process.stdout
+        command = {"tool": tool, "settings": self.settings, "words": [str(it) for it in words]}
+        watchdog = threading.Timer(TIMEOUT_SECONDS, self.process.kill)
+        watchdog.start()
+        try:
+            self.process.stdin.write(json.dumps(command).encode() + b"\n")
+            self.process.stdin.flush()
+            line = self.process.stdout.readline()
+        finally:
+            watchdog.cancel()
+        expect(bool(line), f"the JVM ends or hangs in {command['words']}")
+        ended = json.loads(line)
+        return Ended(ended["code"], base64.b64decode(ended["out"]), ended["err"])
+
+    def shell(self, *words: str | pathlib.Path) -> bytes:
+        """A command of `hdfs dfs` that must succeed. Returns what it prints."""
+        ended = self.attempt(*words)
+        expect(ended.code == 0, f"`{' '.join(map(str, words))}`: {ended.code}, {ended.err[:2000]}")
+        return ended.out
+
+    def rows(self, *words: str, columns: int) -> list[list[str]]:
+        """The table that a command prints. Its last column may contain spaces."""
+        lines = self.shell(*words).decode().splitlines()
+        return [line.split(maxsplit=columns - 1) for line in lines if not line.startswith("Found ")]
+
+    def expect_refused(self, reason: str, *words: str | pathlib.Path) -> None:
+        ended = self.attempt(*words)
+        expect(ended.code != 0 and reason in ended.err,
+               f"`{' '.join(map(str, words))}`: {ended.code}, {ended.err[:2000]!r}, instead of {reason!r}")
+
+
+@contextlib.contextmanager
+def started(directory: pathlib.Path, *words: str, variables: Fields | None = None) -> Iterator[subprocess.Popen[bytes]]:
+    """A JVM with pipes. It logs to `hadoop.log`, which a cluster in the same directory prints after a failure."""
+    environment = {**clean_environment(directory), **(variables or {})}
+    with open(directory / "hadoop.log", "ab") as log:
+        process = subprocess.Popen(java(*words), cwd=directory, env=environment, stdin=subprocess.PIPE,
+                                   stdout=subprocess.PIPE, stderr=log)
+    with process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def hadoop(directory: pathlib.Path, variables: Fields | None = None) -> Iterator[Hadoop]:
+    with started(directory, *SHORT_LIVED, "Driver", variables=variables) as process:
+        yield Hadoop(process, {"hadoop.tmp.dir": str(directory / "hadoop-tmp"),
+                               "mapreduce.jobtracker.staging.root.dir": str(directory / "hadoop-staging")})
