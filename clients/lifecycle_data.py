@@ -2,6 +2,7 @@
 
 import abc
 import contextlib
+import dataclasses
 import importlib
 import logging
 import socket
@@ -12,12 +13,14 @@ from typing import Any
 from files_cluster import create_key
 from files_disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from files_http import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
+from hadoop_http import Status, WebHdfs, expect_exception
 from secure_cluster import (
     CLIENT_PORT,
     PEER_PORT,
     REFUSED,
     ROOT_USER,
     S3_PORT,
+    WEBHDFS_PORT,
     ZOOKEEPER_PORT,
     Failed,
     SecureCluster,
@@ -231,6 +234,12 @@ class Members(Kind):
         raise Failed(f"the peer port of {node} takes a client's certificate")
 
 
+def client_tls(cluster: SecureCluster) -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=cluster.directory / "ca.pem")
+    context.load_cert_chain(cluster.directory / "me.pem", cluster.directory / "me.key")
+    return context
+
+
 class Files(Kind):
     """Objects with their headers, and the access keys and rights of users, from cluster version 3 on."""
 
@@ -240,8 +249,7 @@ class Files(Kind):
         self.headers: dict[str, list[str | None]] = {}
         # Those of which no member has a copy.
         self.lost: set[Content] = set()
-        self.tls = ssl.create_default_context(cafile=cluster.directory / "ca.pem")
-        self.tls.load_cert_chain(cluster.directory / "me.pem", cluster.directory / "me.key")
+        self.tls = client_tls(cluster)
         self.key = self.guest_key = ANY_KEY
 
     def gateway(self, node: str, key: AccessKey | None = None) -> Gateway:
@@ -302,6 +310,67 @@ class Files(Kind):
         return {it for it in self.contents.values() if it.size > INLINE_BYTES_MAX and not marks_of_parts(it) <= held}
 
 
+class Directories(Kind):
+    """What WebHDFS adds to files: empty and renamed directories, owners, permissions and times, from version 3 on."""
+
+    # S3 would not create this bucket.
+    top = "/App_Data"
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        # All are inline: `Files` follows chunks.
+        self.contents: dict[str, Content] = {}
+        self.tree: dict[str, Status] = {}
+        self.tls = client_tls(cluster)
+        self.key = self.guest_key = ANY_KEY
+
+    def web(self, node: str, key: AccessKey | None = None) -> WebHdfs:
+        return WebHdfs(self.cluster.host(node), WEBHDFS_PORT, self.tls).with_key(key or self.key)
+
+    def tree_at(self, node: str) -> dict[str, Status]:
+        kept = ("type", "length", "owner", "group", "permission", "modificationTime")
+        return {path: {name: status[name] for name in kept} for path, status in self.web(node).tree(self.top).items()}
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.tree:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            self.cluster.run("role", "grant-permission", "app", "readwrite", f"--files={self.top[1:]}")
+            self.key, self.guest_key = create_key(self.cluster, APP[0]), create_key(self.cluster, GUEST[0])
+            eventually(lambda: self.web(node).change("MKDIRS", self.top))
+        web, staged, done = self.web(node), f"{self.top}/staged", f"{self.top}/step={step}"
+        self.contents[f"{done}/zürich a+b"] = content = Content(f"directories {step}", INLINE_BYTES_MAX)
+        web.change("MKDIRS", f"{staged}/empty", permission="700")
+        web.store(f"{staged}/zürich a+b", content, permission="640")
+        web.call("SETOWNER", f"{staged}/zürich a+b", owner=f"user-{step}", group="staff")
+        web.call("SETTIMES", f"{staged}/zürich a+b", modificationtime=str(1000 * step))
+        web.change("RENAME", staged, destination=done)
+        self.tree = self.tree_at(node)
+        file, empty = self.tree[f"{done}/zürich a+b"], self.tree[f"{done}/empty"]
+        found = (file["owner"], file["permission"], file["modificationTime"], empty["owner"], empty["permission"])
+        expect(found == (f"user-{step}", "640", 1000 * step, APP[0], "700"), f"{node} stores {file} and {empty}")
+
+    def compare(self, node: str) -> None:
+        if not self.tree:
+            return
+        tree = self.tree_at(node)
+        differing = {it: (self.tree.get(it), tree.get(it)) for it in {*tree, *self.tree}
+                     if tree.get(it) != self.tree.get(it)}
+        expect(not differing, f"{node} differs in {differing}")
+        for path, content in self.contents.items():
+            self.web(node).expect_content(path, content)
+
+    def check_refusals(self, node: str) -> None:
+        for op in ("OPEN", "LISTSTATUS", "CREATE", "DELETE") if self.tree else ():
+            path, what = min(self.contents), f"{op} at {node}"
+            expect_exception(self.web(node, self.guest_key).request(op, path), 403, "AccessControlException", what)
+            named = dataclasses.replace(self.web(node), login={"user.name": APP[0]})
+            for web in (named, self.web(node, AccessKey(self.key.id, "guessed"))):
+                response = web.request(op, path)
+                expect(response.status in (401, 403), f"{what} without a valid key: {response}")
+
+
 class Commits(Kind):
     """Commits with ids over three key spaces, each with its own user, from cluster version 3 on."""
 
@@ -359,4 +428,4 @@ class Commits(Kind):
                    f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
 
 
-KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Commits)
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits)
