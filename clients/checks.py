@@ -97,6 +97,14 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/files.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("hadoop", "Hadoop's shell and MapReduce over WebHDFS while nodes are killed, and the answers of HDFS", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/hadoop.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("spark", "Spark 4.3 and 3.5 on one machine and as a cluster, while nodes, workers and masters are killed", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/spark.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging")),
     Check("transactions", "10,000 transfers over key spaces, a znode and files while nodes are killed", (
         ("cargo", "build", "--locked", "--release", "--bins", "--example", "transfers"),
         (sys.executable, "clients/transactions.py"),
@@ -167,6 +175,7 @@ CHECKS = (
         ("bench/compare-authentication.sh", "2", BENCH_DIRECTORY),
         ("bench/s3/compare.py", "--rounds=1", "--seconds=1", "--clients=4", "--sizes=4KiB,8MiB", "--names=2000",
          "--parts=100", "--stream-size=1MiB", f"--directory={BENCH_DIRECTORY}"),
+        ("bench/hadoop/compare.py", "--rounds=1", "--large-mib=16", "--files=20", f"--directory={BENCH_DIRECTORY}"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),
