@@ -174,18 +174,18 @@ def users(run: Run) -> None:
         leader = it.await_leader()
         # These try for a minute, so they run beside the other jobs.
         refused = []
-        for title, line in (("wrong", f"spark.authenticate.secret {secrets.token_hex(32)}"),
-                            ("none", "spark.authenticate false")):
-            it.write_settings(run.directory / title, line)
+        for title, lines in (("wrong", f"spark.authenticate.secret {secrets.token_hex(32)}"),
+                             ("none", "spark.authenticate false\nspark.network.crypto.enabled false")):
+            it.write_settings(run.directory / title, lines)
             arguments = script("word_count", f"{HOME}/in", f"{HOME}/{title}")
             refused.append(stack.enter_context(it.submit(title, arguments, run.directory / title)))
 
         check_rights(run, it, "cluster", inputs.result_of_visits())
         check_rights(run, it, "local", inputs.result_of_visits(), "--master", "local[2]")
 
+        # Spark 3.5 does not always exit after it has given up.
         for program in refused:
-            program.finish(code=1)
-            expect("All masters are unresponsive" in program.output(), f"another failure, {program.describe()}")
+            program.until("the refusal", lambda: "All masters are unresponsive" in program.output())
 
         def has_run_one_job() -> None:
             page = it.page_of_master(leader)

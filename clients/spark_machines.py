@@ -91,9 +91,9 @@ class Machines:
         masters = ",".join(f"{self.nodes.host(name)}:7077" for name in self.names)
         return {r"spark://\S+": f"spark://{masters}", r"10\.0\.0\.": f"{NETWORK}.10"}
 
-    def write_settings(self, directory: pathlib.Path, last_line: str) -> None:
+    def write_settings(self, directory: pathlib.Path, last_lines: str) -> None:
         directory.mkdir()
-        (directory / "spark-defaults.conf").write_text(packaged("spark-defaults.conf", self.addresses()) + last_line)
+        (directory / "spark-defaults.conf").write_text(packaged("spark-defaults.conf", self.addresses()) + last_lines)
 
     def service(self, unit: str, name: str) -> Service:
         directory = self.nodes.directory / f"machine-{name}"

@@ -13,7 +13,8 @@ from spark_machines import Machines
 
 # Shorter than the life of any JVM, even of Spark's launcher.
 SAMPLE_SECONDS = 0.2
-LOGS = ("*.log", "*.out", "*.job", "stdout", "stderr")
+# Of nodes, drivers, masters, workers and executors. Not the replicated log: the znodes of a job have its token.
+LOGS = ("n?.log", "n?.out", "n?/audit.log", "*.job", "machine-*/*.log", "machine-*/work/*/*/std*")
 # The command lines that would be the most likely to have a secret.
 PROCESSES = (b"deploy.master.Master", b"deploy.worker.Worker", b"deploy.SparkSubmit", b"CoarseGrainedExecutorBackend")
 
@@ -48,7 +49,10 @@ def no_secret_shown(machines: Machines) -> Iterator[None]:
             ended.set()
     places = {"the process list": b"\n".join(sampled.result())}
     expect(all(name in places["the process list"] for name in PROCESSES), "the process list lacks some of Spark")
-    places |= {str(path): path.read_bytes() for pattern in LOGS for path in machines.nodes.directory.rglob(pattern)}
+    for pattern in LOGS:
+        logs = {str(path): path.read_bytes() for path in machines.nodes.directory.glob(pattern)}
+        expect(bool(logs), f"no log matches {pattern}")
+        places |= logs
     for place, text in places.items():
         for what, secret in (("Spark's secret", machines.secret), ("ann's key", key.secret)):
             shown = [line for form in forms(secret) if form in text for line in text.splitlines() if form in line]
