@@ -49,9 +49,11 @@ class Difference:
     applies: Callable[[Request, Answer, Answer], bool]
     # Whether Synod may change its tree in another way than HDFS.
     changes_tree: bool = False
+    is_for_absent_paths: bool = False
 
 
 UNSUPPORTED = (400, "UnsupportedOperationException")
+BELOW_FILE = (403, "ParentNotDirectoryException")
 FALSE = (200, {"boolean": False})
 ABSENT = ((404, "FileNotFoundException"), FALSE)
 DIFFERENCES = (
@@ -62,25 +64,33 @@ DIFFERENCES = (
     Difference("a bucket's name has only letters, digits, `.`, `-` and `_`",
                lambda it, _, ours: it.path == "/two words" and ours[0] in (400, 403)),
     Difference("a path below a file is absent, where HDFS denies access",
-               lambda _, theirs, ours: theirs == (403, "AccessControlException") and ours in ABSENT),
+               lambda _, theirs, ours: theirs == (403, "AccessControlException") and ours in ABSENT,
+               is_for_absent_paths=True),
+    Difference("a rename looks at its source before its destination",
+               lambda it, theirs, ours: it.op == "RENAME" and theirs == BELOW_FILE and ours in ABSENT,
+               is_for_absent_paths=True),
     Difference("a rename of a file below itself is refused like that of a directory",
-               lambda it, theirs, ours: theirs == (403, "ParentNotDirectoryException")
+               lambda it, theirs, ours: theirs == BELOW_FILE
                and it.parameters.get("destination", "").startswith(f"{it.path}/")
                and ours in (FALSE, (403, "IOException"))),
     Difference("a name may contain `:`, as in S3",
-               lambda it, _, ours: ":" in it.path + it.parameters.get("destination", "") and ours[0] < 300, True),
+               lambda it, _, ours: ":" in it.path + it.parameters.get("destination", "") and ours[0] < 300,
+               changes_tree=True),
     Difference("a bucket stores no attributes, and has the permission 777",
                lambda it, theirs, ours: theirs == ours
-               and it in (Request("MKDIRS", "/new"), Request("RENAME", TOP, {"destination": "/"})), True),
+               and it in (Request("MKDIRS", "/new"), Request("RENAME", TOP, {"destination": "/"})),
+               changes_tree=True),
     Difference("CREATE keeps a sticky bit",
                lambda it, theirs, ours: it == Request("CREATE", f"{TOP}/new", {"permission": "1777"})
-               and theirs == ours, True),
+               and theirs == ours,
+               changes_tree=True),
     Difference("`/` has no quota, where HDFS reports the largest number",
                lambda it, theirs, ours: it in (Request("GETCONTENTSUMMARY", "/"), Request("GETQUOTAUSAGE", "/"))
                and ours == (200, [*theirs[1][:-1], -1])),
     Difference("an implied directory has the permission 755, whatever its child or its parent has",
                lambda it, theirs, ours: it == Request("MKDIRS", f"{TOP}/no/new", {"permission": "700"})
-               and theirs == ours, True),
+               and theirs == ours,
+               changes_tree=True),
 )
 
 
@@ -127,9 +137,9 @@ def scripted() -> Iterator[Request]:
                 yield Request(op, below_top(name), dict(it.split("=") for it in choice.split("&") if it))
 
     for source, targets in {
-        "f": "new g empty d f full has-f no/new g/new g/no/new f/new", "no": "new no g", "f/x": "new", "d/x": "d",
-        "d": "new g empty full has-d d d/sub d/new no/new", "empty": "full", "d/sub": "d", "/": "new", TOP: "/",
-        BUCKET: "/ /new",
+        "f": "new g empty d f full has-f no/new g/new g/no/new f/new", "no": "new no g g/new",
+        "f/x": "new", "d/x": "d", "d": "new g empty full has-d d d/sub d/new no/new", "empty": "full",
+        "d/sub": "d", "/": "new", TOP: "/", BUCKET: "/ /new",
     }.items():
         for target in targets.split():
             for options in RENAME_OPTIONS:
@@ -213,7 +223,8 @@ class Comparison:
                      if self.tree.get(path) != tree.get(path)}
         if theirs == ours and not differing:
             return True
-        known = next((it for it in DIFFERENCES if it.applies(request, theirs, ours)), None)
+        known = next((it for it in DIFFERENCES if it.applies(request, theirs, ours)
+                      and not (it.is_for_absent_paths and request.path in before)), None)
         if known and (known.changes_tree or tree == before):
             self.seen[known] += 1
         else:
