@@ -33,23 +33,21 @@ fn needs(file: &NewFile) -> [Need; 1] {
 }
 
 impl Files {
-    /// Begins a file. Refuses whatever can be refused before its bytes are read.
-    pub async fn create_file(&self, access: &Access, file: NewFile) -> Result<FileStream, Error> {
-        let (blob, now, needs) = (new_blob()?, now()?, needs(&file));
+    /// Begins a file. Refuses whatever can be refused before its bytes are read. Unless the file names a parent that must last,
+    /// that is its [nearest explicit one](synod_objects::State::explicit_parent).
+    pub async fn create_file(
+        &self,
+        access: &Access,
+        mut file: NewFile,
+    ) -> Result<FileStream, Error> {
+        let (blob, needs) = (new_blob()?, needs(&file));
+        let state = self.request(access, &needs)?.confirmed_state().await?;
+        if file.within.is_none() {
+            file.within = state.explicit_parent(&file.path)?;
+        }
         let empty = [Content::Inline(Bytes::new(), Hasher::new([]).finish())];
-        let request = self.request(access, &needs)?;
-        let rehearse = |state: &_| {
-            let Decision::Propose(entry, _) =
-                synod_objects::State::create_file(state, &file, (blob, &empty), now)?
-            else {
-                unreachable!("a new file is always a change")
-            };
-            Ok(needs_of(&entry, &needs))
-        };
-        // The right to create a bucket is not needed if only this node lacks it.
-        if !request.check(rehearse).await?.iter().all(|need| access.allows(need)) {
-            let all = rehearse(&request.confirmed_state().await?)?;
-            self.request(access, &all)?.require_rights().await?;
+        if let Decision::Propose(entry, _) = state.create_file(&file, (blob, &empty), now()?)? {
+            self.request(access, &needs_of(&entry, &needs))?.require_rights().await?;
         }
         let (files, access) = (self.clone(), access.clone());
         Ok(FileStream {

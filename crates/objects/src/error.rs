@@ -109,7 +109,7 @@ impl fmt::Display for Refusal {
             Self::IsDirectory => f.write_str("this is a directory, not a file"),
             Self::IsFile => f.write_str("this is a file, not a directory"),
             Self::ParentIsFile => f.write_str("a parent of this path is a file, not a directory"),
-            Self::NoSuchParent => f.write_str("the parent directory of the new name does not exist: create it first"),
+            Self::NoSuchParent => f.write_str("the parent directory of the new name does not exist, or was just deleted or renamed"),
             Self::DirectoryNotEmpty => f.write_str("the directory is not empty"),
             Self::IntoItself => f.write_str("a directory cannot move into itself"),
             Self::TooManyObjects => write!(f, "one rename moves at most {RENAMED_OBJECTS_MAX} files and directories: rename the parts of this directory separately"),

@@ -1,8 +1,8 @@
 //! The Java exceptions that clients get, and those for the errors of `synod-files`.
 
+use crate::head::Head;
 use http::StatusCode;
 use serde_json::{Value, json};
-use std::fmt::Display;
 use synod_auth::Denied;
 use synod_backend::Failure;
 use synod_files::{Error as FilesError, Refusal};
@@ -82,14 +82,14 @@ impl Exception {
 }
 
 impl Error {
-    /// Puts the path before the message, since Hadoop's shell prints nothing else.
-    pub(crate) fn about(self, path: &dyn Display) -> Self {
-        let message = match self.exception {
+    /// Puts the paths before the message, since Hadoop's shell prints nothing else.
+    pub(crate) fn about(self, head: &Head) -> Self {
+        let (path, reason) = (&head.path, &self.message);
+        let message = match head.text("destination") {
             // Python's client and others recognize this text of HDFS.
-            Exception::FileNotFound if self.message.is_empty() => {
-                format!("File does not exist: {path}")
-            }
-            _ => format!("{path}: {}", self.message),
+            _ if reason.is_empty() => format!("File does not exist: {path}"),
+            Some(target) => format!("{path} to {target}: {reason}"),
+            None => format!("{path}: {reason}"),
         };
         Self { message, ..self }
     }
@@ -149,11 +149,11 @@ impl From<Refusal> for Error {
 fn denied(reason: Denied) -> Error {
     match reason {
         Denied::NoUser => Exception::Security.because(
-            "authentication is enabled, so user.name is not enough: send the token of an access key as delegation=, or a client certificate",
+            "authentication is enabled, and user.name proves nothing: send the token of an access key as delegation=. A client certificate counts only on a node without --webhdfs-without-client-certs",
         ),
         Denied::UnknownKey | Denied::WrongSignature => Exception::Security
             .because("the token's access key does not exist, or its secret is wrong: `synod user key create` creates one"),
-        Denied::NotPermitted => Exception::AccessControl.because("Permission denied: no role of the user has this right"),
+        Denied::NotPermitted => Exception::AccessControl.because("Permission denied: no role of the user has this right. If the top-level directory does not exist yet, creating it needs the right to the whole bucket"),
         _ => Exception::AccessControl.because(reason.to_string()),
     }
 }

@@ -60,7 +60,7 @@ impl Service {
         let running = self.counters.begin(head.as_ref().map_or(UNSUPPORTED, |head| head.name));
         let result = match head {
             Ok(head) => {
-                self.run(&parts, &head, &mut body).await.map_err(|error| error.about(&head.path))
+                self.run(&parts, &head, &mut body).await.map_err(|error| error.about(&head))
             }
             Err(error) => Err(error),
         };

@@ -38,12 +38,9 @@ pub(crate) async fn create(call: &Call<'_>, body: &mut Body) -> Result<Content> 
     let flags = call.head.options("createflag", &CREATE_FLAGS)?.unwrap_or_default();
     let overwrites =
         call.head.flag("overwrite")? == Some(true) || flags.iter().any(|it| it == "OVERWRITE");
-    let file =
-        NewFile { path: path.clone(), overwrites, attributes: attributes(call, FILE_PERMISSION)? };
+    let within = if call.head.flag("createparent")? == Some(false) { path.parent() } else { None };
+    let file = NewFile { path, overwrites, attributes: attributes(call, FILE_PERMISSION)?, within };
     let mut stream = call.files.create_file(&call.access, file).await?;
-    if let (Some(false), Some(parent)) = (call.head.flag("createparent")?, path.parent()) {
-        call.files.item(&call.access, &parent).await?.ok_or(Refusal::NoSuchParent)?;
-    }
     if let Some(redirect) = redirect {
         return Ok(redirect);
     }
@@ -113,10 +110,7 @@ pub(crate) async fn rename(call: &Call<'_>) -> Result<Content> {
         ) => {
             let exception =
                 if refusal == AlreadyExists { Exception::FileAlreadyExists } else { Exception::Io };
-            Err(exception.because(format!(
-                "cannot rename to {}: {refusal}",
-                call.head.text("destination").unwrap_or_default()
-            )))
+            Err(exception.because(refusal.to_string()))
         }
         (Err(error), _) => Err(error.into()),
     }

@@ -9,7 +9,12 @@ fn path(key: &str) -> Path {
 }
 
 async fn stream(gateway: &Gateway, key: &str, bytes: &[u8]) -> FileStream {
-    let file = NewFile { path: path(key), overwrites: false, attributes: Attributes::default() };
+    let file = NewFile {
+        path: path(key),
+        overwrites: false,
+        attributes: Attributes::default(),
+        within: None,
+    };
     let mut stream = gateway.files.create_file(&gateway.access, file).await.unwrap();
     for bytes in bytes.chunks(3001) {
         stream.write(bytes).await.unwrap();
@@ -58,5 +63,23 @@ async fn a_repeated_rename_or_deletion_succeeds_only_once_its_gateway_is_gone() 
     cluster.stop_service("a").await.stop().await;
     assert_eq!(both(&second, "to").await, (Ok(()), true));
     assert_eq!(both(&second, "elsewhere").await.0, Err(Refusal::NoSuchKey.into()));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_stream_does_not_bring_its_directory_back() {
+    let cluster = Cluster::start(&["a"]).await;
+    let gateway = cluster.at("a");
+    let Gateway { files, access } = &gateway;
+    files.make_directory(access, &path("out/_temporary"), Attributes::default()).await.unwrap();
+    let late = stream(&gateway, "out/_temporary/attempt/part", b"late").await;
+    assert!(files.remove(access, &path("out/_temporary"), true).await.unwrap());
+    assert_eq!(late.commit().await, Err(Refusal::NoSuchParent.into()));
+
+    // A directory that only other files imply may vanish with them.
+    gateway.put("implied/other", b"").await.unwrap();
+    let open = stream(&gateway, "implied/file", b"bytes").await;
+    files.delete(access, &crate::common::name("implied/other"), &Default::default()).await.unwrap();
+    open.commit().await.unwrap();
     cluster.stop().await;
 }

@@ -1,6 +1,6 @@
 //! Decides on new files and directories. Both imply their parents, the bucket included.
 
-use crate::entry::is_empty;
+use crate::entry::{has_keys, is_empty};
 use crate::multipart::assemble;
 use crate::write::releasing;
 use crate::{
@@ -19,6 +19,8 @@ pub struct NewFile {
     pub overwrites: bool,
     /// Its attributes.
     pub attributes: Attributes,
+    /// A parent that must still exist, so that a late writer does not bring back what was deleted or renamed.
+    pub within: Option<Path>,
 }
 
 /// The empty object that keeps a directory. A decision creates at most one.
@@ -73,18 +75,32 @@ impl State {
         Ok(Decision::Propose(self.with_parents(entry, path, now)?, ()))
     }
 
+    /// The nearest parent of a path that only a deliberate request removes: one with a marker, or the bucket.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn explicit_parent(&self, path: &Path) -> Result<Option<Path>, Error> {
+        for parent in path.parents() {
+            if self.marker(&parent)?.is_some() {
+                return Ok(Some(parent));
+            }
+        }
+        let bucket = Path::new(path.bucket(), "")?;
+        Ok(self.directory(&bucket)?.map(|_| bucket))
+    }
+
     /// Creates a file from inline bytes, or from the pieces 1, 2 and so on of a blob that nothing else has.
     ///
     /// # Errors
-    /// [`Refusal::AlreadyExists`], [`Refusal::IsDirectory`], [`Refusal::ParentIsFile`], [`Refusal::FileAtTop`] or
-    /// [`Refusal::WriterEnded`].
+    /// [`Refusal::AlreadyExists`], [`Refusal::IsDirectory`], [`Refusal::ParentIsFile`], [`Refusal::FileAtTop`],
+    /// [`Refusal::NoSuchParent`] or [`Refusal::WriterEnded`].
     pub fn create_file(
         &self,
         file: &NewFile,
         (blob, contents): (Blob, &[Content]),
         now: Now,
     ) -> Result<Decision<Object>, Error> {
-        let NewFile { path, overwrites, attributes } = file;
+        let NewFile { path, overwrites, attributes, within } = file;
         let replaced = match self.item(path)? {
             Some(Item::Directory(_)) => return Err(Refusal::IsDirectory.into()),
             Some(Item::File(_)) if !overwrites => return Err(Refusal::AlreadyExists.into()),
@@ -95,6 +111,12 @@ impl State {
         let entry = Entry::putting(self, keys::object(&path.name()?), object.encode()).fenced(now);
         let mut entry =
             self.with_parents(instead_of(entry, path, replaced.as_ref(), now), path, now)?;
+        if let Some(parent) = within {
+            self.directory(parent)?.ok_or(Refusal::NoSuchParent)?;
+            if !parent.is_bucket() {
+                entry = entry.only_if(has_keys(parent.tree()));
+            }
+        }
         for (part, content) in (1..).zip(contents) {
             entry = self.storing(entry, PieceId { blob, part }, content)?;
         }

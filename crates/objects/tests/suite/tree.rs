@@ -22,7 +22,7 @@ fn unlink(text: &str) -> Unlink {
 }
 
 fn new_file(text: &str, overwrites: bool) -> NewFile {
-    NewFile { path: path(text), overwrites, attributes: Attributes::default() }
+    NewFile { path: path(text), overwrites, attributes: Attributes::default(), within: None }
 }
 
 /// The entry of a request's next step, if it needs one, and whether that is the last step. `None` if the request fails.
