@@ -5,6 +5,7 @@
 //! - No secret is printed or becomes part of a command line.
 
 mod arguments;
+mod core_site;
 mod discovery;
 mod installation;
 mod private_directory;
@@ -47,6 +48,9 @@ pub(crate) enum Spark {
         /// Save the CAs of --cacert for Java in this directory, and put it on Spark's class paths
         #[arg(long, value_name = "DIRECTORY")]
         tls_dir: Option<PathBuf>,
+        /// Print a core-site.xml instead, for Hadoop's shell and MapReduce
+        #[arg(long)]
+        core_site: bool,
     },
 }
 
@@ -70,9 +74,15 @@ impl Spark {
     pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Submit(command) => match command.run(cluster, global).await? {},
-            Self::Settings { hosts, tls_dir } => {
+            Self::Settings { hosts, tls_dir, core_site } => {
                 let storage = Storage::discover(cluster, global).await?;
-                print_settings(&storage, &hosts, global.tls.authority(), tls_dir.as_deref())
+                print_settings(
+                    &storage,
+                    &hosts,
+                    global.tls.authority(),
+                    tls_dir.as_deref(),
+                    core_site,
+                )
             }
         }
     }
@@ -83,11 +93,14 @@ fn print_settings(
     hosts: &HdfsHosts,
     authority: Option<&Path>,
     tls_directory: Option<&Path>,
+    is_for_hadoop: bool,
 ) -> Result<Report, Problem> {
     let hdfs = settings::hdfs_hosts(storage, &hosts.names);
     let mut all = [settings::webhdfs(storage), hdfs, settings::s3a(storage)].concat();
-    let mut notes =
-        vec![format!("On one machine, retry tasks: spark.master {}", settings::LOCAL_MASTER)];
+    let mut notes = Vec::new();
+    if !is_for_hadoop {
+        notes.push(format!("On one machine, retry tasks: spark.master {}", settings::LOCAL_MASTER));
+    }
     if let Some(directory) = tls_directory {
         all.extend(save_trust_store(authority, directory)?);
     } else if storage.has_tls {
@@ -97,11 +110,19 @@ fn print_settings(
     }
     if storage.has_authentication {
         let url = storage.name_service().url();
-        notes.push(format!("Before Spark starts: eval \"$(synod user key token {url})\""));
+        notes.push(format!("Before a client starts: eval \"$(synod user key token {url})\""));
     }
-    let notes: String = notes.iter().map(|note| format!("# {note}\n")).collect();
+    let plain = if is_for_hadoop {
+        // An XML comment cannot name a flag.
+        notes.iter().for_each(|note| eprintln!("synod: {note}"));
+        all = core_site::of_spark(all);
+        core_site::format(&all)
+    } else {
+        notes.iter().map(|note| format!("# {note}\n")).collect::<String>()
+            + &properties::format(&all)
+    };
     Ok(Report {
-        plain: (notes + &properties::format(&all)).into_bytes(),
+        plain: plain.into_bytes(),
         columns: vec!["setting", "value"],
         rows: all.iter().map(|(name, value)| vec![name.clone(), value.clone()]).collect(),
         json: Value::from_iter(all),

@@ -3,6 +3,7 @@
 //! Hadoop reads no PEM, so the CAs go into a trust store in Java's format JKS. Hadoop 3.3, in Spark 3.5, takes the path
 //! of that store only from an XML file on the class path.
 
+use super::core_site;
 use super::properties::Setting;
 use crate::client::problem::Problem;
 use std::path::Path;
@@ -33,11 +34,10 @@ pub(super) fn xml_setting() -> Setting {
 
 /// The contents of [`XML_FILE`], for a store in this directory.
 pub(super) fn xml(directory: &str) -> String {
-    let directory = directory.replace('&', "&amp;").replace('<', "&lt;");
-    format!(
-        "<configuration><property><name>ssl.client.truststore.location</name>\
-         <value>{directory}/{STORE_FILE}</value></property></configuration>\n"
-    )
+    core_site::format(&[(
+        "ssl.client.truststore.location".into(),
+        format!("{directory}/{STORE_FILE}"),
+    )])
 }
 
 /// Returns a store with all certificates of a file.
