@@ -63,7 +63,8 @@ def rename_under_kill(run: Run, directory: Directory, number: int, seconds: floa
     victim, witness, _ = run.chance.sample(cluster.members, 3)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         renaming = pool.submit(rename, run.chance.choice([victim, victim, witness]), name)
-        time.sleep(run.chance.uniform(0, seconds))
+        # Early moments are more likely: most of a rename's time passes after its entry is committed.
+        time.sleep(seconds * run.chance.random() ** 4)
         cluster.kill(victim)
         while not renaming.done():
             directory.find(witness)
