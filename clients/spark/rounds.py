@@ -7,7 +7,8 @@ from pyspark.sql import SparkSession, functions
 from results import report
 
 source, pipe = sys.argv[1:]
-spark = SparkSession.builder.getOrCreate()
+# Otherwise, short tasks wait for the two workers that have read the input, and the third stays idle.
+spark = SparkSession.builder.config("spark.locality.wait", 0).getOrCreate()
 # Tasks inherit the environment of their worker.
 worker = functions.udf(lambda _: os.environ["SPARK_HOST"])
 with open(pipe) as targets:
