@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Checks files on real nodes with real S3 clients. See README.md.
 
     clients/files.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Checks WebHDFS on real nodes with Hadoop's own clients, and beside a real HDFS. See README.md.
 
     clients/hadoop.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Key spaces on three real nodes: what they cost, and that nothing is lost while nodes are killed. See README.md.
 
     clients/key_spaces.py churn [--rounds N] [--consensus raft|paxos] [--seed N]

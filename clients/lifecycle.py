@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Takes one cluster of five nodes, with TLS, users and every kind of data, through its life by the documented commands.
 
     clients/lifecycle.py [--consensus raft|paxos] [--synod BINARY] [--released BINARY]

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Grows, shrinks, repairs and moves a cluster while clients write and watch, and kills nodes meanwhile. See README.md.
 
     clients/members.py [--rounds N] [--consensus raft|paxos] [--seed N]

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Installs the packages that `packaging/build` has made into empty directories, and uses them there. See README.md."""
 
 import os

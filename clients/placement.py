@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Key spaces move between real nodes, each with an address of its own. Needs root. See README.md.
 
     clients/placement.py moves [--rounds N] [--consensus raft|paxos] [--seed N]

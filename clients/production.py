@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Runs the commands of docs/guides/production.md, in a network and a process namespace of its own.
 
     clients/production.py [BINARY]

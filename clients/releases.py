@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Upgrades a cluster of the first release node by node, and goes there and back again, while a client writes.
 
     clients/releases.py [--rounds N] [--consensus raft|paxos] [--seed N]

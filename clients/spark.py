@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Checks the real Spark on Synod's files and ZooKeeper port. Needs root. See README.md.
 
     clients/spark.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]

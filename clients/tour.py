@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Runs the README's tour as it is written, in a network and a process namespace of its own.
 
     clients/tour.py [BINARY]
