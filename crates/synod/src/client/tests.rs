@@ -337,8 +337,8 @@ async fn rights_to_files_stand_beside_those_to_keys() {
     assert_eq!(role("role get r").await, said(files, 0));
     assert_eq!(role("role revoke-permission r --files photos/a/b").await, said("", 0));
     assert_eq!(role("role get r").await, said("read\t*\t(files)\n", 0));
-    let (text, code) = role("role grant-permission r read --files Photos").await;
-    assert!(code == 5 && text.contains("lower-case"), "{text}");
+    let (text, code) = role("role grant-permission r read --files photos*").await;
+    assert!(code == 5 && text.contains("ASCII letters"), "{text}");
     for wrong in [&[][..], &["key", "--files", "abc"], &["--all", "--files", "abc"]] {
         let line = [&["synod", "role", "revoke-permission", "r"], wrong].concat();
         assert!(CommandLine::try_parse_from(line).is_err(), "{wrong:?}");

@@ -161,7 +161,7 @@ pub fn command() -> impl Strategy<Value = Command> {
             }
         ),
         1 => lease().prop_map(|lease| Command::LeaseRevoke { lease }),
-        2 => (0u64..3, 0u64..6, vec(lease(), 0..4), vec(lease(), 0..2)).prop_map(
+        3 => (0u64..3, 0u64..6, vec(lease(), 0..4), vec(lease(), 0..4)).prop_map(
             |(epoch, granted_through, leases, lingered)| {
                 Command::LeaseExpire { epoch, granted_through, leases, lingered }
             }
