@@ -62,7 +62,12 @@ impl State {
             (Item::File(object), _) => self.moving_file(entry, (&from.path, &object), to, now)?,
             (Item::Directory(_), _) => {
                 let entry = entry.only_if(is_empty(KeyRange::single(to.file_key())));
-                self.ending_bucket(self.moving(entry, &from.path, to, now)?.0, &from.path, to, now)?
+                let entry = self.moving(entry, &from.path, to, now)?.0;
+                self.ending_bucket(
+                    self.replacing_marker(entry, &from.path, to, now)?,
+                    &from.path,
+                    to,
+                )?
             }
         };
         if from.path.parent().is_some_and(|parent| !parent.contains(to)) {
@@ -188,14 +193,30 @@ impl State {
         })
     }
 
-    /// Deletes the source if it is a bucket. Another bucket gets its CORS configuration, and a directory a marker.
-    fn ending_bucket(
+    /// Settles the target's marker if the source has none to give it: its attributes end, and a bucket may have been empty.
+    fn replacing_marker(
         &self,
         entry: Entry,
         from: &Path,
         to: &Path,
         now: Now,
     ) -> Result<Entry, Error> {
+        if to.is_bucket() || self.marker(from)?.is_some() {
+            return Ok(entry);
+        }
+        let entry = match self.marker(to)? {
+            None if !from.is_bucket() => return Ok(entry),
+            old => old.iter().fold(entry, |entry, old| releasing(entry, old, now)),
+        };
+        Ok(if from.is_bucket() {
+            entry.put(to.marker_key(), marker(now).encode())
+        } else {
+            entry.delete(to.marker_key())
+        })
+    }
+
+    /// Deletes the source if it is a bucket. Another bucket gets its CORS configuration.
+    fn ending_bucket(&self, entry: Entry, from: &Path, to: &Path) -> Result<Entry, Error> {
         if !from.is_bucket() {
             return Ok(entry);
         }
@@ -208,8 +229,7 @@ impl State {
         let entry = entry.if_unchanged(cors.clone()).delete(cors);
         Ok(match self.cors(from.bucket())? {
             Some(rules) if to.is_bucket() => entry.put(keys::cors(to.bucket()), rules),
-            _ if to.is_bucket() || self.marker(to)?.is_some() => entry,
-            _ => entry.put(to.marker_key(), marker(now).encode()),
+            _ => entry,
         })
     }
 }

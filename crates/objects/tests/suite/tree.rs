@@ -259,6 +259,19 @@ fn a_small_entry_moves_a_directory_with_what_is_added_meanwhile_up_to_the_limit(
 }
 
 #[test]
+fn a_directory_that_is_replaced_leaves_no_attributes_behind() {
+    let (mut group, target) = (Group::new(), path("bucket/b"));
+    let attributes = Attributes { permission: Some(0o555), ..Attributes::default() };
+    group.run(|state, now| state.make_directory(&target, &attributes, now)).unwrap();
+    group.put("a/file", &inline(""));
+    assert!(run(
+        &mut group,
+        &Request::Rename("bucket/a".into(), "bucket/b".into(), IfExists::Replace)
+    ));
+    assert_eq!(group.state().directory(&target).unwrap().unwrap().attributes.permission, None);
+}
+
+#[test]
 fn a_rename_makes_no_key_too_long() {
     let mut group = Group::new();
     group.put(&format!("a/{}", "x".repeat(1021)), &inline(""));
