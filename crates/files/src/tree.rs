@@ -152,7 +152,7 @@ impl Files {
             .await
     }
 
-    /// Renames a file or directory in one entry. A repetition succeeds if the member that carried it out is gone.
+    /// Renames a file or directory in one entry. A retry also succeeds if the first attempt's gateway no longer responds.
     pub async fn rename_path(
         &self,
         access: &Access,
@@ -196,7 +196,7 @@ impl Files {
     }
 
     /// Deletes a file or directory, and returns whether it existed. A large directory takes several entries: after an error, a
-    /// repetition deletes the rest.
+    /// retry deletes the rest.
     pub async fn remove(
         &self,
         access: &Access,

@@ -1,6 +1,6 @@
 //! Short-lived records of renames and deletions.
 //!
-//! Hadoop's client repeats a request at another node if the first one dies, and would then find its source gone. A receipt
+//! Hadoop's client retries a request at another node if the first one dies, and would then find its source gone. A receipt
 //! tells that node who carried the request out.
 
 use crate::entry::deletion;
@@ -23,7 +23,7 @@ impl Receipt {
         Self { request: md5(texts.join("\0").as_bytes()), gateway }
     }
 
-    /// One that no repetition finds.
+    /// A receipt that identifies only this entry, and matches no retry.
     pub(crate) fn unique(now: Now) -> Self {
         Self { request: u128::from(now.write_id).to_le_bytes(), gateway: 0 }
     }
