@@ -83,6 +83,10 @@ pub struct NodeMetrics {
     pub proposals_failed: u64,
     /// Bytes that wait to be written to the log.
     pub log_queue_bytes: u64,
+    /// The share of the time that bulk work gets beside small writes, up to 1.
+    pub bulk_share: f64,
+    /// For how long bulk work has waited because of small writes.
+    pub bulk_wait_seconds: f64,
     /// The duration of the log's syncs, in seconds.
     pub log_syncs: Histogram,
     /// The keys of the group that open transactions hold.

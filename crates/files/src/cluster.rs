@@ -40,6 +40,11 @@ impl Cluster {
         Ok(&self.ready()?.1)
     }
 
+    /// The group of files.
+    pub(crate) fn group(&self) -> Result<GroupId, Error> {
+        Ok(self.ready()?.0)
+    }
+
     /// A client's access to the group of files.
     pub(crate) fn client(&self, access: &Access) -> Result<Access, Error> {
         Ok(access.in_group(self.ready()?.0))

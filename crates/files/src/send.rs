@@ -101,6 +101,7 @@ impl ChunkSender {
 
     pub(crate) async fn send(&mut self, blocks: Blocks) -> Result<(), Error> {
         self.wait_until_at_most(SENDING_CHUNKS_MAX - 1).await?;
+        self.shared.turn(blocks.data.len()).await?;
         let memory = self.shared.memory.sending.take(blocks.data.len()).await;
         let chunk = Chunk { name: self.next.into(), slot: self.slot, blocks };
         self.next.index += 1;

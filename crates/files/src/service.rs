@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::{AccessControl, Peers};
+use synod_pacer::Pacer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -22,7 +23,7 @@ use tokio::task::JoinSet;
 pub const DIRECTORY: &str = "chunks";
 
 /// The operator's settings.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
 pub struct FilesOptions {
     /// The store's directory. It is created when the first chunk arrives.
     pub directory: PathBuf,
@@ -32,6 +33,8 @@ pub struct FilesOptions {
     pub keep_deleted: Duration,
     /// [`STREAM_PIECE_BYTES`], except in tests.
     pub stream_piece_bytes: u64,
+    /// The node's pacer, which lets chunks wait for the small writes of keys.
+    pub pacer: Pacer,
 }
 
 impl FilesOptions {
@@ -43,6 +46,7 @@ impl FilesOptions {
             reserve_bytes: None,
             keep_deleted: KEEP_DELETED_DEFAULT,
             stream_piece_bytes: STREAM_PIECE_BYTES,
+            pacer: Pacer::default(),
         }
     }
 }

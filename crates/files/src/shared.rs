@@ -31,6 +31,14 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    /// Waits until a chunk of this size may be sent or fetched beside the small writes of other groups.
+    pub(crate) async fn turn(&self, bytes: usize) -> Result<(), Error> {
+        let group = self.cluster.group()?;
+        self.store.charge_to(group);
+        self.options.pacer.turn(group, bytes).await;
+        Ok(())
+    }
+
     /// Runs work that outlives its request, until the service stops.
     pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         let mut is_stopping = self.is_stopping.subscribe();

@@ -20,8 +20,10 @@ use std::sync::{Arc, OnceLock, mpsc};
 use synod_chunks::{
     Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, ReadError, StoreError, Usage,
 };
+use synod_consensus::GroupId;
 use synod_objects::Span;
 use synod_objects::limits::COMPARED_CHUNKS_MAX;
+use synod_pacer::Pacer;
 use synod_storage::{Disk, RealDisk, Space};
 use thread::Job;
 use tokio::sync::{Notify, oneshot, watch};
@@ -51,6 +53,9 @@ struct Common {
     directory: PathBuf,
     reserve_bytes: Option<u64>,
     reader: OnceLock<ChunkReader>,
+    pacer: Pacer,
+    /// The group whose bulk work the chunks are, once this node has one of its own to pace.
+    group: OnceLock<GroupId>,
     admission: watch::Sender<Admission>,
 }
 
@@ -64,6 +69,8 @@ impl Store {
             directory: options.directory.clone(),
             reserve_bytes: options.reserve_bytes,
             reader: OnceLock::new(),
+            pacer: options.pacer.clone(),
+            group: OnceLock::new(),
             admission: watch::Sender::new(Admission::Unnoted),
         });
         let jobs = thread::start(Arc::clone(&common), failed)?;
@@ -81,6 +88,11 @@ impl Store {
         if self.jobs.send(Job::Close(closed)).is_ok() {
             let _ = done.await;
         }
+    }
+
+    /// Has the time of writing chunks reported to the pacer, as that of the group of files.
+    pub(crate) fn charge_to(&self, group: GroupId) {
+        self.common.group.get_or_init(|| group);
     }
 
     pub(crate) fn exists(&self) -> bool {

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_consensus::GroupId;
 use synod_mvcc::KeySpaceStore;
+use synod_pacer::Pacer;
 use synod_storage::{CACHE_BYTES_DEFAULT, Engine, EngineError, LsmEngine, LsmOptions, StateStore};
 
 /// The groups of every cluster. They share an engine.
@@ -20,6 +21,7 @@ pub const BOOTSTRAP_GROUPS: [GroupId; 2] = [GroupId::META, GroupId::DEFAULT];
 pub struct Engines {
     root: PathBuf,
     options: LsmOptions,
+    pacer: Pacer,
     common: Arc<dyn Engine>,
     own: Mutex<OwnEngines>,
 }
@@ -43,11 +45,17 @@ pub(crate) type UsedEngine = (Option<GroupId>, Arc<dyn Engine>);
 
 impl Engines {
     /// Opens the engine of the groups of every cluster. All engines together keep this number of files open.
-    pub fn open(root: &Path, open_files: usize) -> Result<Self, EngineError> {
+    pub fn open(root: &Path, open_files: usize, pacer: Pacer) -> Result<Self, EngineError> {
         let options = LsmOptions::new(CACHE_BYTES_DEFAULT, open_files);
-        let common = LsmEngine::open(&root.join(ENGINE_DIRECTORY), &options)?;
+        let paced = options.paced(&pacer, GroupId::DEFAULT);
+        let common = LsmEngine::open(&root.join(ENGINE_DIRECTORY), &paced)?;
         let (root, own) = (root.to_owned(), Mutex::default());
-        Ok(Self { root, options, common: Arc::new(common), own })
+        Ok(Self { root, options, pacer, common: Arc::new(common), own })
+    }
+
+    /// The pacer of the engines' flushes and merges, and of all other bulk work on their disk.
+    pub(crate) fn pacer(&self) -> &Pacer {
+        &self.pacer
     }
 
     fn lock(&self) -> MutexGuard<'_, OwnEngines> {
@@ -68,8 +76,8 @@ impl Engines {
             return Ok(Arc::clone(engine));
         }
         assert!(!own.is_closing(group), "the old state would be deleted with the new one");
-        let engine: Arc<dyn Engine> =
-            Arc::new(LsmEngine::open(&self.directory(group), &self.options)?);
+        let options = self.options.paced(&self.pacer, group);
+        let engine: Arc<dyn Engine> = Arc::new(LsmEngine::open(&self.directory(group), &options)?);
         own.open.insert(group, Arc::clone(&engine));
         Ok(engine)
     }
@@ -149,7 +157,7 @@ mod tests {
     #[test]
     fn only_groups_of_every_cluster_share_an_engine() {
         let directory = tempfile::tempdir().expect("a directory");
-        let engines = Engines::open(directory.path(), 10).expect("it is new");
+        let engines = Engines::open(directory.path(), 10, Pacer::default()).expect("it is new");
         let of = |group| engines.of(group).expect("it can be opened");
         assert!(Arc::ptr_eq(&of(GroupId::META), &of(GroupId::DEFAULT)));
         let (one, other) = (GroupId(16), GroupId(17));

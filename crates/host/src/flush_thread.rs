@@ -3,18 +3,21 @@
 //!
 //! # Invariants
 //! - What is reported as flushed was applied before the flush began.
-//! - A withdrawal of rights is flushed at the next check, and before the node stops. A node that starts without a majority
+//! - A large flush, which may pause or wait for merges, does not hold up those of other engines.
+//! - A withdrawal of rights is flushed at the next check that finds no flush of its engine running, and before the node stops. A node that starts without a majority
 //!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
 use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES};
+use crate::limits::{FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES, LARGE_FLUSH_BYTES};
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::thread::{Scope, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 use synod_consensus::{GroupId, StoreId};
 use synod_storage::{Engine, EngineError};
@@ -78,13 +81,29 @@ pub(crate) fn flush_bytes(store: StoreId) -> u64 {
 impl FlushThread {
     /// Runs until the signal ends it or an engine fails.
     pub(crate) fn run(self) {
+        std::thread::scope(|scope| {
+            if let Err(error) = self.work(scope) {
+                self.stop_signal.send(StopReason::Disk(error.to_string()));
+            }
+        });
+    }
+
+    fn work<'s>(&'s self, scope: &'s Scope<'s, '_>) -> Result<(), EngineError> {
         let started = Instant::now();
         let mut flushed_at = BTreeMap::new();
         let mut flushed_rights = BTreeMap::new();
+        let mut running = BTreeMap::new();
         let mut is_last = false;
         while !is_last {
             is_last = self.signal.wait();
+            // The last check must not pass over new rights.
+            let has_ended =
+                |_: &_, flush: &mut ScopedJoinHandle<'_, _>| is_last || flush.is_finished();
+            for (_, flush) in running.extract_if(.., has_ended) {
+                flush.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+            }
             let mut engines: Vec<_> = self.engines.all();
+            engines.retain(|(group, _)| !running.contains_key(group));
             engines.sort_by_key(|(_, engine)| Reverse(engine.unflushed_bytes()));
             let mut total: u64 = engines.iter().map(|(_, engine)| engine.unflushed_bytes()).sum();
             for (group, engine) in engines {
@@ -97,14 +116,28 @@ impl FlushThread {
                 if !has_new_rights && (is_last || !is_due) {
                     continue;
                 }
-                if let Err(error) = self.flush(group, &*engine) {
-                    self.stop_signal.send(StopReason::Disk(error.to_string()));
-                    return;
+                let is_large = bytes >= LARGE_FLUSH_BYTES && !is_last;
+                match is_large.then(|| self.begin_flush(scope, group, Arc::clone(&engine))) {
+                    Some(Ok(flush)) => drop(running.insert(group, flush)),
+                    // Also if the operating system has no thread for it.
+                    _ => self.flush(group, &*engine)?,
                 }
                 flushed_at.insert(group, Instant::now());
                 total -= bytes.min(total);
             }
         }
+        Ok(())
+    }
+
+    /// Flushes on another thread.
+    fn begin_flush<'s>(
+        &'s self,
+        scope: &'s Scope<'s, '_>,
+        group: Option<GroupId>,
+        engine: Arc<dyn Engine>,
+    ) -> io::Result<ScopedJoinHandle<'s, Result<(), EngineError>>> {
+        let thread = std::thread::Builder::new().name("synod-flush".to_owned());
+        thread.spawn_scoped(scope, move || self.flush(group, &*engine))
     }
 
     /// The version of the rights that the clients' data in an engine requires.

@@ -17,6 +17,7 @@ use synod_backend::{Failure, Leadership, NodeMetrics, Refused};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{GroupMessage, GroupStatus};
 use synod_mvcc::Reader;
+use synod_pacer::Pacer;
 use tokio::sync::{Mutex, Semaphore};
 
 /// A handle to the groups that a node hosts. Clones refer to the same groups.
@@ -33,6 +34,7 @@ pub(crate) struct HostShared {
     pub(crate) requests: Arc<Requests>,
     pub(crate) status: Arc<SharedStatus>,
     pub(crate) log: Arc<Queue<LogTask>>,
+    pub(crate) pacer: Pacer,
     pub(crate) log_syncs: Arc<DurationCounter>,
     pub(crate) apply: Arc<Queue<ApplyTask>>,
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
@@ -78,6 +80,12 @@ impl HostHandle {
     #[must_use]
     pub fn stop_signal(&self) -> &StopSignal {
         &self.shared.stop_signal
+    }
+
+    /// The pacer of the node's bulk work.
+    #[must_use]
+    pub fn pacer(&self) -> &Pacer {
+        &self.shared.pacer
     }
 
     /// The engines; `None` once the node has stopped.
@@ -175,6 +183,8 @@ impl HostHandle {
             proposals_pending,
             proposals_failed,
             log_queue_bytes: self.shared.log.bytes() as u64,
+            bulk_share: self.shared.pacer.share(),
+            bulk_wait_seconds: self.shared.pacer.waited().as_secs_f64(),
             log_syncs: histogram(&self.shared.log_syncs),
             intents: reader.as_ref().map_or(0, Reader::intents),
             decisions: reader.and_then(|it| it.ledger().ok()).map_or(0, |it| it.decisions),

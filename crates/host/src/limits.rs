@@ -16,9 +16,13 @@ pub const INBOX_MESSAGES_MAX: usize = 32 << 10;
 /// The maximum size of peers' messages that wait for the core: two peers' windows of appends.
 pub const INBOX_BYTES_MAX: usize = 128 << 20;
 
-/// While more than this many bytes wait for the log, clients' proposals are refused. The leader's
+/// While more than this many bytes wait for the log, clients' large commands are refused. The leader's
 /// window (64 MiB) and a batch of proposals (64 MiB) fit.
-pub const LOG_QUEUE_BYTES_MAX: usize = 192 << 20;
+pub const LOG_QUEUE_BULK_BYTES_MAX: usize = 192 << 20;
+
+/// The same for small commands. They pass the large ones of other groups, which must not take their room: the windows of
+/// several leaders fit between the two limits.
+pub const LOG_QUEUE_BYTES_MAX: usize = 2 * LOG_QUEUE_BULK_BYTES_MAX;
 
 /// The core takes about this many bytes of clients' commands of a group at a time. It sends each to all followers, which
 /// takes some milliseconds for a MiB, and heartbeats wait meanwhile.
@@ -31,6 +35,9 @@ pub const LOG_APPEND_BYTES: usize = 4 << 20;
 /// A sync covers about this many bytes of each group at most. Others wait for it, and a disk writes so much in
 /// some hundredths of a second.
 pub const LOG_TURN_BYTES: usize = LOG_APPEND_BYTES;
+
+/// The same for large entries while other groups have small writes: about a millisecond, or one write.
+pub const LOG_PACED_TURN_BYTES: usize = 256 << 10;
 
 /// Committed entries of a group are taken for applying while fewer than this many bytes of it wait. What is
 /// not taken stays in the group, which bounds it.
@@ -54,6 +61,9 @@ pub const FLUSH_BYTES: u64 = 32 << 20;
 
 /// The engine is also flushed after this time, which limits what a restart applies again.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A flush of this many bytes may take long, and gets a thread of its own. Smaller ones run one at a time.
+pub const LARGE_FLUSH_BYTES: u64 = 4 << 20;
 
 /// How often the flush thread checks whether to flush.
 pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);

@@ -3,14 +3,14 @@
 //!
 //! # Invariants
 //! - A response leaves, and a write is reported as durable, only after the sync that covers it.
-//! - A group with much to write delays the sync of the others by a bounded amount.
+//! - Small writes go first, with a sync of their own. They wait for at most one turn of one group with large entries.
 //! - After a failure nothing more is written, sent or reported. A log that cannot be read has
 //!   failed.
 
 use crate::durations::DurationCounter;
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{LOG_APPEND_BYTES, LOG_TURN_BYTES};
+use crate::limits::{LOG_APPEND_BYTES, LOG_PACED_TURN_BYTES, LOG_TURN_BYTES};
 use crate::peer_sender::PeerSender;
 use crate::queue::{Queue, TakeResult};
 use crate::stop_signal::StopSignal;
@@ -21,6 +21,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_consensus::{GroupId, LogRead, WriteId};
 use synod_group::{Input, LogWrite, Outgoing};
+use synod_pacer::Pacer;
+use synod_pacer::limits::BULK_BYTES;
 use synod_storage::{Log, LogError, Record};
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -32,7 +34,7 @@ const RECORD_BYTES: usize = 128;
 #[derive(Debug)]
 pub(crate) enum LogTask {
     /// Write records, which count as `bytes` in the queue.
-    Write { group: GroupId, write: LogWrite, bytes: usize },
+    Write { group: GroupId, write: LogWrite, bytes: usize, queued: Instant },
     /// Write the records with which the node begins to host a group or leaves it, and tell once they are durable.
     Install { group: GroupId, records: Vec<Record>, installed: oneshot::Sender<()> },
     /// Read entries that are no longer in memory. A group reads one part at a time for each
@@ -45,6 +47,28 @@ impl LogTask {
         match self {
             Self::Write { bytes, .. } => *bytes,
             Self::Install { .. } | Self::Read { .. } => 0,
+        }
+    }
+
+    /// Whether it writes a large entry.
+    fn is_bulk(&self) -> bool {
+        let has_large = |record: &Record| match record {
+            Record::Entries(_, entries) => entries.iter().any(|it| it.payload.len() >= BULK_BYTES),
+            _ => false,
+        };
+        match self {
+            Self::Write { write, bytes, .. } => {
+                *bytes >= BULK_BYTES && write.records.iter().any(has_large)
+            }
+            Self::Install { .. } | Self::Read { .. } => false,
+        }
+    }
+
+    /// Since when somebody waits for it to be durable, if so.
+    fn awaited_since(&self) -> Option<Instant> {
+        match self {
+            Self::Write { write, queued, .. } => write.must_sync.then_some(*queued),
+            Self::Install { .. } | Self::Read { .. } => None,
         }
     }
 
@@ -78,6 +102,7 @@ pub(crate) struct LogThread {
     pub(crate) sender: PeerSender,
     pub(crate) stop_signal: StopSignal,
     pub(crate) syncs: Arc<DurationCounter>,
+    pub(crate) pacer: Pacer,
 }
 
 /// What to report and send after the next sync.
@@ -94,6 +119,7 @@ impl LogThread {
     /// Runs until the queue is closed or the log fails.
     pub(crate) fn run(mut self) {
         let (mut unsynced, mut turns) = (Unsynced::default(), Turns::default());
+        let mut last_bulk = GroupId::META;
         loop {
             let wait_max = (!turns.is_empty()).then_some(Duration::ZERO);
             let TakeResult::Items(tasks) = self.queue.take(wait_max) else { return };
@@ -101,10 +127,7 @@ impl LogThread {
                 let (group, bytes) = (task.group(), task.bytes());
                 turns.add(group, task, bytes);
             }
-            let groups = turns.groups().into_iter();
-            let tasks = groups.flat_map(|group| turns.take(group, LOG_TURN_BYTES)).collect();
-            let worked = self.work(tasks, &mut unsynced);
-            if let Err(error) = worked {
+            if let Err(error) = self.round(&mut turns, &mut last_bulk, &mut unsynced) {
                 // The waiting responses are dropped with `unsynced`: they assert what may not be
                 // durable. The reason is set first, so that requests that fail now can name it.
                 self.stop_signal.send(StopReason::Disk(error.to_string()));
@@ -112,6 +135,48 @@ impl LogThread {
                 return;
             }
         }
+    }
+
+    /// Does the small writes of all groups, then a turn of the group with large entries that follows `last_bulk`.
+    fn round(
+        &mut self,
+        turns: &mut Turns<LogTask>,
+        last_bulk: &mut GroupId,
+        unsynced: &mut Unsynced,
+    ) -> Result<(), LogError> {
+        let (bulk, small): (Vec<_>, Vec<_>) =
+            turns.groups().into_iter().partition(|group| turns.any(*group, LogTask::is_bulk));
+        if !small.is_empty() {
+            let tasks = small.into_iter().flat_map(|group| turns.take(group, LOG_TURN_BYTES));
+            self.work_on_small(tasks.collect(), unsynced)?;
+        }
+        if let Some(&group) = bulk.iter().find(|group| **group > *last_bulk).or(bulk.first()) {
+            *last_bulk = group;
+            let bytes_max =
+                if self.pacer.paces(group) { LOG_PACED_TURN_BYTES } else { LOG_TURN_BYTES };
+            let (tasks, begun) = (turns.take(group, bytes_max), Instant::now());
+            let bytes = tasks.iter().filter(|it| it.is_bulk()).map(LogTask::bytes).sum();
+            self.work(tasks, unsynced)?;
+            if bytes > 0 {
+                self.pacer.wrote_bulk(group, bytes, begun.elapsed());
+            }
+        }
+        if std::mem::take(&mut unsynced.compacted) { self.reclaim() } else { Ok(()) }
+    }
+
+    fn work_on_small(
+        &mut self,
+        tasks: Vec<LogTask>,
+        unsynced: &mut Unsynced,
+    ) -> Result<(), LogError> {
+        let since = tasks.iter().filter_map(LogTask::awaited_since).min();
+        let awaited = tasks.iter().filter(|task| task.awaited_since().is_some());
+        let groups: Vec<GroupId> = awaited.map(LogTask::group).collect();
+        self.work(tasks, unsynced)?;
+        if let Some(since) = since {
+            self.pacer.wrote_small(&groups, since.elapsed());
+        }
+        Ok(())
     }
 
     fn work(&mut self, tasks: Vec<LogTask>, unsynced: &mut Unsynced) -> Result<(), LogError> {
@@ -129,11 +194,7 @@ impl LogThread {
             self.report(unsynced);
         }
         self.queue.release(bytes);
-        self.read(reads)?;
-        if std::mem::take(&mut unsynced.compacted) {
-            self.reclaim()?;
-        }
-        Ok(())
+        self.read(reads)
     }
 
     /// Appends in order, in batches of a bounded size.
@@ -142,7 +203,7 @@ impl LogThread {
         let mut batch_bytes = 0;
         for task in tasks {
             let (group, write, bytes) = match task {
-                LogTask::Write { group, write, bytes } => (group, write, bytes),
+                LogTask::Write { group, write, bytes, .. } => (group, write, bytes),
                 LogTask::Install { records, installed, .. } => {
                     batch.extend(records);
                     unsynced.installed.push(installed);

@@ -120,6 +120,7 @@ fn new_handle(
         requests: Arc::default(),
         status: Arc::new(status),
         log: Arc::default(),
+        pacer: engines.pacer().clone(),
         log_syncs: Arc::default(),
         apply: Arc::default(),
         snapshots: Arc::default(),
@@ -150,6 +151,7 @@ fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
         sender,
         stop_signal: shared.stop_signal.clone(),
         syncs: Arc::clone(&shared.log_syncs),
+        pacer: shared.pacer.clone(),
     }
 }
 

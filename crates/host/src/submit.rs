@@ -3,7 +3,7 @@
 
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
-use crate::limits::LOG_QUEUE_BYTES_MAX;
+use crate::limits::{LOG_QUEUE_BULK_BYTES_MAX, LOG_QUEUE_BYTES_MAX};
 use crate::requests::{Waiter, proposal_result, read_only_result};
 use crate::shared_status::SharedGroup;
 use bytes::Bytes;
@@ -14,35 +14,64 @@ use synod_group::{Input, Proposal, RequestId};
 use synod_mvcc::{
     Applied, Command, LeaseId, LeaseQuestion, LeaseTime, RenewAll, Renewals, RightsCheck,
 };
+use synod_pacer::limits::BULK_BYTES;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 impl HostHandle {
     /// Replicates a command and applies it. The proposal is submitted before this returns; dropping
-    /// the future abandons the response, not the proposal.
+    /// the future abandons the response, not the proposal. Only a large command may first wait for its turn beside the small
+    /// writes of other groups, and is dropped with the future meanwhile.
     pub fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
-        let begun = self.begin_propose(context, command);
-        self.explained(async move { proposal_result(begun?).await })
+        let (group, deadline) = (context.group(), self.deadline());
+        match self.admit_command(context, command) {
+            Ok((payload, permit))
+                if is_bulk(group, command, &payload) && self.pacer().paces(group) =>
+            {
+                let host = self.clone();
+                self.explained(async move {
+                    host.pacer().turn(group, payload.len()).await;
+                    proposal_result(host.submit(group, payload, permit, deadline)?).await
+                })
+            }
+            admitted => {
+                let begun = admitted
+                    .and_then(|(payload, permit)| self.submit(group, payload, permit, deadline));
+                self.explained(async move { proposal_result(begun?).await })
+            }
+        }
     }
 
-    fn begin_propose(
+    /// Returns the encoded command, unless there is no room for it.
+    fn admit_command(
         &self,
         context: &Context,
         command: &Command,
-    ) -> Result<oneshot::Receiver<Result<Applied, Failure>>, Failure> {
+    ) -> Result<(Bytes, OwnedSemaphorePermit), Failure> {
         let group = context.group();
         let hosted = self.hosted(group)?;
         let permit = self.permit()?;
-        if self.shared.log.bytes() > LOG_QUEUE_BYTES_MAX {
-            return Err(Failure::Refused(Refused::TooManyRequests));
-        }
         // Group 0 stays small, and withdrawing rights must work on a full disk.
         if group != GroupId::META && adds_data(command) && self.is_over_quota(group) {
             return Err(Failure::Refused(Refused::DiskFull));
         }
+        let payload = command.encode_checked(check_to_state(context, &hosted));
+        let is_large = payload.len() >= BULK_BYTES;
+        let queue_bytes_max = if is_large { LOG_QUEUE_BULK_BYTES_MAX } else { LOG_QUEUE_BYTES_MAX };
+        if self.shared.log.bytes() > queue_bytes_max {
+            return Err(Failure::Refused(Refused::TooManyRequests));
+        }
+        Ok((payload, permit))
+    }
+
+    fn submit(
+        &self,
+        group: GroupId,
+        payload: Bytes,
+        permit: OwnedSemaphorePermit,
+        deadline: Instant,
+    ) -> Result<oneshot::Receiver<Result<Applied, Failure>>, Failure> {
         let (sender, receiver) = oneshot::channel();
         let request = self.add_request(Waiter::Propose(sender, permit))?;
-        let payload = command.encode_checked(check_to_state(context, &hosted));
-        let deadline = self.deadline();
         self.shared.inbox.propose(group, Proposal { request, payload, deadline });
         Ok(receiver)
     }
@@ -176,6 +205,12 @@ impl HostHandle {
             _ => failure,
         }
     }
+}
+
+/// Whether a command may wait for its turn. Others would wait for the intents of a transaction meanwhile, and for group 0.
+fn is_bulk(group: GroupId, command: &Command, payload: &[u8]) -> bool {
+    let may_wait = group != GroupId::META && !matches!(command, Command::Transaction(_));
+    may_wait && payload.len() >= BULK_BYTES
 }
 
 /// What a command says of its check. One of the node itself says nothing until the group requires

@@ -26,6 +26,11 @@ impl<T> Turns<T> {
         self.waiting.keys().copied().collect()
     }
 
+    /// Whether any task of a group is such.
+    pub(crate) fn any(&self, group: GroupId, is_such: impl Fn(&T) -> bool) -> bool {
+        self.waiting.get(&group).is_some_and(|tasks| tasks.iter().any(|(task, _)| is_such(task)))
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }

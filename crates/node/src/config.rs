@@ -65,6 +65,8 @@ pub struct NodeConfig {
     pub request_timeout: Duration,
     /// Commands that add data are refused once the engine holds more than this many bytes.
     pub quota_bytes: Option<u64>,
+    /// The least share of the time that bulk work gets beside small writes, in percent: see [`synod_pacer`].
+    pub bulk_share_percent_min: u8,
     /// How much history of the clients' groups is kept; `None` keeps all until a client compacts it.
     /// The same on every node.
     pub auto_compaction: Option<Retention>,
@@ -120,6 +122,7 @@ impl NodeConfig {
             heartbeat_interval: HEARTBEAT_INTERVAL_DEFAULT,
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
+            bulk_share_percent_min: synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT,
             auto_compaction: None,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             trailing_bytes: crate::limits::TRAILING_BYTES,

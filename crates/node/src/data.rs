@@ -16,6 +16,7 @@ use synod_catalog::{first_record, new_log};
 use synod_consensus::{Ballot, GroupId, LogIndex, SnapshotMeta, StoreId};
 use synod_host::paths::LOG_DIRECTORY;
 use synod_host::{BOOTSTRAP_GROUPS, Engines, random};
+use synod_pacer::Pacer;
 use synod_storage::{DirectoryLock, Disk, GroupLog, Log, LogIdentity, LogOptions, RealDisk};
 use synod_transport::ClusterId;
 
@@ -43,7 +44,11 @@ impl Data {
         let log_identity = LogIdentity { store: identity.identity().store, seed };
         let (log, groups) =
             Log::open(disk, LOG_DIRECTORY, options, log_identity).map_err(StartErrorCause::Log)?;
-        let engines = Engines::open(root, config.engine_open_files);
+        let engines = Engines::open(
+            root,
+            config.engine_open_files,
+            Pacer::new(config.bulk_share_percent_min),
+        );
         let engines = Arc::new(engines.map_err(StartErrorCause::Engine)?);
         Ok(Self { lock, identity, log, groups, engines })
     }

@@ -37,6 +37,7 @@ use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId
 use synod_host::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
 use synod_host::{Engines, random};
 use synod_mvcc::KeySpace;
+use synod_pacer::Pacer;
 use synod_storage::{
     DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, OPEN_FILES_DEFAULT, RealDisk,
     Record,
@@ -125,7 +126,7 @@ impl FirstMember {
         let options = LogOptions::default();
         let (mut log, _) = Log::open(Arc::clone(&disk), LOG_DIRECTORY, options, log_identity)
             .map_err(|error| RestoreError::Log(error.to_string()))?;
-        let engines = Engines::open(&self.data_directory, OPEN_FILES_DEFAULT)
+        let engines = Engines::open(&self.data_directory, OPEN_FILES_DEFAULT, Pacer::default())
             .map_err(RestoreError::engine)?;
         let engine = engines.of(GroupId::META).map_err(RestoreError::engine)?;
         let meta = KeySpace::open(Arc::clone(&engine), GroupId::META, GENERATION)

@@ -3,7 +3,9 @@
 use super::{Admission, Common};
 use crate::status::Condition;
 use std::sync::{Arc, mpsc};
+use std::time::Instant;
 use synod_chunks::{Chunk, ChunkStore, StoreError};
+use synod_pacer::limits::BULK_BYTES;
 use tokio::sync::{oneshot, watch};
 
 /// The size at which a batch is synced although more chunks wait, in bytes. It bounds how long the first one waits.
@@ -24,6 +26,8 @@ struct Thread {
     /// The chunks that wait for the next sync, and their size.
     unsynced: Vec<Stored>,
     unsynced_bytes: usize,
+    /// When the first of them was taken.
+    begun: Instant,
 }
 
 pub(super) fn start(
@@ -33,7 +37,8 @@ pub(super) fn start(
     let directory = common.directory.display().to_string();
     let explain =
         move |error: &dyn std::fmt::Display| format!("the store of chunks in {directory}: {error}");
-    let mut thread = Thread { common, store: None, unsynced: Vec::new(), unsynced_bytes: 0 };
+    let (unsynced, begun) = (Vec::new(), Instant::now());
+    let mut thread = Thread { common, store: None, unsynced, unsynced_bytes: 0, begun };
     if thread.common.directory.exists() {
         thread.open().map_err(|error| explain(&error))?;
     }
@@ -82,6 +87,9 @@ impl Thread {
     }
 
     fn put(&mut self, chunk: &Chunk, replaces: bool, stored: Stored) -> Result<(), StoreError> {
+        if self.unsynced.is_empty() {
+            self.begun = Instant::now();
+        }
         let is_noted = *self.common.admission.borrow() != Admission::Unnoted;
         let refusal = match self.common.condition() {
             Condition::Accepts if !is_noted => Condition::Unreachable,
@@ -112,7 +120,10 @@ impl Thread {
         if let Some(store) = self.store.as_mut().filter(|_| !self.unsynced.is_empty()) {
             store.sync()?;
         }
-        self.unsynced_bytes = 0;
+        let bytes = std::mem::take(&mut self.unsynced_bytes);
+        if let Some(group) = self.common.group.get().filter(|_| bytes >= BULK_BYTES) {
+            self.common.pacer.wrote_bulk(*group, bytes, self.begun.elapsed());
+        }
         for stored in self.unsynced.drain(..) {
             // Its sender may have given up.
             let _ = stored.send(Ok(()));

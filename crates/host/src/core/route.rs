@@ -8,6 +8,7 @@ use crate::queue::Queue;
 use crate::requests::Requests;
 use crate::snapshot_thread::SnapshotTask;
 use std::sync::Arc;
+use std::time::Instant;
 use synod_consensus::{GroupId, LogIndex, SnapshotMeta};
 use synod_group::{
     Committed, Group, GroupEffects, GroupStatus, LogWrite, Outcome, RefusedReason, RequestId,
@@ -95,7 +96,7 @@ impl EffectRouter {
 
     fn log_write(&self, group: GroupId, write: LogWrite) {
         let bytes = crate::log_thread::weight_bytes(&write);
-        self.log.push(LogTask::Write { group, write, bytes }, bytes);
+        self.log.push(LogTask::Write { group, write, bytes, queued: Instant::now() }, bytes);
     }
 
     /// Has entries of this size applied.

@@ -41,7 +41,7 @@ fn write(id: u64, must_sync: bool, respond: bool) -> LogTask {
         must_sync,
         responses: if respond { vec![response] } else { Vec::new() },
     };
-    LogTask::Write { group: GROUP, write, bytes: RECORD_BYTES }
+    LogTask::Write { group: GROUP, write, bytes: RECORD_BYTES, queued: Instant::now() }
 }
 
 struct World {
@@ -61,8 +61,8 @@ impl World {
         let sender = PeerSender::to_test(move |_, _| sent.lock().unwrap().push(durable(&crashing)));
         let queue = Arc::new(Queue::default());
         let (inbox, stop_signal) = (Arc::new(Inbox::default()), StopSignal::new());
-        let syncs = Arc::default();
-        let thread = LogThread { log, queue, inbox, sender, stop_signal, syncs };
+        let (syncs, pacer) = (Arc::default(), Pacer::default());
+        let thread = LogThread { log, queue, inbox, sender, stop_signal, syncs, pacer };
         Self { thread, disk, unsynced: Unsynced::default(), durable_when_sent }
     }
 
@@ -157,7 +157,7 @@ fn entries(indexes: std::ops::RangeInclusive<u64>) -> Vec<Entry> {
 fn write_entries(id: u64, entries: Vec<Entry>) -> LogTask {
     let records = vec![Record::Entries(GROUP, entries)];
     let write = LogWrite { id: WriteId(id), records, must_sync: true, responses: Vec::new() };
-    LogTask::Write { group: GROUP, write, bytes: RECORD_BYTES }
+    LogTask::Write { group: GROUP, write, bytes: RECORD_BYTES, queued: Instant::now() }
 }
 
 fn read(id: u64, from: u64) -> LogTask {

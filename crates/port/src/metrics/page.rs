@@ -100,6 +100,10 @@ fn write_log(text: &mut Text, node: &Access) {
     text.histogram(name, &[], &node_metrics.log_syncs);
     let help = "Bytes that wait to be written to the log.";
     text.single("synod_log_queue_bytes", "gauge", help, node_metrics.log_queue_bytes);
+    let help = "Share of the time that bulk work gets beside small writes of other groups.";
+    text.single("synod_bulk_share_ratio", "gauge", help, node_metrics.bulk_share);
+    let help = "Time that bulk requests, flushes and merges have waited because of small writes.";
+    text.single("synod_bulk_wait_seconds_total", "counter", help, node_metrics.bulk_wait_seconds);
 }
 
 fn write_size(text: &mut Text, Member { node, quota_bytes, .. }: Member<'_>) {

@@ -21,7 +21,8 @@
 
 mod compaction;
 mod damage;
-mod interrupt;
+mod merge_filter;
+mod pacing;
 mod rewrite;
 mod tables;
 mod view;
@@ -32,17 +33,21 @@ use crate::private::create_directory;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
-use interrupt::Interrupt;
 use lsm_tree::file::TABLES_FOLDER;
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, Memtable, SeqNo,
     SequenceNumberCounter, ValueType,
 };
+use merge_filter::{Interrupt, MergeFilters};
+use pacing::Pacing;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use synod_consensus::GroupId;
+use synod_pacer::Pacer;
+use synod_pacer::limits::BULK_BYTES;
 use tables::Tables;
 use view::LsmView;
 use write_behind::write_behind;
@@ -59,6 +64,8 @@ pub const OPEN_FILES_DEFAULT: usize = 256;
 pub struct LsmOptions {
     blocks: Arc<Cache>,
     files: Arc<DescriptorTable>,
+    pacer: Pacer,
+    group: GroupId,
 }
 
 impl LsmOptions {
@@ -66,7 +73,14 @@ impl LsmOptions {
     #[must_use]
     pub fn new(cache_bytes: u64, open_files: usize) -> Self {
         let blocks = Arc::new(Cache::with_capacity_bytes(cache_bytes));
-        Self { blocks, files: Arc::new(DescriptorTable::new(open_files)) }
+        let files = Arc::new(DescriptorTable::new(open_files));
+        Self { blocks, files, pacer: Pacer::default(), group: GroupId::DEFAULT }
+    }
+
+    /// The same options for an engine whose flushes and merges are the bulk work of a group.
+    #[must_use]
+    pub fn paced(&self, pacer: &Pacer, group: GroupId) -> Self {
+        Self { pacer: pacer.clone(), group, ..self.clone() }
     }
 }
 
@@ -99,8 +113,7 @@ struct Shared {
     /// Tables that the writer has replaced. The last owner of a table frees its memory and deletes its files, which takes
     /// milliseconds: that must be a thread that flushes or merges, not one that answers clients.
     replaced: Mutex<Vec<Tables>>,
-    /// Bytes written and not yet flushed.
-    unflushed_bytes: AtomicU64,
+    pacing: Pacing,
     /// The first error, which ended the engine.
     stopped: Mutex<Option<EngineError>>,
     /// Ends a merge in progress.
@@ -149,8 +162,10 @@ impl Shared {
         // batch. The one in `Writer` advances between batches only.
         let unused = SequenceNumberCounter::default();
         let interrupt = Interrupt::default();
+        let pacing = Pacing::new(options.pacer.clone(), options.group);
+        let filters = MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone() };
         let tree = Config::new(directory, next.clone(), unused)
-            .with_compaction_filter_factory(Some(Arc::new(interrupt.clone())))
+            .with_compaction_filter_factory(Some(Arc::new(filters)))
             .use_cache(Arc::clone(&options.blocks))
             .use_descriptor_table(Some(Arc::clone(&options.files)))
             .open()
@@ -170,7 +185,7 @@ impl Shared {
             next,
             writer: Mutex::new(writer),
             replaced: Mutex::new(Vec::new()),
-            unflushed_bytes: AtomicU64::new(0),
+            pacing,
             stopped: Mutex::new(None),
             interrupt,
             is_deleted: AtomicBool::new(false),
@@ -190,21 +205,25 @@ impl Shared {
                 continue;
             }
             writer.coalesced.remove(&key);
-            self.change(&writer, &key, value.as_deref(), sequence);
+            self.change(&writer, &key, value.as_ref(), sequence);
         }
         writer.coalesced.extend(coalesced);
         writer.visible = sequence + 1;
     }
 
-    /// Copies key and value: either may be a small part of a large request, which would otherwise
+    /// Copies the key, and a value that is not large: either may be a small part of a large request, which would otherwise
     /// stay in memory without being counted.
-    fn change(&self, writer: &Writer, key: &[u8], value: Option<&[u8]>, sequence: Sequence) {
+    fn change(&self, writer: &Writer, key: &[u8], value: Option<&Bytes>, sequence: Sequence) {
         let entry = match value {
-            Some(value) => InternalValue::from_components(key, value, sequence, ValueType::Value),
+            Some(value) => {
+                let is_large = value.len() >= BULK_BYTES;
+                let value = if is_large { value.clone() } else { Bytes::copy_from_slice(value) };
+                InternalValue::from_components(key, value, sequence, ValueType::Value)
+            }
             None => InternalValue::new_tombstone(key, sequence),
         };
         let (added, _) = writer.memtable.insert(entry);
-        self.unflushed_bytes.fetch_add(added, Ordering::Relaxed);
+        self.pacing.unflushed_bytes.fetch_add(added, Ordering::Relaxed);
     }
 
     /// Writes the coalesced puts that were held back. They are dropped only once all of them are in
@@ -235,18 +254,43 @@ impl Shared {
     }
 
     fn flush(&self) -> Result<(), EngineError> {
-        let flush = self.tree.get_flush_lock();
-        let covered_bytes = self.rotate_memtable()?;
-        let flushed =
-            write_behind(&self.tables_directory(), || self.tree.flush(&flush, SUPERSEDED));
-        flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None))?;
-        self.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
+        let _flushing = self.tree.get_flush_lock();
+        // After a flush that has failed, this one would make later batches durable without those before them.
+        self.check_running()?;
+        let (sealed, covered_bytes) = self.rotate_memtable()?;
+        if let Some(sealed) = sealed {
+            let flushed = write_behind(&self.tables_directory(), || self.write_tables(&sealed));
+            let flushed =
+                flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None));
+            self.stop_on_error(flushed)?;
+            self.count_unmerged_runs();
+        }
+        self.pacing.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
         let mut writer = self.lock_writer_between_changes();
         self.replace_tables(&mut writer, None);
         drop(writer);
         // A merge can take minutes, and each flush leaves a memtable.
         self.drop_replaced();
         Ok(())
+    }
+
+    /// Replaces a sealed memtable by tables with the newest change of each of its keys.
+    fn write_tables(&self, sealed: &Memtable) -> lsm_tree::Result<()> {
+        let (mut pace, mut last) = (self.pacing.of_flush(), None);
+        // The changes of a key are in order, the newest first.
+        let newest = sealed.iter().filter(|item| {
+            pace(item.key.user_key.len() + item.value.len());
+            last.replace(item.key.user_key.clone()).is_none_or(|last| last != item.key.user_key)
+        });
+        let (tables, _) = self.tree.flush_to_tables(newest.map(Ok))?.unwrap_or_default();
+        self.tree.register_tables(&tables, None, None, &[sealed.id()], SUPERSEDED)
+    }
+
+    /// Returns the number of runs that are not compacted yet, and tells it to the merge in progress.
+    fn count_unmerged_runs(&self) -> usize {
+        let runs = self.tree.l0_run_count();
+        self.pacing.unmerged_runs.store(runs, Ordering::Relaxed);
+        runs
     }
 
     /// Describes the failure of a merge, which may have read any table.
@@ -284,9 +328,8 @@ impl Shared {
         self.replaced.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Rotates the memtable. Returns the size of the sealed one and of all that are not flushed, in
-    /// bytes.
-    fn rotate_memtable(&self) -> Result<u64, EngineError> {
+    /// Rotates the memtable. Returns the sealed one unless it is empty, and the size of all that is not flushed, in bytes.
+    fn rotate_memtable(&self) -> Result<(Option<Arc<Memtable>>, u64), EngineError> {
         let mut writer = self.lock_writer_between_changes();
         self.write_coalesced(&mut writer);
         if !Arc::ptr_eq(&writer.memtable, &self.tree.active_memtable()) {
@@ -294,8 +337,8 @@ impl Shared {
         }
         let sealed = self.tree.rotate_memtable();
         writer.memtable = self.tree.active_memtable();
-        self.replace_tables(&mut writer, sealed);
-        Ok(self.unflushed_bytes.load(Ordering::Relaxed))
+        self.replace_tables(&mut writer, sealed.clone());
+        Ok((sealed, self.pacing.unflushed_bytes.load(Ordering::Relaxed)))
     }
 
     /// Lets new views read the current files after a merge.
@@ -363,7 +406,6 @@ impl Engine for LsmEngine {
     }
 
     fn flush(&self) -> Result<(), EngineError> {
-        self.shared.check_running()?;
         self.shared.stop_on_error(self.shared.flush())?;
         self.compactor.wake();
         self.compactor.wait_while_behind();
@@ -375,7 +417,7 @@ impl Engine for LsmEngine {
     }
 
     fn unflushed_bytes(&self) -> u64 {
-        self.shared.unflushed_bytes.load(Ordering::Relaxed)
+        self.shared.pacing.unflushed_bytes.load(Ordering::Relaxed)
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -68,6 +68,7 @@ impl FilesFlags {
         let options = FilesOptions {
             reserve_bytes: self.files_reserve_bytes,
             keep_deleted: self.files_keep_deleted,
+            pacer: node.host().pacer().clone(),
             ..FilesOptions::new(data_directory.join(DIRECTORY))
         };
         let started = FilesService::start(access_control, Arc::new(node.clone()), options);

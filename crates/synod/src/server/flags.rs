@@ -16,6 +16,7 @@ use synod_balance::Policy;
 use synod_consensus::Protocol;
 use synod_etcd::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
+use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
 
 pub(crate) const HELP: &str = EXIT_CODES;
 
@@ -167,6 +168,13 @@ pub(crate) struct StartFlags {
     #[arg(long, default_value = "0", value_parser = parse_quota, allow_negative_numbers = true)]
     #[arg(value_name = "BYTES")]
     pub(crate) quota_backend_bytes: u64,
+
+    /// Least share of the time, in percent, for large values, uploads, flushes and merges while
+    /// other key spaces have small writes. More makes them faster, and small writes slower; 100
+    /// never lets them wait
+    #[arg(long, default_value_t = SHARE_PERCENT_MIN_DEFAULT, value_name = "PERCENT")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
+    pub(crate) bulk_share_min: u8,
 
     /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
     /// revisions)

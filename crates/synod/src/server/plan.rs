@@ -61,6 +61,7 @@ pub(crate) struct Plan {
     /// `None`: the protocol of the data directory, or the default for a new one.
     pub(crate) consensus: Option<Protocol>,
     pub(crate) quota_bytes: Option<u64>,
+    pub(crate) bulk_share_percent_min: u8,
     pub(crate) timing: Timing,
     /// How much history is kept; `None`: all.
     pub(crate) auto_compaction: Option<Retention>,
@@ -183,6 +184,7 @@ impl Plan {
             cluster_token: flags.initial_cluster_token.clone(),
             consensus: flags.consensus,
             quota_bytes: Some(flags.quota_backend_bytes).filter(|bytes| *bytes > 0),
+            bulk_share_percent_min: flags.bulk_share_min,
             timing,
             auto_compaction,
             limits: limits(&flags, timing),

@@ -9,7 +9,7 @@
 //! - Dropping the compactor interrupts the thread's work and waits for its end.
 
 use super::super::{EngineError, Rewritten};
-use super::interrupt::Interrupt;
+use super::merge_filter::Interrupt;
 use super::{SUPERSEDED, Shared, write_behind};
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::{CompactionStrategy, Leveled};
@@ -218,7 +218,7 @@ fn merge(
         let merged = write_behind(&shared.tables_directory(), merge);
         merged.map_err(|error| shared.merge_failed("compacting", &error))?;
         shared.refresh_tables();
-        signal.report(shared.tree.l0_run_count());
+        signal.report(shared.count_unmerged_runs());
         if shared.tree.current_version().id() == before || signal.is_stopping() {
             break;
         }

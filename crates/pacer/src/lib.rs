@@ -1,0 +1,24 @@
+//! Slows a node's bulk work down while small writes of other groups need the disk.
+//!
+//! Bulk work is large values, chunks of files, flushes and merges. While another group has small writes, each piece of such
+//! work is followed by a pause, so that it takes only a share of the time. The share shrinks while small writes are delayed, and
+//! grows while they are not. Without small writes, nothing waits.
+//!
+//! The log reports its writes to the [`Pacer`]. Requests wait for [`Pacer::turn`] before they begin, and threads divide their
+//! work into [`Slices`].
+//!
+//! # Invariants
+//! - Pacing decides when something happens, never whether: every wait is bounded ([`limits`]).
+//! - A group's own small writes do not slow its bulk work down, and no group pays for the bulk work of another.
+//!
+//! # Tests
+//! `schedule.rs` and `share.rs` decide without clocks, and are tested beside their code. `bench/isolation.py` measures the effect.
+
+pub mod limits;
+mod pacer;
+mod schedule;
+mod share;
+mod slices;
+
+pub use pacer::Pacer;
+pub use slices::Slices;

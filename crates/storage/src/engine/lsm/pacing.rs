@@ -1,0 +1,51 @@
+//! Paces flushes and merges beside the small writes of other groups. The more they fall behind, the less they pause.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use synod_consensus::GroupId;
+use synod_pacer::{Pacer, Slices};
+
+/// A flush no longer pauses once this many bytes are in memory. The host stops the group's writes at twice as many.
+const UNFLUSHED_BYTES_URGENT: u64 = 128 << 20;
+
+/// Merges pause less from the first of these numbers of uncompacted runs, at which they begin, and not at all from the second,
+/// which is before flushes wait for them.
+const UNMERGED_RUNS_URGENT: (usize, usize) = (4, 11);
+
+/// What an item costs besides its key and value, as a number of bytes that take as long.
+const ITEM_BYTES: usize = 256;
+
+/// The pacer of an engine, and how far its background work is behind. Clones share it.
+#[derive(Clone)]
+pub(super) struct Pacing {
+    pacer: Pacer,
+    group: GroupId,
+    /// Bytes written and not yet flushed.
+    pub(super) unflushed_bytes: Arc<AtomicU64>,
+    /// The runs that are not compacted yet. The tree knows them only under a lock that a merge may hold.
+    pub(super) unmerged_runs: Arc<AtomicUsize>,
+}
+
+impl Pacing {
+    pub(super) fn new(pacer: Pacer, group: GroupId) -> Self {
+        Self { pacer, group, unflushed_bytes: Arc::default(), unmerged_runs: Arc::default() }
+    }
+
+    /// Returns the function that a flush calls with the size of each item.
+    pub(super) fn of_flush(&self) -> impl FnMut(usize) + Send + use<> {
+        let bytes = Arc::clone(&self.unflushed_bytes);
+        self.slices(move || bytes.load(Ordering::Relaxed) as f64 / UNFLUSHED_BYTES_URGENT as f64)
+    }
+
+    /// The same for a merge.
+    pub(super) fn of_merge(&self) -> impl FnMut(usize) + Send + use<> {
+        let (runs, (first, last)) = (Arc::clone(&self.unmerged_runs), UNMERGED_RUNS_URGENT);
+        let behind = move || runs.load(Ordering::Relaxed).saturating_sub(first);
+        self.slices(move || behind() as f64 / (last - first) as f64)
+    }
+
+    fn slices<B: Fn() -> f64 + Send>(&self, backlog: B) -> impl FnMut(usize) + Send + use<B> {
+        let mut slices = Slices::begin(self.pacer.clone(), self.group);
+        move |bytes| slices.add(bytes + ITEM_BYTES, &backlog)
+    }
+}
