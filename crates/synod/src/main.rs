@@ -3,6 +3,10 @@
 //! Under the name `etcd`, or as `synod etcd`, it accepts the command line of an etcd member. This
 //! file selects the command; each command is a module.
 
+// First, so that its macros apply to all other modules.
+#[macro_use]
+mod stderr;
+
 mod bench;
 mod client;
 mod compute;

@@ -154,3 +154,12 @@ fn a_benchmark_that_nobody_listens_to_tidies_up() {
     ));
     assert_eq!(left["count"], 0, "{left}");
 }
+
+#[test]
+fn a_closed_standard_error_does_not_change_the_exit_code() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+    command.args(["sql", "--file", "/no/such/file"]).stderr(writer);
+    assert_eq!(command.status().unwrap().code(), Some(2));
+}
