@@ -58,6 +58,9 @@ pub(super) enum Problem {
     Incomplete(String),
     /// A member refused; nothing was written.
     Refused(String),
+    /// A member refused a query, or the query failed. It would not have written anything.
+    #[cfg_attr(not(feature = "compute"), expect(dead_code, reason = "queries need the engine"))]
+    Query(String),
     /// Ctrl-C has ended the command; nothing was written.
     #[cfg_attr(not(feature = "compute"), expect(dead_code, reason = "only jobs are cancelled"))]
     Interrupted(String),
@@ -107,6 +110,7 @@ impl Problem {
         | Self::Unknown(text)
         | Self::Incomplete(text)
         | Self::Interrupted(text)
+        | Self::Query(text)
         | Self::Refused(text)) = self;
         text
     }
@@ -119,6 +123,7 @@ impl Problem {
         | Self::Unknown(text)
         | Self::Incomplete(text)
         | Self::Interrupted(text)
+        | Self::Query(text)
         | Self::Refused(text)) = &mut self;
         *text = format!("{subject}: {text}");
         self
@@ -131,7 +136,7 @@ impl Problem {
             Self::Usage(_) => 2,
             Self::Unavailable(_) => 3,
             Self::Unknown(_) | Self::Incomplete(_) => 4,
-            Self::Refused(_) => 5,
+            Self::Refused(_) | Self::Query(_) => 5,
             // What a shell reports for a command that SIGINT has killed.
             Self::Interrupted(_) => 130,
         }
@@ -144,7 +149,7 @@ impl Problem {
             Self::Unavailable(_) => "unavailable",
             Self::Unknown(_) => "unknown",
             Self::Incomplete(_) => "incomplete",
-            Self::Refused(_) => "refused",
+            Self::Refused(_) | Self::Query(_) => "refused",
             Self::Interrupted(_) => "interrupted",
         }
     }
@@ -177,7 +182,10 @@ impl From<synod_client::Error> for Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Absent(text) | Self::Usage(text) | Self::Interrupted(text) => write!(f, "{text}"),
+            Self::Absent(text)
+            | Self::Usage(text)
+            | Self::Query(text)
+            | Self::Interrupted(text) => write!(f, "{text}"),
             Self::Unavailable(text) => {
                 write!(f, "no member could answer, and nothing was written: {text}")
             }

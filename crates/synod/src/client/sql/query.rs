@@ -43,6 +43,9 @@ pub(super) async fn run(
             {
                 problem = next
             }
+            Err(Problem::Refused(text)) if matches!(kind, Kind::Read) => {
+                return Err(Problem::Query(text));
+            }
             outcome => return outcome,
         }
     }

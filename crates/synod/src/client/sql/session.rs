@@ -30,7 +30,9 @@ impl<'a> Session<'a> {
         let (texts, mut has_written) = (requests(script), false);
         for (at, text) in texts.iter().enumerate() {
             match self.run(text, at + 1 < texts.len()).await {
-                Err(problem @ (Problem::Refused(_) | Problem::Unavailable(_))) if has_written => {
+                Err(
+                    problem @ (Problem::Refused(_) | Problem::Query(_) | Problem::Unavailable(_)),
+                ) if has_written => {
                     return Err(Problem::Incomplete(problem.reason().to_owned()));
                 }
                 outcome => outcome?,
