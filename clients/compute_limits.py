@@ -1,12 +1,14 @@
 """Queries that need more than the nodes give them, and members without the engine."""
 
-from compute_tools import WITHOUT_ENGINE, expect_refusal, sql, store
+from compute_tools import WITHOUT_ENGINE, expect_refusal, rows_of, sql, store
 from files_cluster import BUCKET, FilesCluster, Run
 from files_http import MIB
 from secure_cluster import eventually, expect
 
 NUMBERS = f"'s3://{BUCKET}/numbers.csv'"
 COUNT = 3000
+# The least that a node accepts.
+MEMORY_BYTES_MIN = 32 * MIB
 # Nine million rows with text that does not compress.
 PAIRS = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b)"
 
@@ -28,6 +30,18 @@ def expect_service(cluster: FilesCluster) -> None:
     eventually(is_clean)
 
 
+def check_spilling(cluster: FilesCluster) -> None:
+    """The hash table of the join does not fit, so the query runs again with a join that spills. The others spill at once."""
+    many = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b WHERE b.n < 600)"
+    expected = [[str(COUNT * 600)]]
+    ended = cluster.attempt("--output=csv", "sql", f"SELECT count(*) FROM {many} x JOIN {many} y USING (text)")
+    expect(rows_of(ended.stdout) == expected and "--compute-memory-bytes, and runs again" in ended.stderr,
+           f"a join beyond the memory limit: {ended.stdout}{ended.stderr}")
+    for query in (f"SELECT max(place) FROM (SELECT rank() OVER (ORDER BY text) AS place FROM {many})",
+                  f"SELECT count(*) FROM (SELECT DISTINCT text FROM {many})"):
+        expect(sql(cluster, query) == expected, f"a wrong result of {query}")
+
+
 def limits(run: Run) -> None:
     """A query beyond the limit of memory or disk names the limit, its value and its flag. The nodes go on."""
     memory, disk = 64 * MIB, 16 * MIB
@@ -42,12 +56,13 @@ def limits(run: Run) -> None:
             expect_service(cluster)
         line = expect_refusal(cluster, ["sql", f"SELECT 1 / n FROM {NUMBERS}"], "Divide by zero")
         expect("(" not in line, f"the error of a task shows its inner form: {line}")
-    with run.cluster(f"--compute-memory-bytes={memory}") as cluster:
-        store_numbers(cluster)
-        # The hash table of this join does not fit, so the query runs again with a join that spills.
-        many = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b WHERE b.n < 600)"
-        joined = sql(cluster, f"SELECT count(*) FROM {many} x JOIN {many} y USING (text)")
-        expect(joined == [[str(COUNT * 600)]], f"a join beyond the memory limit has {joined} rows")
+        expect("written" not in line, f"the error of a query speaks of writing: {line}")
+        logs = "".join(log.read_text() for log in cluster.directory.glob("*.log"))
+        expect("Resources exhausted" in logs or "ResourcesExhausted" in logs, "no node logs which operator lacked memory")
+    for least in (memory, MEMORY_BYTES_MIN):
+        with run.cluster(f"--compute-memory-bytes={least}") as cluster:
+            store_numbers(cluster)
+            check_spilling(cluster)
 
 
 def engines(run: Run) -> None:

@@ -44,6 +44,7 @@ mod leadership;
 pub mod limits;
 pub mod mapreduce;
 mod mapreduce_request;
+mod memory_pool;
 mod poll;
 mod poll_only;
 mod pool;

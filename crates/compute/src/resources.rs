@@ -118,8 +118,10 @@ impl Resources {
         if Error::within(&text).is_some() || is_connection_error(&text) {
             error
         } else if text.contains("ResourcesExhausted") || text.contains("Resources exhausted") {
+            tracing::info!(error = %error.find_root(), "a task has reached --compute-memory-bytes");
             self.out_of_memory().into()
         } else if text.contains("spilling process has exceeded") {
+            tracing::info!(error = %error.find_root(), "a task has reached --compute-disk-bytes");
             self.out_of_disk().into()
         } else {
             cause_of(&error).map_or(error, |cause| Error::failed(cause).into())

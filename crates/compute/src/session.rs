@@ -16,7 +16,6 @@ use ballista_scheduler::config::SchedulerConfig;
 use ballista_scheduler::scheduler_server::SessionBuilder;
 use datafusion::error::Result;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
-use datafusion::execution::memory_pool::{FairSpillPool, MemoryPool};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
@@ -27,6 +26,7 @@ use crate::codec::SynodCodec;
 use crate::corrections;
 use crate::engine::EngineConfig;
 use crate::limits;
+use crate::memory_pool::SharedPool;
 use crate::storage::{Storage, VersionStore, store_url};
 
 /// Creates sessions, which share the engine's memory and disk limits. Cheap to clone.
@@ -47,12 +47,11 @@ impl Sessions {
         overrides: EndpointOverrideFn,
         storage: Storage,
     ) -> Result<Self> {
-        let pool: Arc<dyn MemoryPool> = Arc::new(FairSpillPool::new(engine.memory_bytes));
         let disk = DiskManagerBuilder::default()
             .with_mode(DiskManagerMode::Directories(vec![spill.to_owned()]))
             .with_max_temp_directory_size(engine.disk_bytes);
         let runtime = RuntimeEnvBuilder::new()
-            .with_memory_pool(pool)
+            .with_memory_pool(Arc::new(SharedPool::new(engine.memory_bytes)))
             .with_disk_manager_builder(disk)
             .build_arc()?;
         // Files are read through `storage` alone, which checks rights.
@@ -147,6 +146,8 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         // `tests/loss.rs`.
         .with_ballista_adaptive_query_planner(false)
         .with_round_robin_repartition(false)
+        // The pool keeps a share for each merge, in place of this fixed amount.
+        .with_sort_spill_reservation_bytes(0)
         .with_ballista_physical_extension_codec(Arc::new(SynodCodec::default()))
         .with_ballista_override_create_grpc_client_endpoint(overrides)
         .set_str(BALLISTA_CLIENT_GRPC_MAX_MESSAGE_SIZE, &bytes)

@@ -24,6 +24,8 @@ use crate::job::SubmittedJob;
 use crate::resources::is_out_of_memory;
 use crate::tables::{self, InputSize};
 
+const FALLBACK_NOTICE: &str = "the query has reached --compute-memory-bytes, and runs again in a slower way that spills to disk";
+
 /// A job that has succeeded, and where its rows are. They are removed when the job is dropped.
 pub(super) type Finished = (SubmittedJob, Vec<PartitionLocation>);
 
@@ -82,7 +84,7 @@ pub(super) async fn run(
     };
     if let Some((state, cheapest)) = off_engine_threads(cheapest(session, &plan)).await? {
         match submit(state, cheapest).await {
-            Err(status) if is_out_of_memory(&status) => {}
+            Err(status) if is_out_of_memory(&status) => session.scope.notice(FALLBACK_NOTICE),
             ended => return ended,
         }
     }

@@ -2,7 +2,7 @@
 
 use clap::{Args, value_parser};
 
-/// The least memory for jobs, in bytes. A sort reserves 10 MiB for merging before it takes its first row.
+/// The least memory for jobs, in bytes. Each operator that spills needs room for a few batches.
 const MEMORY_BYTES_MIN: u64 = 32 << 20;
 
 /// The least disk space for jobs, in bytes. A smaller number is a mistake about the unit.
