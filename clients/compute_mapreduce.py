@@ -262,11 +262,17 @@ def bad_jobs(run: Run) -> None:
             ended = cluster.attempt(*job_words(good, output, flag, "--task-timeout=2s"))
             expect(ended.returncode == REFUSED and ended.stderr.endswith("\nlast words\n")
                    and all(part in ended.stderr for part in ("`sh -c", "on node n", cause)), f"{flag}: {ended.stderr}")
+        (cluster.directory / "forgotten.sh").write_text("cat\n")
+        for flags, has_hint in ((["--map=sh forgotten.sh"], True),
+                                (["--map=sh -c 'sh forgotten.sh && false'", "--file=forgotten.sh"], False)):
+            ended = cluster.attempt(*job_words(good, output, *flags))
+            expect(ended.returncode == REFUSED and ("add --file forgotten.sh" in ended.stderr) == has_hint, ended.stderr)
         replace = " ".join(cluster.command("files", "put", "/dev/null", good, user=None))
         expect_refusal(cluster, job_words(good, output, f"--map={replace}", "--split-size=1KiB"), good, "replaced")
         expect_names(cluster, ["in"])
         cluster.enable_authentication()
-        expect_refusal(cluster, job_words(good, output), "permission denied", user=add_user(cluster, "alice"))
+        expect_refusal(cluster, job_words(good, output), "permission denied", "for administrators",
+                       user=add_user(cluster, "alice"))
 
 
 def job_kills(run: Run) -> None:

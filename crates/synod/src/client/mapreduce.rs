@@ -111,7 +111,14 @@ impl MapReduce {
             }
             Ok(job::report_result(&job::run(cluster, request).await?, global.output))
         };
-        shipment.send_with(self.request(), cluster, run).await
+        shipment.send_with(self.request(), cluster, run).await.map_err(|problem| match problem {
+            Problem::Refused(text) if text == "etcdserver: permission denied" => Problem::Refused(
+                "permission denied: MapReduce is for administrators, because its programs run as \
+                 the nodes' user"
+                    .into(),
+            ),
+            other => other,
+        })
     }
 
     #[cfg(feature = "compute")]

@@ -6,8 +6,10 @@ use crate::client::files::job_files;
 use crate::client::job::random_id;
 use crate::client::output::Report;
 use crate::client::problem::Problem;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
+use std::path::Path;
 use synod_compute::mapreduce::limits::INLINE_BYTES_MAX;
 use synod_compute::mapreduce::needs_version_3;
 use synod_compute::storage::{Output, is_stored};
@@ -75,6 +77,8 @@ impl Shipment {
     ) -> Result<Report, Problem> {
         let mut request = MapReduceRequest { files: self.files, ..request };
         guard_against_old_members(&mut request);
+        let unsent = unsent_files(&request);
+        let run = async |request| run(request).await.inspect_err(|it| suggest_sending(&unsent, it));
         let Some(first) = self.uploads.first() else { return run(request).await };
         request.id = random_id()?;
         let directory = job_directory(&request).map_err(|problem| problem.about(&first.path))?;
@@ -90,6 +94,30 @@ impl Shipment {
             eprintln!("synod: the job's files may be left in {directory}");
         }
         outcome
+    }
+}
+
+/// The files of this machine that the job's commands name, and that do not travel with it.
+fn unsent_files(request: &MapReduceRequest) -> BTreeSet<String> {
+    let is_sent = |word: &str| {
+        let top = word.split('/').find(|part| *part != ".");
+        request.files.iter().any(|file| Some(file.name.as_str()) == top)
+    };
+    [&request.map, &request.combine, &request.reduce]
+        .into_iter()
+        .flat_map(|command| command.split([' ', '\'', '"']))
+        .filter(|word| !word.starts_with('/') && Path::new(word).is_file() && !is_sent(word))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// An interpreter that lacks its script only says that there is no such file.
+fn suggest_sending(unsent: &BTreeSet<String>, problem: &Problem) {
+    for path in unsent.iter().filter(|path| problem.reason().contains(*path)) {
+        let (_, name) = path_and_name(path);
+        eprintln!(
+            "synod: {path} was not sent with the job: add --file {path}, and the programs find it as {name}"
+        );
     }
 }
 
