@@ -12,6 +12,7 @@ from compute_queries import dev, kills, tpch
 from compute_results import copy, definitions, keys, shell, sql_rights
 from compute_rights import rights
 from compute_tables import bad_files, formats, replaced, saved_forms
+from compute_versions import old_cluster
 from scenarios import main
 
 SCENARIOS = (
@@ -26,6 +27,7 @@ SCENARIOS = (
     rights,
     limits,
     engines,
+    old_cluster,
     copy,
     definitions,
     keys,

@@ -12,7 +12,7 @@ from cluster import TIMEOUT_SECONDS
 from files_cluster import FilesCluster
 from files_tools import HERE, TARGET, clean_environment, settings
 from installs import python_packages
-from secure_cluster import REFUSED, ROOT_USER, User, expect
+from secure_cluster import REFUSED, ROOT_USER, SecureCluster, User, expect
 
 BUILD = TARGET / "clients" / "compute"
 # `clients/run compute` copies both builds there, because other checks replace the binary in `release/`.
@@ -50,12 +50,12 @@ def rows_of(printed: str) -> Rows:
     return [row or [""] for row in csv.reader(io.StringIO(printed))][1:]
 
 
-def sql(cluster: FilesCluster, text: str, **options: Any) -> Rows:
+def sql(cluster: SecureCluster, text: str, **options: Any) -> Rows:
     """The rows of a query that must succeed. The options are those of `command`, such as `at` and `user`."""
     return rows_of(cluster.run("--output=csv", "sql", text, **options))
 
 
-def expect_refusal(cluster: FilesCluster, words: list[str], *parts: str, **options: Any) -> str:
+def expect_refusal(cluster: SecureCluster, words: list[str], *parts: str, **options: Any) -> str:
     """The command must print no result, and exit with 5 after a last line that has all `parts`. Returns that line."""
     ended = cluster.attempt(*words, **options)
     line = (ended.stderr.splitlines() or [""])[-1]
@@ -66,7 +66,7 @@ def expect_refusal(cluster: FilesCluster, words: list[str], *parts: str, **optio
     return line
 
 
-def add_user(cluster: FilesCluster, name: str, *rights: list[str]) -> User:
+def add_user(cluster: SecureCluster, name: str, *rights: list[str]) -> User:
     """Adds a user with a role of the same name. Each right has the arguments of `synod role grant-permission`."""
     cluster.run("user", "add", name, "--new-password-file=root-password")
     cluster.run("role", "add", name)

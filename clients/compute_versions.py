@@ -1,0 +1,73 @@
+"""The engine in a cluster that a release has founded, before its version is raised."""
+
+from compute_tools import add_user, expect_refusal, sql
+from files_cluster import Run
+from files_tools import TARGET
+from installs import release
+from lifecycle import RELEASED
+from secure_cluster import NAMES, SecureCluster, eventually, expect
+
+
+
+def exchange(cluster: SecureCluster, binary: str) -> None:
+    for name in NAMES:
+        cluster.stop(name)
+        cluster.launch(name, binary)
+        cluster.await_ready(name)
+        eventually(lambda: cluster.run("put", "exchanged", name, at=name))
+
+
+def check_released_features(cluster: SecureCluster, output: str) -> None:
+    numbers, directory = cluster.directory / "numbers.csv", cluster.directory / output
+    table = f"CREATE EXTERNAL TABLE numbers STORED AS CSV LOCATION '{numbers}';"
+    for node in NAMES:
+        for query in (f"SELECT sum(n) FROM '{numbers}'", f"{table} SELECT sum(n) FROM numbers"):
+            expect(sql(cluster, query, at=node) == [["6"]], f"{query} has a wrong sum on {node}")
+    cluster.run("mapreduce", f"--input={numbers}", f"--output={directory}", "--map=cat", "--reduce=wc -l", "--reduces=1")
+    expect((directory / "part-00000").read_text().split() == ["4"], "a job has a wrong output")
+
+
+def check_refusals(cluster: SecureCluster) -> list[str]:
+    numbers, output = cluster.directory / "numbers.csv", cluster.directory / "refused"
+    job = ["mapreduce", f"--input={numbers}", f"--output={output}", "--map=cat"]
+    lines = [expect_refusal(cluster, words, "version", "upgrade") for words in (
+        ["sql", "SELECT * FROM 's3://files/numbers.csv'"],
+        ["sql", "COPY (SELECT 1) TO 's3://files/one.csv'"],
+        ["sql", "CREATE VIEW one AS SELECT 1"],
+        ["sql", "SELECT * FROM keys('')"],
+        ["sql", "DROP VIEW one"],
+        [*job, "--detach"],
+        [*job, "--sorted"],
+        [*job, f"--file={numbers}"],
+    )]
+    lines.append(expect_refusal(cluster, ["sql", "SELECT 1"], "version 3", user=add_user(cluster, "ann")))
+    expect(not output.exists(), "a job that is refused has an output")
+    expect_refusal(cluster, ["sql", "SELECT * FROM numbers"], "not found")
+    expect(cluster.read("job", "list") == [], "a job is recorded")
+    return lines
+
+
+def old_cluster(run: Run) -> None:
+    """At cluster version 2, paths on the nodes work, the rest is refused, and the release opens the data again."""
+    cluster, released = SecureCluster(run.directory, run.synod, run.consensus), release(RELEASED, TARGET)
+    (run.directory / "numbers.csv").write_text("n\n1\n2\n3\n")
+    try:
+        for name in NAMES:
+            cluster.launch(name, released)
+        cluster.await_ready(*NAMES)
+        eventually(lambda: cluster.run("put", "founded", "by the release"))
+        exchange(cluster, run.synod)
+        check_released_features(cluster, "before")
+        for line in check_refusals(cluster):
+            run.say(line)
+        exchange(cluster, released)
+        expect(cluster.run("get", "founded").strip() == "by the release", "the release has lost a key")
+        exchange(cluster, run.synod)
+        eventually(lambda: cluster.run("cluster", "upgrade"))
+        eventually(lambda: cluster.run("sql", "CREATE OR REPLACE VIEW one AS SELECT 1"))
+        check_released_features(cluster, "after")
+    except (Exception, SystemExit):
+        cluster.print_logs()
+        raise
+    finally:
+        cluster.kill(*cluster.running())
