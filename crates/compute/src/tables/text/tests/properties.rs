@@ -1,7 +1,7 @@
 //! Random tables, dialects and splits.
 
 use proptest::prelude::*;
-use proptest::sample::select;
+use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 
 use super::*;
@@ -26,6 +26,30 @@ fn rows() -> impl Strategy<Value = Vec<(i64, String, i16)>> {
 
 fn shown(rows: &[(i64, String, i16)]) -> Vec<String> {
     rows.iter().map(|(id, text, number)| format!("{id}|{text}|{number}")).collect()
+}
+
+/// Valid files, so that damaged ones get far into the detection.
+const FORMS: [&str; 5] = [
+    "Sales\r\n\r\nday;price;note\r\n2024-05-01;1.234,50;\"a;\"\"ä\"\"\"\r\n2024-05-02;7,25;\r\n",
+    "sep=|\nid|at\n1|2024-05-01 10:00:00\n2|2024-05-01T10:00:00Z\n",
+    "1\t'a\tb'\ttrue\r-2e3\t'c'\tfalse\r",
+    r#"[{"a": 1, "b": {"c": [1.5, null]}}, {"a": "\u00e4", "d": true}]"#,
+    "{\"a\": [{\"b\": 1}]}\n{\"a\": [], \"c\": \"2024-05-01\"}\n",
+];
+
+fn gives_a_table_or_one_line(content: &[u8], split_bytes: u64) -> Result<(), TestCaseError> {
+    for query in [csv(content), json(content)] {
+        let whole = query.run().map(|table| table.rows);
+        match (&whole, Query { split_bytes, ..query }.run()) {
+            (Ok(rows), Ok(split)) => prop_assert_eq!(rows, &split.rows),
+            (_, Err(error)) => {
+                let line = error.to_string();
+                prop_assert!(line.starts_with("f0") && !line.contains('\n'), "{}", line);
+            }
+            (Err(error), Ok(_)) => prop_assert!(false, "only without splits: {}", error),
+        }
+    }
+    Ok(())
 }
 
 proptest! {
@@ -71,14 +95,23 @@ proptest! {
         ]), 0..30),
         split_bytes in 1..40u64,
     ) {
-        for query in [csv(pieces.concat()), json(pieces.concat())] {
-            let whole = query.run().map(|table| table.rows);
-            match (&whole, Query { split_bytes, ..query }.run()) {
-                (Ok(rows), Ok(split)) => prop_assert_eq!(rows, &split.rows),
-                (_, Err(error)) => prop_assert!(error.to_string().starts_with("f0") && !error.to_string().contains('\n')),
-                (Err(error), Ok(_)) => prop_assert!(false, "only without splits: {}", error),
-            }
+        gives_a_table_or_one_line(&pieces.concat(), split_bytes)?;
+    }
+
+    #[test]
+    fn a_damaged_form_gives_a_table_or_one_line(
+        form in select(&FORMS[..]),
+        is_utf16: bool,
+        changes in prop::collection::vec((any::<Index>(), any::<Option<u8>>()), 1..4),
+        split_bytes in 1..40u64,
+    ) {
+        let utf16 = format!("\u{feff}{form}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let mut content: Vec<u8> = if is_utf16 { utf16 } else { form.into() };
+        for (place, byte) in changes {
+            let at = place.index(content.len());
+            content.splice(at..=at, byte);
         }
+        gives_a_table_or_one_line(&content, split_bytes)?;
     }
 }
 
