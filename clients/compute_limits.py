@@ -31,7 +31,7 @@ def expect_service(cluster: FilesCluster) -> None:
 
 
 def check_spilling(cluster: FilesCluster) -> None:
-    """The hash table of the join does not fit, so the query runs again with a join that spills. The others spill at once."""
+    """The hash table does not fit, so the query runs again with a join that spills. The others spill at once."""
     many = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b WHERE b.n < 600)"
     expected = [[str(COUNT * 600)]]
     ended = cluster.attempt("--output=csv", "sql", f"SELECT count(*) FROM {many} x JOIN {many} y USING (text)")
@@ -58,7 +58,7 @@ def limits(run: Run) -> None:
         expect("(" not in line, f"the error of a task shows its inner form: {line}")
         expect("written" not in line, f"the error of a query speaks of writing: {line}")
         logs = "".join(log.read_text() for log in cluster.directory.glob("*.log"))
-        expect("Resources exhausted" in logs or "ResourcesExhausted" in logs, "no node logs which operator lacked memory")
+        expect("Resources exhausted" in logs or "ResourcesExhausted" in logs, "no node logs the operator")
     for least in (memory, MEMORY_BYTES_MIN):
         with run.cluster(f"--compute-memory-bytes={least}") as cluster:
             store_numbers(cluster)

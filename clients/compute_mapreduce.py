@@ -266,7 +266,8 @@ def bad_jobs(run: Run) -> None:
         for flags, has_hint in ((["--map=sh forgotten.sh"], True),
                                 (["--map=sh -c 'sh forgotten.sh && false'", "--file=forgotten.sh"], False)):
             ended = cluster.attempt(*job_words(good, output, *flags))
-            expect(ended.returncode == REFUSED and ("add --file forgotten.sh" in ended.stderr) == has_hint, ended.stderr)
+            expect(ended.returncode == REFUSED and ("add --file forgotten.sh" in ended.stderr) == has_hint,
+                   ended.stderr)
         replace = " ".join(cluster.command("files", "put", "/dev/null", good, user=None))
         expect_refusal(cluster, job_words(good, output, f"--map={replace}", "--split-size=1KiB"), good, "replaced")
         expect_names(cluster, ["in"])

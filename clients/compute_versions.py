@@ -8,7 +8,6 @@ from lifecycle import RELEASED
 from secure_cluster import NAMES, SecureCluster, eventually, expect
 
 
-
 def exchange(cluster: SecureCluster, binary: str) -> None:
     for name in NAMES:
         cluster.stop(name)
@@ -23,7 +22,8 @@ def check_released_features(cluster: SecureCluster, output: str) -> None:
     for node in NAMES:
         for query in (f"SELECT sum(n) FROM '{numbers}'", f"{table} SELECT sum(n) FROM numbers"):
             expect(sql(cluster, query, at=node) == [["6"]], f"{query} has a wrong sum on {node}")
-    cluster.run("mapreduce", f"--input={numbers}", f"--output={directory}", "--map=cat", "--reduce=wc -l", "--reduces=1")
+    cluster.run("mapreduce", f"--input={numbers}", f"--output={directory}", "--map=cat", "--reduce=wc -l",
+                "--reduces=1")
     expect((directory / "part-00000").read_text().split() == ["4"], "a job has a wrong output")
 
 
