@@ -12,6 +12,11 @@
 #
 #   WARM_SECONDS=20   for how long ZooKeeper works before it is measured, because Java compiles it meanwhile
 #   HEAP=512m         the memory of each ZooKeeper
+#   LOAD_ONCE=1       start each system once, and write the znodes of the one workload once. The systems then take turns,
+#                     and are idle meanwhile. For workloads that take long to load, such as `million.toml`
+#   SYNOD=PATH        a ready binary, instead of building one
+#   SYSTEMS="raft paxos"   what to measure besides ZooKeeper
+#   PORT=23790        what the ports are derived from: those from 198 below to 30 above it are used
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -31,14 +36,23 @@ if [ ${#CELLS[@]} = 0 ]; then
 fi
 readonly CELLS
 readonly TARGET="${CARGO_TARGET_DIR:-target}/release" CLASSES="${CARGO_TARGET_DIR:-target}/clients/zookeeper/java"
-# `synod dev` listens for ZooKeeper's clients 198 ports below those for etcd's.
-readonly PORT=23790 ZOOKEEPER_PORT=$((23790 - 198))
-readonly ENDPOINTS="127.0.0.1:$ZOOKEEPER_PORT,127.0.0.1:$((ZOOKEEPER_PORT + 2)),127.0.0.1:$((ZOOKEEPER_PORT + 4))"
+readonly FIRST_PORT="${PORT:-23790}"
+read -ra SYSTEMS <<<"zookeeper ${SYSTEMS:-raft paxos}"
+readonly SYSTEMS
 # The output of all runs, for the medians. The leading dot protects it when the directory is emptied.
 readonly RUNS="$DIRECTORY/.runs"
 
 # shellcheck source=bench/members.sh
 source bench/members.sh
+
+# Gives the system with this number its own ports.
+choose() {
+    SYSTEM="${SYSTEMS[$1]}"
+    PORT=$((FIRST_PORT + 10 * $1))
+    # `synod dev` listens for ZooKeeper's clients 198 ports below those for etcd's.
+    ZOOKEEPER_PORT=$((PORT - 198))
+    ENDPOINTS="127.0.0.1:$ZOOKEEPER_PORT,127.0.0.1:$((ZOOKEEPER_PORT + 2)),127.0.0.1:$((ZOOKEEPER_PORT + 4))"
+}
 
 start_zookeeper() {
     local n other data
@@ -51,7 +65,7 @@ start_zookeeper() {
                 "clientPort=$((ZOOKEEPER_PORT + 2 * n))" admin.enableServer=false maxClientCnxns=0 \
                 '4lw.commands.whitelist=*'
             for other in 0 1 2; do
-                echo "server.$other=127.0.0.1:$((PORT + 10 + other)):$((PORT + 20 + other))"
+                echo "server.$other=127.0.0.1:$((PORT + other)):$((PORT + 3 + other))"
             done
         } >"$data.cfg"
         java "-Xmx${HEAP:-512m}" -cp "$CLASSES/*" org.apache.zookeeper.server.quorum.QuorumPeerMain "$data.cfg" \
@@ -79,34 +93,56 @@ ask() {
     (exec 3<>"/dev/tcp/127.0.0.1/$1" && printf %s "$2" >&3 && timeout 2 cat <&3) 2>/dev/null
 }
 
-# measure NAME
+start() {
+    if [ "$SYSTEM" != zookeeper ]; then
+        start_synod "$SYSTEM" && await_members
+        return
+    fi
+    start_zookeeper && await_members
+    bench --workload bench/znodes/in-turn.toml --clients 256 --connections 11 --seconds "${WARM_SECONDS:-20}" >/dev/null
+}
+
+# measure FLAGS...
 measure() {
-    local name=$1 cell clients connections
+    local name=$SYSTEM cell clients connections
+    if [ "$name" != zookeeper ]; then name="synod-$name"; fi
     for cell in "${CELLS[@]}"; do
         printf '\n== %s %s\n' "$name" "$cell"
         IFS=: read -r _ clients connections <<<"$cell"
-        # Exit code 1 means an invalid run, which the output says.
-        bench --workload "${cell%%:*}" --clients "$clients" --connections "$connections" --seconds "$SECONDS_EACH" || true
-    done | tee -a "$RUNS"
-    stop_all
-    rm -rf "${DIRECTORY:?}"/*
+        bench --workload "${cell%%:*}" --clients "$clients" --connections "$connections" --seconds "$SECONDS_EACH" "$@"
+    done
 }
 
-bench() { "$TARGET/synod" bench --protocol zookeeper --endpoints "$ENDPOINTS" "$@"; }
+# Exit code 1 means an invalid run, which the output says.
+bench() { "$SYNOD" bench --protocol zookeeper --endpoints "$ENDPOINTS" "$@" || true; }
 
-cargo build --quiet --release -p synod
+if [ -n "${LOAD_ONCE:-}" ] && [ ${#CELLS[@]} != 1 ]; then
+    echo "LOAD_ONCE needs exactly one workload" >&2
+    exit 2
+fi
+build_synod
 if [ ! -d "$CLASSES" ]; then
     mvn --quiet --batch-mode --file clients/zookeeper/pom.xml dependency:copy-dependencies \
         "-DoutputDirectory=$(realpath "$(dirname "$TARGET")")/clients/zookeeper/java"
 fi
-for _ in $(seq "$ROUNDS"); do
-    start_zookeeper && await_members
-    bench --workload bench/znodes/in-turn.toml --clients 256 --connections 11 --seconds "${WARM_SECONDS:-20}" \
-        >/dev/null || true
-    measure zookeeper
-    for protocol in raft paxos; do
-        start_synod "$protocol" && await_members
-        measure "synod-$protocol"
+if [ -n "${LOAD_ONCE:-}" ]; then
+    for number in "${!SYSTEMS[@]}"; do
+        choose "$number" && start
+        measure --keep-keys >/dev/null
+    done
+fi
+for round in $(seq "$ROUNDS"); do
+    for number in "${!SYSTEMS[@]}"; do
+        choose "$number"
+        if [ -n "${LOAD_ONCE:-}" ]; then
+            # Another seed draws other znodes, which are in no cache.
+            measure --keep-keys --reuse-keys --seed "$((round + 1))" | tee -a "$RUNS"
+            continue
+        fi
+        start
+        measure | tee -a "$RUNS"
+        stop_all
+        rm -rf "${DIRECTORY:?}"/*
     done
 done
 printf '\nMedians of %d rounds; latencies in milliseconds, processor time in microseconds over three members:\n\n' \

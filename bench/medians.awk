@@ -59,14 +59,12 @@ function beside(word, by, i) {
     cell = $3
 }
 
-/answers\/s/ { answered = beside("answers/s", -1) }
+/answers\/s/ { rate[name, cell] = rate[name, cell] " " beside("answers/s", -1) }
 
 /from sending/ {
     p50[name, cell] = p50[name, cell] " " $3
     p99[name, cell] = p99[name, cell] " " $5
 }
-
-/the generator's own lag/ { rate[name, cell] = rate[name, cell] " " answered }
 
 /processor time for an operation/ { busy[name, cell] = busy[name, cell] " " $7 }
 

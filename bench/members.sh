@@ -3,6 +3,7 @@
 #   DIRECTORY   for the members' data; removed at the end
 #   TARGET      the directory of the `synod` binary
 #   PORT        the first client port; the others are PORT + 2 and PORT + 4
+#   SYNOD       optional: a ready `synod` binary, instead of the one that `build_synod` builds in TARGET
 #   ETCD        optional: another etcd binary than the installed one
 #   MEMBER      optional: an array with a command that starts the members, such as `taskset -c 0`
 
@@ -13,6 +14,13 @@ stop_all() {
     running=()
 }
 trap 'stop_all; rm -rf "$DIRECTORY"' EXIT
+
+# Sets SYNOD, unless it names a binary already.
+build_synod() {
+    if [ -n "${SYNOD:-}" ]; then return; fi
+    cargo build --quiet --release -p synod
+    SYNOD="$TARGET/synod"
+}
 
 await() {
     for _ in $(seq 100); do
@@ -38,7 +46,7 @@ start_etcd() {
 }
 
 start_synod() {
-    ${MEMBER[@]+"${MEMBER[@]}"} "$TARGET/synod" dev --consensus "$1" --base-port "$PORT" --data-dir "$DIRECTORY/synod$PORT" \
+    ${MEMBER[@]+"${MEMBER[@]}"} "${SYNOD:-$TARGET/synod}" dev --consensus "$1" --base-port "$PORT" --data-dir "$DIRECTORY/synod$PORT" \
         >/dev/null 2>&1 &
     running+=($!)
 }

@@ -186,6 +186,11 @@ CHECKS = (
     ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging")),
     Check("benchmarks", "the benchmark scripts run to their end; the figures of such short runs say little", (
         ("bench/compare-etcd.sh", "1", "1", BENCH_DIRECTORY),
+        ("bench/compare-etcd.sh", "1", "1", BENCH_DIRECTORY, "etcd-client:64", "bench/values/64-kib.toml:16",
+         "bench/values/1-mib.toml:16", "bench/values/inserts.toml:64"),
+        ("env", "WARM_SECONDS=1", "bench/compare-zookeeper.sh", "1", "1", BENCH_DIRECTORY, "puts:1024:11"),
+        ("env", "WARM_SECONDS=1", "LOAD_ONCE=1", "bench/compare-zookeeper.sh", "2", "1", BENCH_DIRECTORY,
+         "bench/znodes/in-turn.toml:32:11"),
         ("bench/compare-handovers.sh", "1", "1", BENCH_DIRECTORY),
         ("bench/compare-logins.sh", "1", "100", BENCH_DIRECTORY),
         ("bench/compare-authentication.sh", "2", BENCH_DIRECTORY),

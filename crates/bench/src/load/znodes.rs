@@ -105,8 +105,13 @@ pub(super) async fn fill(
     key_bytes: usize,
     value: &Bytes,
 ) -> Result<(), Failure> {
-    for number in numbers {
-        let path = path(number, key_bytes);
+    let paths: Vec<Text> = numbers.map(|number| path(number, key_bytes)).collect();
+    let creates = paths.iter().map(|path| create(path.clone(), value.clone()));
+    // A multi fails as a whole if one of its znodes exists.
+    if multi(channel, creates.collect()).await.is_ok() {
+        return Ok(());
+    }
+    for path in paths {
         let created = channel.ask(&create(path.clone(), value.clone())).await?;
         if created.is_err() {
             let data = Some(value.clone());
