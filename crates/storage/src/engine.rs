@@ -38,7 +38,8 @@ pub struct WriteBatch {
 }
 
 impl WriteBatch {
-    /// Sets `key` to `value`.
+    /// Sets `key` to `value`. The engine may keep a value of some KiB until its next flush instead of
+    /// copying it, so that should not be a small part of a large allocation.
     pub fn put(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         self.changes.push((key.into(), Some(value.into())));
     }

@@ -8,8 +8,8 @@
 //! ones before it.
 //!
 //! The tree syncs four times for each change of its files, under a lock that its own writes need;
-//! on a busy disk, writes waited for 100 ms and more. The engine therefore holds the active
-//! memtable and writes to it directly, and each view holds the tables that it reads. So the tree
+//! on a busy disk, writes waited for 100 ms and more. The engine therefore has its own
+//! memtable, and gives the tree only finished tables. Each view holds the tables that it reads. So the tree
 //! keeps nothing for views, however old, and is told that superseded data has no readers.
 //!
 //! # Invariants
@@ -21,7 +21,9 @@
 
 mod compaction;
 mod damage;
+mod memtable;
 mod merge_filter;
+mod overlay;
 mod pacing;
 mod rewrite;
 mod tables;
@@ -35,19 +37,20 @@ use compaction::Compactor;
 use damage::Diagnosis;
 use lsm_tree::file::TABLES_FOLDER;
 use lsm_tree::{
-    AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, Memtable, SeqNo,
+    AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
 };
+use memtable::{Direction, Entry, Memtable};
 use merge_filter::{Interrupt, MergeFilters};
 use pacing::Pacing;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
-use synod_pacer::limits::BULK_BYTES;
 use tables::Tables;
 use view::LsmView;
 use write_behind::write_behind;
@@ -128,7 +131,7 @@ struct Shared {
 struct Writer {
     /// The sequence number of a new view, which sees every batch below it.
     visible: Sequence,
-    /// The tree's active memtable. Only [`Shared::rotate_memtable`] replaces it.
+    /// The active memtable. Only [`Shared::rotate_memtable`] replaces it.
     memtable: Arc<Memtable>,
     /// The active memtable and all earlier tables, which a new view reads.
     tables: Tables,
@@ -175,7 +178,7 @@ impl Shared {
         next.fetch_max(first);
         let writer = Writer {
             visible: first,
-            memtable: tree.active_memtable(),
+            memtable: Arc::default(),
             tables: Tables::of(&tree, None),
             coalesced: BTreeMap::new(),
         };
@@ -193,17 +196,10 @@ impl Shared {
         })
     }
 
-    fn write(&self, WriteBatch { mut changes, coalesced }: WriteBatch) {
-        // All changes of a batch have the same sequence number, so only the last change of a key is
-        // written.
-        changes.sort_by(|(one, _), (other, _)| one.cmp(other));
+    fn write(&self, WriteBatch { changes, coalesced }: WriteBatch) {
         let mut writer = self.lock_writer();
         let sequence = self.next.next();
-        let mut changes = changes.into_iter().peekable();
-        while let Some((key, value)) = changes.next() {
-            if changes.peek().is_some_and(|(next, _)| *next == key) {
-                continue;
-            }
+        for (key, value) in changes {
             writer.coalesced.remove(&key);
             self.change(&writer, &key, value.as_ref(), sequence);
         }
@@ -211,18 +207,8 @@ impl Shared {
         writer.visible = sequence + 1;
     }
 
-    /// Copies the key, and a value that is not large: either may be a small part of a large request, which would otherwise
-    /// stay in memory without being counted.
     fn change(&self, writer: &Writer, key: &[u8], value: Option<&Bytes>, sequence: Sequence) {
-        let entry = match value {
-            Some(value) => {
-                let is_large = value.len() >= BULK_BYTES;
-                let value = if is_large { value.clone() } else { Bytes::copy_from_slice(value) };
-                InternalValue::from_components(key, value, sequence, ValueType::Value)
-            }
-            None => InternalValue::new_tombstone(key, sequence),
-        };
-        let (added, _) = writer.memtable.insert(entry);
+        let added = writer.memtable.insert(key, value, sequence);
         self.pacing.unflushed_bytes.fetch_add(added, Ordering::Relaxed);
     }
 
@@ -257,7 +243,7 @@ impl Shared {
         let _flushing = self.tree.get_flush_lock();
         // After a flush that has failed, this one would make later batches durable without those before them.
         self.check_running()?;
-        let (sealed, covered_bytes) = self.rotate_memtable()?;
+        let (sealed, covered_bytes) = self.rotate_memtable();
         if let Some(sealed) = sealed {
             let flushed = write_behind(&self.tables_directory(), || self.write_tables(&sealed));
             let flushed =
@@ -274,16 +260,21 @@ impl Shared {
         Ok(())
     }
 
-    /// Replaces a sealed memtable by tables with the newest change of each of its keys.
+    /// Adds tables with the newest change of each key of a sealed memtable to the tree.
     fn write_tables(&self, sealed: &Memtable) -> lsm_tree::Result<()> {
-        let (mut pace, mut last) = (self.pacing.of_flush(), None);
-        // The changes of a key are in order, the newest first.
-        let newest = sealed.iter().filter(|item| {
-            pace(item.key.user_key.len() + item.value.len());
-            last.replace(item.key.user_key.clone()).is_none_or(|last| last != item.key.user_key)
+        let (mut pace, everything) = (self.pacing.of_flush(), (Bound::Unbounded, Bound::Unbounded));
+        let newest = sealed.scan(everything, Sequence::MAX, Direction::Ascending);
+        let newest = newest.map(|Entry { key, value, sequence }| {
+            pace(key.len() + value.as_ref().map_or(0, Bytes::len));
+            Ok(match value {
+                Some(value) => {
+                    InternalValue::from_components(key, value, sequence, ValueType::Value)
+                }
+                None => InternalValue::new_tombstone(key, sequence),
+            })
         });
-        let (tables, _) = self.tree.flush_to_tables(newest.map(Ok))?.unwrap_or_default();
-        self.tree.register_tables(&tables, None, None, &[sealed.id()], SUPERSEDED)
+        let (tables, _) = self.tree.flush_to_tables(newest)?.unwrap_or_default();
+        self.tree.register_tables(&tables, None, None, &[], SUPERSEDED)
     }
 
     /// Returns the number of runs that are not compacted yet, and tells it to the merge in progress.
@@ -329,16 +320,12 @@ impl Shared {
     }
 
     /// Rotates the memtable. Returns the sealed one unless it is empty, and the size of all that is not flushed, in bytes.
-    fn rotate_memtable(&self) -> Result<(Option<Arc<Memtable>>, u64), EngineError> {
+    fn rotate_memtable(&self) -> (Option<Arc<Memtable>>, u64) {
         let mut writer = self.lock_writer_between_changes();
         self.write_coalesced(&mut writer);
-        if !Arc::ptr_eq(&writer.memtable, &self.tree.active_memtable()) {
-            return Err(EngineError(MEMTABLE_REPLACED.to_owned()));
-        }
-        let sealed = self.tree.rotate_memtable();
-        writer.memtable = self.tree.active_memtable();
+        let sealed = (!writer.memtable.is_empty()).then(|| std::mem::take(&mut writer.memtable));
         self.replace_tables(&mut writer, sealed.clone());
-        Ok((sealed, self.pacing.unflushed_bytes.load(Ordering::Relaxed)))
+        (sealed, self.pacing.unflushed_bytes.load(Ordering::Relaxed))
     }
 
     /// Lets new views read the current files after a merge.
@@ -346,7 +333,7 @@ impl Shared {
         // The lock comes first: tables taken before it may lack a memtable that was rotated in
         // meanwhile, and new views would miss what is written to that.
         let mut writer = self.lock_writer_between_changes();
-        let sealed = writer.tables.sealed();
+        let sealed = writer.tables.sealed().cloned();
         self.replace_tables(&mut writer, sealed);
     }
 
@@ -430,10 +417,6 @@ impl Engine for LsmEngine {
     }
 }
 
-/// No data is lost: the replicated log holds everything since the last flush.
-const MEMTABLE_REPLACED: &str = "the memtable was rotated outside of the engine; this is a bug: \
-     restart the node, which replays the missing writes from its log";
-
 /// The sequence number of a batch or a view.
 type Sequence = SeqNo;
 
@@ -444,7 +427,6 @@ const SUPERSEDED: Sequence = Sequence::MAX;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::ops::Bound;
 
     fn engine() -> (tempfile::TempDir, LsmEngine) {
         let directory = tempfile::tempdir().unwrap();
@@ -588,12 +570,42 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_whose_table_was_turned_by_others_stops() {
-        let (_directory, engine) = engine();
+    fn no_flush_follows_one_that_has_failed() {
+        let (directory, engine) = engine();
+        let tables = directory.path().join(TABLES_FOLDER);
         put(&engine, "a");
-        engine.shared.tree.rotate_memtable();
-        assert!(engine.flush().unwrap_err().0.contains("restart the node"));
+        std::fs::remove_dir(&tables).unwrap();
+        assert!(engine.shared.flush().is_err());
+        std::fs::create_dir(&tables).unwrap();
+        assert!(engine.shared.flush().is_err());
+        assert!(engine.view().get(b"a").unwrap().is_some());
         assert!(engine.write(WriteBatch::default()).is_err());
+    }
+
+    #[test]
+    fn newer_tables_hide_older_ones_during_a_flush() {
+        let (_directory, engine) = engine();
+        let write = |puts: &[&'static str], value: &'static str, removed: &'static str| {
+            let mut batch = WriteBatch::default();
+            puts.iter().for_each(|key| batch.put(*key, value));
+            batch.remove(removed);
+            engine.write(batch).unwrap();
+        };
+        write(&["a", "b", "c", "d", "e"], "file", "z");
+        engine.flush().unwrap();
+        write(&["b", "c", "f"], "sealed", "d");
+        engine.shared.rotate_memtable();
+        write(&["c", "g"], "active", "f");
+        let expected =
+            [("a", "file"), ("b", "sealed"), ("c", "active"), ("e", "file"), ("g", "active")];
+        let expected = expected.map(|(key, value)| (Bytes::from(key), Bytes::from(value)));
+        let (view, everything) = (engine.view(), (Bound::Unbounded, Bound::Unbounded));
+        assert!(view.scan(everything.clone()).map(Result::unwrap).eq(expected.clone()));
+        assert!(view.scan_back(everything).map(Result::unwrap).eq(expected.iter().rev().cloned()));
+        for (key, value) in expected {
+            assert_eq!(view.get(&key).unwrap(), Some(value));
+        }
+        assert_eq!([b"d", b"f"].map(|key| view.get(key).unwrap()), [None, None]);
     }
 
     /// The compaction thread, which also does this, may be busy for minutes.
@@ -637,7 +649,7 @@ mod tests {
                 }
             });
             let missed = (0..500u64).find(|number| {
-                engine.shared.rotate_memtable().unwrap();
+                engine.shared.rotate_memtable();
                 let mut batch = WriteBatch::default();
                 batch.put("key", number.to_be_bytes().to_vec());
                 engine.write(batch).unwrap();

@@ -1,8 +1,9 @@
 //! The tables of a tree at one moment, in memory and on disk.
 
 use super::Sequence;
+use super::memtable::Memtable;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, Memtable, Slice, Table, Tree};
+use lsm_tree::{AbstractTree, AnyTree, InternalValue, Slice, Table, Tree};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -14,7 +15,6 @@ pub(super) type Entries =
 pub(super) type Between = (Bound<Slice>, Bound<Slice>);
 
 /// The tables that a view reads. Clones are cheap, and files stay while a clone refers to them.
-/// Later writes to the active memtable are included; the sequence number filters them out.
 #[derive(Clone)]
 pub(super) struct Tables(Arc<Inner>);
 
@@ -71,25 +71,22 @@ impl Tables {
     }
 
     /// The memtable that is being flushed, if any.
-    pub(super) fn sealed(&self) -> Option<Arc<Memtable>> {
-        self.0.sealed.clone()
+    pub(super) fn sealed(&self) -> Option<&Arc<Memtable>> {
+        self.0.sealed.as_ref()
     }
 
-    /// Returns the newest entries below `sequence`. The bounds must not be reversed.
+    /// Returns the newest entries below `sequence` in the files, without tombstones. The bounds must not be reversed.
     pub(super) fn range(&self, between: Between, sequence: Sequence) -> Entries {
         (self.0.range)(between, sequence)
     }
 
-    /// Returns the newest entry of `key` below `sequence` outside of the active memtable, which may be a tombstone.
+    /// Returns the newest entry of `key` below `sequence` in the files, which may be a tombstone.
     /// The filters of the files save most searches in them.
     pub(super) fn find(
         &self,
         key: &[u8],
         sequence: Sequence,
     ) -> lsm_tree::Result<Option<InternalValue>> {
-        match self.0.sealed.as_ref().and_then(|sealed| sealed.get(key, sequence)) {
-            Some(found) => Ok(Some(found)),
-            None => (self.0.find_on_disk)(key, sequence),
-        }
+        (self.0.find_on_disk)(key, sequence)
     }
 }

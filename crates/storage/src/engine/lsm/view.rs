@@ -3,9 +3,11 @@
 use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, Scan, View, is_empty_range};
 use super::Sequence;
 use super::damage::Diagnosis;
+use super::memtable::{Direction, Memtable};
+use super::overlay::overlay;
 use super::tables::{Between, Tables};
 use bytes::Bytes;
-use lsm_tree::{InternalValue, Memtable};
+use lsm_tree::InternalValue;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -31,16 +33,30 @@ impl LsmView {
         Self { sequence, memtable, tables, diagnosis, _is_there: is_there }
     }
 
-    fn range(&self, bounds: KeyBounds) -> impl DoubleEndedIterator<Item = Item> + '_ {
+    fn range(&self, bounds: KeyBounds, direction: Direction) -> Scan<'_> {
         let bounds = (storable_start(bounds.0), storable_end(bounds.1));
-        let between = (!is_empty_range(&bounds)).then(|| between(bounds));
-        let items = between.map(|between| {
-            self.tables.range(between.clone(), self.sequence).map(move |found| match found {
-                Ok(InternalValue { key, value }) => Ok((key.user_key.into(), value.into())),
-                Err(error) => Err(self.failed(&error, &between)),
-            })
+        if is_empty_range(&bounds) {
+            return Box::new(std::iter::empty());
+        }
+        let between = between(bounds.clone());
+        let mut files = self.tables.range(between.clone(), self.sequence);
+        let files = std::iter::from_fn(move || match direction {
+            Direction::Ascending => files.next(),
+            Direction::Descending => files.next_back(),
         });
-        items.into_iter().flatten()
+        let files = files.map(move |found| match found {
+            Ok(InternalValue { key, value }) => Ok((key.user_key.into(), value.into())),
+            Err(error) => Err(self.failed(&error, &between)),
+        });
+        let active = self.memtable.scan(bounds.clone(), self.sequence, direction);
+        match self.tables.sealed() {
+            None => Box::new(overlay(active, files, direction)),
+            Some(sealed) => {
+                let older =
+                    overlay(sealed.scan(bounds, self.sequence, direction), files, direction);
+                Box::new(overlay(active, older, direction))
+            }
+        }
     }
 
     fn failed(&self, error: &lsm_tree::Error, between: &Between) -> EngineError {
@@ -53,30 +69,25 @@ impl View for LsmView {
         if key.len() > KEY_BYTES_MAX {
             return Ok(None);
         }
-        // A range passes all values that the key has had since the last flush. This finds the newest one at once.
-        let found = match self.memtable.get(key, self.sequence) {
-            Some(found) => Some(found),
-            None => {
-                let found = self.tables.find(key, self.sequence);
-                let only = || Bound::Included(key.into());
-                found.map_err(|error| self.failed(&error, &(only(), only())))?
-            }
-        };
+        let mut memtables = std::iter::once(&self.memtable).chain(self.tables.sealed());
+        if let Some(value) = memtables.find_map(|memtable| memtable.get(key, self.sequence)) {
+            return Ok(value);
+        }
+        let only = || Bound::Included(key.into());
+        let found = self.tables.find(key, self.sequence);
+        let found = found.map_err(|error| self.failed(&error, &(only(), only())))?;
         let found = found.filter(|found| !found.is_tombstone());
         Ok(found.map(|found| Bytes::from(found.value)))
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(self.range(bounds))
+        self.range(bounds, Direction::Ascending)
     }
 
     fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(self.range(bounds).rev())
+        self.range(bounds, Direction::Descending)
     }
 }
-
-/// The next result of a scan.
-type Item = Result<(Bytes, Bytes), EngineError>;
 
 fn between((start, end): KeyBounds) -> Between {
     (start.map(Into::into), end.map(Into::into))
