@@ -63,7 +63,7 @@ impl<V: Cached> Cache<V> {
     pub(crate) fn set(&mut self, key: Bytes, value: V) {
         let hash = hash(&key);
         let known = self.young.take(hash, &key).or_else(|| self.old.take(hash, &key));
-        let new = Known { hash, key, value };
+        let new = Known { key, value };
         let weight_bytes = new.weight_bytes();
         if weight_bytes > self.bytes_max {
             return;
@@ -79,13 +79,12 @@ impl<V: Cached> Cache<V> {
             }
             None => Box::new(new),
         };
-        self.young.put(known);
+        self.young.put((hash, known));
     }
 }
 
 #[derive(Debug)]
 struct Known<V> {
-    hash: u64,
     key: Bytes,
     value: V,
 }
@@ -96,8 +95,11 @@ impl<V: Cached> Known<V> {
     }
 }
 
+/// An entry and the hash of its key, which saves a search from loading the entries of other keys.
+type Hashed<V> = (u64, Box<Known<V>>);
+
 /// Empty places come last.
-type Set<V> = [Option<Box<Known<V>>>; SET_KEYS];
+type Set<V> = [Option<Hashed<V>>; SET_KEYS];
 
 /// One generation of the cache.
 #[derive(Debug)]
@@ -123,8 +125,8 @@ impl<V: Cached> Table<V> {
         if self.sets.is_empty() {
             return None;
         }
-        let known = self.sets[self.set_of(hash)].iter().map_while(Option::as_deref);
-        known.into_iter().find(|known| known.hash == hash && known.key == key)
+        let mut set = self.sets[self.set_of(hash)].iter().map_while(Option::as_ref);
+        set.find(|(other, known)| *other == hash && known.key == key).map(|(_, known)| &**known)
     }
 
     fn take(&mut self, hash: u64, key: &[u8]) -> Option<Box<Known<V>>> {
@@ -133,26 +135,26 @@ impl<V: Cached> Table<V> {
         }
         let at = self.set_of(hash);
         let set = &mut self.sets[at];
-        let is_it = |known: &Known<V>| known.hash == hash && known.key == key;
-        let place = set.iter().position(|known| known.as_deref().is_some_and(is_it))?;
+        let is_it = |(other, known): &Hashed<V>| *other == hash && known.key == key;
+        let place = set.iter().position(|known| known.as_ref().is_some_and(is_it))?;
         set[place..].rotate_left(1);
-        let known = set[SET_KEYS - 1].take()?;
+        let (_, known) = set[SET_KEYS - 1].take()?;
         self.len -= 1;
         self.weight_bytes -= known.weight_bytes();
         Some(known)
     }
 
     /// Adds a key that is not in the table at the front of its set. A full set drops its last key.
-    fn put(&mut self, known: Box<Known<V>>) {
+    fn put(&mut self, (hash, known): Hashed<V>) {
         if self.len >= self.sets.len() * SET_KEYS / 2 {
             self.grow();
         }
         self.len += 1;
         self.weight_bytes += known.weight_bytes();
-        let at = self.set_of(known.hash);
+        let at = self.set_of(hash);
         let set = &mut self.sets[at];
         set.rotate_right(1);
-        if let Some(forgotten) = set[0].replace(known) {
+        if let Some((_, forgotten)) = set[0].replace((hash, known)) {
             self.len -= 1;
             self.weight_bytes -= forgotten.weight_bytes();
         }
@@ -242,7 +244,7 @@ mod tests {
             assert_eq!(table.len, known().count());
             assert_eq!(
                 table.weight_bytes,
-                known().map(|known| known.weight_bytes()).sum::<usize>()
+                known().map(|(_, known)| known.weight_bytes()).sum::<usize>()
             );
         }
     }
