@@ -14,7 +14,7 @@ pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches, ho
 pub use events::EventAndPrevious;
 pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
 pub use hash::StateHash;
-pub(crate) use live::newest_at;
+pub(crate) use live::{newest_at, written_at};
 pub(crate) use select::{Selection, select};
 pub(crate) use txn::check_ranges;
 

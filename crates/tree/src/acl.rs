@@ -2,7 +2,8 @@
 
 use crate::Refusal;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::ops::Deref;
+use std::sync::{Arc, LazyLock};
 use synod_codec::{DecodeError, Reader, Writer};
 
 /// Who may do what with a znode.
@@ -50,7 +51,7 @@ impl AclEntry {
 
     /// Encodes an access list.
     pub fn write_all(list: &[Self], out: &mut Writer) {
-        let is_open = list == [Self::anyone()];
+        let is_open = is_open(list);
         out.bool(is_open);
         if is_open {
             return;
@@ -66,9 +67,10 @@ impl AclEntry {
     /// # Errors
     /// It is damaged.
     pub fn read_all(fields: &mut Reader) -> Result<Vec<Self>, DecodeError> {
-        if fields.bool()? {
-            return Ok(vec![Self::anyone()]);
-        }
+        if fields.bool()? { Ok(vec![Self::anyone()]) } else { Self::read_each(fields) }
+    }
+
+    fn read_each(fields: &mut Reader) -> Result<Vec<Self>, DecodeError> {
         let count = fields.count("entries of an access list")?;
         (0..count).map(|_| Self::read(fields)).collect()
     }
@@ -79,6 +81,65 @@ impl AclEntry {
             permissions.map_err(|_| DecodeError::Invalid("permissions of a znode"))?;
         Ok(Self { permissions, scheme: fields.string()?, id: fields.string()? })
     }
+}
+
+/// The ACL of a znode. Clones share it, and the open one, which most znodes have, takes no memory.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct AccessList(
+    /// `None` for the open one.
+    Option<Arc<[AclEntry]>>,
+);
+
+impl AccessList {
+    /// Anyone may do everything.
+    pub const OPEN: Self = Self(None);
+
+    /// Decodes what [`AclEntry::write_all`] wrote.
+    pub(crate) fn read(fields: &mut Reader) -> Result<Self, DecodeError> {
+        if fields.bool()? { Ok(Self::OPEN) } else { AclEntry::read_each(fields).map(Self::from) }
+    }
+
+    /// The memory that it refers to, in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.0.as_deref().map_or(0, list_bytes)
+    }
+}
+
+impl Default for AccessList {
+    /// A list without entries.
+    fn default() -> Self {
+        Self(Some(Arc::default()))
+    }
+}
+
+impl From<Vec<AclEntry>> for AccessList {
+    fn from(list: Vec<AclEntry>) -> Self {
+        Self((!is_open(&list)).then(|| list.into()))
+    }
+}
+
+impl FromIterator<AclEntry> for AccessList {
+    fn from_iter<I: IntoIterator<Item = AclEntry>>(entries: I) -> Self {
+        Vec::from_iter(entries).into()
+    }
+}
+
+impl Deref for AccessList {
+    type Target = [AclEntry];
+
+    fn deref(&self) -> &[AclEntry] {
+        static OPEN: LazyLock<[AclEntry; 1]> = LazyLock::new(|| [AclEntry::anyone()]);
+        self.0.as_deref().unwrap_or_else(|| &*OPEN)
+    }
+}
+
+fn is_open(list: &[AclEntry]) -> bool {
+    matches!(list, [only] if only.permissions == ALL_PERMISSIONS && is_anyone(only))
+}
+
+fn list_bytes(list: &[AclEntry]) -> usize {
+    list.iter().map(|entry| size_of::<AclEntry>() + entry.scheme.len() + entry.id.len()).sum()
 }
 
 /// Who a connection is, in one of the ways in which clients are recognized.
@@ -127,8 +188,7 @@ impl Readers {
     /// About how much memory they take, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let entries = self.0.iter().flat_map(|list| list.iter());
-        entries.map(|entry| size_of::<AclEntry>() + entry.scheme.len() + entry.id.len()).sum()
+        self.0.as_deref().map_or(0, list_bytes)
     }
 
     /// Whether a client is among them.

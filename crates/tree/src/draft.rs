@@ -294,7 +294,7 @@ impl Draft {
             data_length: length(create.data.as_ref()),
             kind: create.kind,
             owner: if create.kind == Kind::Ephemeral { moment.session } else { 0 },
-            acl,
+            acl: acl.into(),
             ..Znode::default()
         };
         self.growth += Totals::of(&path, &znode);
@@ -373,7 +373,7 @@ impl Draft {
         let mut znode = self.get(source, path)?;
         permit(&znode.acl, moment, Permission::Admin)?;
         znode.acl_version = next_version(znode.acl_version, version)?;
-        znode.acl = acl;
+        znode.acl = acl.into();
         self.set(path.to_owned(), Some(znode.clone()), Some(Before::of(&znode)));
         Ok(Done::Written(znode))
     }
@@ -446,7 +446,7 @@ mod tests {
 
     impl Memory {
         fn new() -> Self {
-            let root = Znode { acl: vec![AclEntry::anyone()], ..Znode::default() };
+            let root = Znode { acl: crate::AccessList::OPEN, ..Znode::default() };
             Self(BTreeMap::from([("/".to_owned(), root)]))
         }
 

@@ -33,7 +33,7 @@ impl Draft {
                 children_ever: 0,
                 children,
                 data_length: Some(0),
-                acl: vec![AclEntry { permissions, ..AclEntry::anyone() }],
+                acl: vec![AclEntry { permissions, ..AclEntry::anyone() }].into(),
                 ..Znode::default()
             };
             draft.grow(Totals::of(path, &znode));

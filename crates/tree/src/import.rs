@@ -147,13 +147,14 @@ mod tests {
 
     fn import(path: &str, version: i32, children_ever: i32) -> Import {
         let acl = vec![AclEntry::anyone()];
-        let znode = Znode { version, children_ever, acl, created: 900, ..Znode::default() };
+        let znode =
+            Znode { version, children_ever, acl: acl.into(), created: 900, ..Znode::default() };
         Import { path: path.to_owned(), znode: Some((znode, Bytes::new())) }
     }
 
     #[test]
     fn versions_and_counters_are_taken_over() {
-        let root = Znode { acl: vec![AclEntry::anyone()], ..Znode::default() };
+        let root = Znode { acl: crate::AccessList::OPEN, ..Znode::default() };
         let mut tree = Memory(BTreeMap::from([("/".to_owned(), root)]));
         let all = [import("/", 0, 5), import("/a", 7, 40), import("/a/b", 0, 0)];
         assert_eq!(tree.import(2, &all), Ok(vec![Happened::Created, Happened::Created]));

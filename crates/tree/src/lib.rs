@@ -21,7 +21,9 @@ mod refusal;
 mod totals;
 mod znode;
 
-pub use acl::{ALL_PERMISSIONS, AclEntry, Identity, Permission, Readers, SCHEMES, allows, resolve};
+pub use acl::{
+    ALL_PERMISSIONS, AccessList, AclEntry, Identity, Permission, Readers, SCHEMES, allows, resolve,
+};
 pub use change::{Change, Create, Done, Kind};
 pub use draft::{Before, Draft, Effect, Happened, Moment, Net, Occurrence, Outcome, Source};
 pub use import::Import;

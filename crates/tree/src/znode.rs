@@ -1,6 +1,6 @@
 //! The record of a znode.
 
-use crate::{AclEntry, Kind};
+use crate::{AccessList, AclEntry, Kind};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
 
@@ -35,7 +35,7 @@ pub struct Znode {
     /// The session that an ephemeral znode ends with; 0 for others.
     pub owner: i64,
     /// Who may do what with it.
-    pub acl: Vec<AclEntry>,
+    pub acl: AccessList,
 }
 
 const FORM: u8 = 1;
@@ -103,7 +103,7 @@ impl Znode {
         if znode.kind == Kind::Ephemeral {
             znode.owner = fields.signed()?;
         }
-        znode.acl = AclEntry::read_all(&mut fields)?;
+        znode.acl = AccessList::read(&mut fields)?;
         fields.finish()?;
         Ok(znode)
     }
@@ -136,7 +136,7 @@ mod tests {
                     created: 300,
                     kind,
                     owner,
-                    acl,
+                    acl: acl.into(),
                     data_length,
                     version,
                     ..Znode::default()

@@ -11,12 +11,10 @@ use super::KeySpace;
 use super::changed_keys::ChangedKeys;
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
-use crate::layout::{
-    EventKind, EventRecord, Layout, State, VersionRecord, put_record, tombstone_record,
-};
+use crate::layout::{EventKind, EventRecord, Layout, State, put_record, tombstone_record};
 use crate::newest_cache::NewestCache;
 use crate::read::{
-    CompareSource, GoesOn, Selection, last_change, newest_at, read_revision, select,
+    CompareSource, GoesOn, Selection, last_change, newest_at, read_revision, select, written_at,
 };
 use crate::ring::{KnownEvent, RevisionEvents};
 use crate::{
@@ -146,10 +144,8 @@ impl<'a> Draft<'a> {
         if let Some(known) = self.known(key) {
             return Ok(known);
         }
-        let version = self.layout.version(key, written);
-        let Some(record) = self.view().get(&version)? else { return Ok(None) };
-        let record = VersionRecord::new(record)?;
-        record.key_value(key.clone(), written).map(copy_out).map(Some)
+        let layout = self.layout;
+        Ok(written_at(self.view(), layout, key, written)?.map(copy_out))
     }
 
     /// Whether a key certainly did not exist before the entry. Makes no engine call.

@@ -173,3 +173,15 @@ pub(crate) fn newest_at(
     let (stem, revision) = Layout::split_version(&found_key)?;
     record.key_value(Layout::user_key_of_stem(&stem)?, revision).map(Some)
 }
+
+/// The value that a put has given a key at a revision. Unlike [`newest_at`] this is a point lookup, so the filters of the
+/// engine's files save the searches in all but one of them.
+pub(crate) fn written_at(
+    view: &dyn View,
+    layout: &Layout,
+    key: &Bytes,
+    written: Revision,
+) -> Result<Option<KeyValue>, Fatal> {
+    let Some(record) = view.get(&layout.version(key, written))? else { return Ok(None) };
+    VersionRecord::new(record)?.key_value(key.clone(), written).map(Some)
+}

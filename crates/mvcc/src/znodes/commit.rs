@@ -49,7 +49,8 @@ impl KeySpace {
         let moment = Moment { zxid: draft.keys.revision().0, time_ms, session: 0, identities };
         let mut changes = synod_tree::Draft::default();
         for (at, path, write) in writes {
-            let mut acl_of = |path| changes.peek(draft, path).map(|it| it.map(|znode| znode.acl));
+            let mut acl_of =
+                |path| changes.peek(draft, path).map(|it| it.map(|znode| znode.acl.to_vec()));
             let exists = acl_of(path)?.is_some();
             let parent = path::parent(path).map(acl_of).transpose()?.flatten();
             let Some(change) = change_of(path, write, exists, parent) else { continue };

@@ -127,7 +127,7 @@ impl<'d, 'a> TreeDraft<'d, 'a> {
         let znode = match self.znode(path)? {
             None => None,
             Some(znode) => {
-                let key = self.keys.current(&key_of(path))?;
+                let key = self.keys.written_at(&key_of(path), Revision(znode.modified))?;
                 Some((znode, key.map(|kv| kv.value).unwrap_or_default()))
             }
         };

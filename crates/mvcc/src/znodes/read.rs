@@ -3,7 +3,8 @@
 use super::layout::key_of;
 use super::session::SessionRecord;
 use crate::layout::{Kind, Layout};
-use crate::{Fatal, KeyRange, LeaseId, Range, ReadError, Reader, TreeClients};
+use crate::read::written_at;
+use crate::{Fatal, KeyRange, LeaseId, ReadError, Reader, Revision, TreeClients};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_storage::View;
@@ -87,13 +88,18 @@ impl Reader {
         children.map(|found| self.layout().name_of_child(path, &found?.0)).collect()
     }
 
-    /// The data of a znode that exists.
+    /// The data of a znode, whose record is from this reader.
     ///
     /// # Errors
     /// The engine failed, or the reader does not show the key.
-    pub fn znode_data(&self, path: &str) -> Result<Bytes, ReadError> {
-        let read = self.range_stale(&Range::of(KeyRange::single(key_of(path))))?;
-        Ok(read.keys.into_iter().next().map(|found| found.value).unwrap_or_default())
+    pub fn znode_data(&self, path: &str, znode: &Znode) -> Result<Bytes, ReadError> {
+        let key = key_of(path);
+        self.check_shown(&KeyRange::single(key.clone()))?;
+        let found = match self.remembered().value_cache.get_at(&key, self.applied()) {
+            Some(known) => known,
+            None => written_at(self.view(), self.layout(), &key, Revision(znode.modified))?,
+        };
+        Ok(found.map(|found| found.value).unwrap_or_default())
     }
 }
 

@@ -76,7 +76,7 @@ impl ReferenceModel {
             created_ms: time_ms,
             modified_ms: time_ms,
             data_length: Some(0),
-            acl: vec![AclEntry { permissions, ..AclEntry::anyone() }],
+            acl: vec![AclEntry { permissions, ..AclEntry::anyone() }].into(),
             ..Znode::default()
         };
         self.in_one_revision(|model| {
@@ -110,7 +110,7 @@ impl ReferenceModel {
         let (before, mut created) = (self.znodes.tree.clone(), BTreeSet::new());
         let who = (LeaseId::NONE, author.time_ms, &author.identities[..]);
         for (at, path, write) in znode_writes(part) {
-            let parent = self.znode(parent_of(path)).ok().map(|znode| znode.acl);
+            let parent = self.znode(parent_of(path)).ok().map(|znode| znode.acl.to_vec());
             if let Some(change) = change_of(path, write, self.znode(path).is_ok(), parent) {
                 let done = self.change(&change, who, &mut created);
                 done.map_err(|reason| Refusal::Znode { at, reason })?;
@@ -355,7 +355,7 @@ impl ReferenceModel {
                     data_length: create.data.as_ref().map(|data| data.len() as u32),
                     kind: create.kind,
                     owner: if create.kind == Kind::Ephemeral { session.0 } else { 0 },
-                    acl,
+                    acl: acl.into(),
                     ..Znode::default()
                 };
                 let data = create.data.clone().unwrap_or_default();
@@ -406,7 +406,7 @@ impl ReferenceModel {
                 may(&znode.acl, Permission::Admin)?;
                 has_version(*version, znode.acl_version)?;
                 znode.acl_version += 1;
-                znode.acl = acl;
+                znode.acl = acl.into();
                 self.znodes.tree.get_mut(&path).expect("it was found").1 =
                     Znode { children: 0, ..znode.clone() };
                 Ok(Done::Written(znode))

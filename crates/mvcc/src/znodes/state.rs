@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_consensus::LogIndex;
 use synod_storage::View;
-use synod_tree::{AclEntry, Totals, Znode};
+use synod_tree::{Totals, Znode};
 
 /// The writer's state of the tree.
 pub(crate) struct Tree {
@@ -114,7 +114,6 @@ impl KeySpace {
 
 impl Cached for Znode {
     fn referred_bytes(&self) -> usize {
-        let entry = |entry: &AclEntry| size_of::<AclEntry>() + entry.scheme.len() + entry.id.len();
-        self.acl.iter().map(entry).sum()
+        self.acl.bytes()
     }
 }

@@ -54,7 +54,7 @@ fn with_private_znode() -> (Store, Vec<Identity>) {
     let mut store = store();
     store.apply(&Command::FoundTree { time_ms: 1 }).result.unwrap();
     let acl = vec![AclEntry { permissions: 31, scheme: "digest".into(), id: "ann:x".into() }];
-    let znode = Some((Znode { acl, ..Znode::default() }, Bytes::new()));
+    let znode = Some((Znode { acl: acl.into(), ..Znode::default() }, Bytes::new()));
     store.apply(&Command::ImportTree(vec![Import { path: "/ann".into(), znode }])).result.unwrap();
     (store, vec![Identity::Digest("ann:x".into())])
 }

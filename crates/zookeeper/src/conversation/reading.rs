@@ -136,7 +136,7 @@ impl Conversation {
         let Some(znode) = node.reader.znode(path)? else {
             return Ok(Found { znode: None, may_read });
         };
-        let data = if with_data { node.reader.znode_data(path)? } else { Bytes::new() };
+        let data = if with_data { node.reader.znode_data(path, &znode)? } else { Bytes::new() };
         Ok(Found { znode: Some((znode, data)), may_read })
     }
 

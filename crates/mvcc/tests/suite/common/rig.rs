@@ -231,7 +231,7 @@ impl Rig {
         }
         for (path, data, znode) in model.znodes() {
             same("a znode", &reader.znode(&path).unwrap(), &Some(znode.clone()))?;
-            same("its data", &reader.znode_data(&path).ok(), &Some(data))?;
+            same("its data", &reader.znode_data(&path, &znode).ok(), &Some(data))?;
             let children = reader.children(&path).unwrap();
             same("its children", &children.len(), &(znode.children as usize))?;
         }

@@ -116,7 +116,7 @@ fn import() -> impl Strategy<Value = Import> {
                 version,
                 children_ever,
                 data_length,
-                acl: vec![AclEntry::anyone()],
+                acl: synod_tree::AccessList::OPEN,
                 ..Znode::default()
             };
             (znode, data.unwrap_or_default())
