@@ -59,9 +59,15 @@ impl Memory {
         }
     }
 
-    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks.
-    pub(crate) async fn begin_upload(&self, size: u64) -> Result<(usize, Share), Error> {
+    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. Those of an upload that `is_paced` are
+    /// small, because a small write may have to wait for one.
+    pub(crate) async fn begin_upload(
+        &self,
+        size: u64,
+        is_paced: bool,
+    ) -> Result<(usize, Share), Error> {
         let chunk_bytes = match self.filling.used() >> 20 {
+            _ if is_paced => CHUNK_BYTES_MAX / 16,
             0..16 => CHUNK_BYTES_MAX,
             16..48 => CHUNK_BYTES_MAX / 4,
             _ => CHUNK_BYTES_MAX / 16,
@@ -92,7 +98,8 @@ mod tests {
     #[tokio::test]
     async fn hundreds_of_stalled_uploads_leave_room_for_another() {
         let memory = Memory::new();
-        let mut begin = || tokio::task::unconstrained(memory.begin_upload(u64::MAX)).now_or_never();
+        let mut begin =
+            || tokio::task::unconstrained(memory.begin_upload(u64::MAX, false)).now_or_never();
         let stalled: Vec<_> = std::iter::from_fn(&mut begin).map(Result::unwrap).collect();
         assert_eq!((stalled[0].0, stalled.len()), (CHUNK_BYTES_MAX, 292));
         drop(stalled);

@@ -140,7 +140,8 @@ impl<T> Put<T> {
             None
         } else {
             let slot = choose_slot(shared).await?;
-            let (chunk_bytes, buffer) = shared.memory.begin_upload(body.size).await?;
+            let is_paced = shared.options.pacer.paces(shared.cluster.group()?);
+            let (chunk_bytes, buffer) = shared.memory.begin_upload(body.size, is_paced).await?;
             Some((ChunkSender::begin(shared, common.id, slot, chunk_bytes).await?, buffer))
         };
         let hasher = Some(Hasher::new(body.algorithms));

@@ -21,6 +21,7 @@ pub use count::KeyCounting;
 pub(crate) use draft::Draft;
 pub use garbage::GarbageCollection;
 
+use crate::current_value::CurrentValue;
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
 use crate::layout::{Layout, State};
@@ -30,7 +31,7 @@ use crate::read::{Cursor, Remembered};
 use crate::ring::EventRing;
 use crate::znodes::Tree;
 use crate::{
-    Applied, Command, Fatal, KeySpaceFault, KeySpaceOptions, KeyValue, LeaseId, Reader, Revision,
+    Applied, Command, Fatal, KeySpaceFault, KeySpaceOptions, LeaseId, Reader, Revision,
     RevisionPolicy, SnapshotState,
 };
 use bytes::Bytes;
@@ -48,7 +49,7 @@ pub struct KeySpace {
     state: State,
     pub(crate) leases: BTreeMap<LeaseId, LeaseRecord>,
     pub(crate) tree: Tree,
-    value_cache: Arc<NewestCache<KeyValue>>,
+    value_cache: Arc<NewestCache<CurrentValue>>,
     recent: Arc<EventRing>,
     /// The next event that [`KeySpace::collect_garbage`] looks at.
     garbage_cursor: Cursor,

@@ -61,6 +61,7 @@ mod auto_compaction;
 mod cache;
 mod codec;
 mod command;
+mod current_value;
 mod fatal;
 mod key_counts;
 mod key_filter;

@@ -18,12 +18,14 @@ pub(crate) use live::{newest_at, written_at};
 pub(crate) use select::{Selection, select};
 pub(crate) use txn::check_ranges;
 
+use crate::current_value::CurrentValue;
 use crate::key_counts::KeyCounts;
 use crate::layout::{Layout, State};
 use crate::newest_cache::NewestCache;
 use crate::ring::EventRing;
 use crate::znodes::RememberedTree;
 use crate::{Fatal, KeyRange, KeySet, KeyValue, Range, RangeEnd, RangeReply, Refusal, Revision};
+use bytes::Bytes;
 use std::fmt;
 use std::sync::Arc;
 use synod_consensus::LogIndex;
@@ -74,7 +76,7 @@ pub struct Reader {
 /// What the writer keeps in memory for its readers.
 pub(crate) struct Remembered {
     pub(crate) recent: Arc<EventRing>,
-    pub(crate) value_cache: Arc<NewestCache<KeyValue>>,
+    pub(crate) value_cache: Arc<NewestCache<CurrentValue>>,
     /// The number of keys in the reader's state.
     pub(crate) counts: Arc<KeyCounts>,
     pub(crate) tree: RememberedTree,
@@ -214,12 +216,19 @@ impl Reader {
         let at = read_revision(&self.inner.state, range.revision);
         if at == self.revision()
             && range.range.end == RangeEnd::Single
-            && let Some(known) =
-                self.inner.remembered.value_cache.get_at(&range.range.start, self.applied())
+            && let Some(known) = self.cached(&range.range.start)?
         {
             return Ok(select(known.into_iter().collect(), range));
         }
         self.newest().read(range, at)
+    }
+
+    /// The newest value of a key, if the cache knows it. `Some(None)` means that the key does not exist.
+    pub(crate) fn cached(&self, key: &Bytes) -> Result<Option<Option<KeyValue>>, Fatal> {
+        let load = |known: Option<CurrentValue>| {
+            known.map_or(Ok(None), |it| it.load(self.view(), self.layout(), key))
+        };
+        self.inner.remembered.value_cache.get_at(key, self.applied()).map(load).transpose()
     }
 
     fn newest(&self) -> Selection<'_> {

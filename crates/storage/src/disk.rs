@@ -67,6 +67,8 @@ pub trait DiskFile: Send + Sync + std::fmt::Debug {
     /// Makes the contents and length durable. A failure is final: data written before it may be
     /// lost even if a later sync succeeds.
     fn sync_data(&self) -> io::Result<()>;
+    /// Advises that a range which is durable will hardly be read, so that the cache can use its memory for something else.
+    fn uncache(&self, _offset: u64, _length: u64) {}
     /// Truncates the file, or extends it with zeros. Durable only after [`DiskFile::sync_data`].
     fn set_length(&self, length: u64) -> io::Result<()>;
     /// Punches a hole: frees the space of a range, which then reads as zeros. The file keeps its

@@ -2,6 +2,7 @@
 
 use super::KeySpace;
 use super::draft::{Changes, Draft};
+use crate::current_value::CurrentValue;
 use crate::leases::{self, LeaseChanges};
 use crate::read::ReadError;
 use crate::transactions::{Access, IntentSource};
@@ -137,7 +138,8 @@ impl KeySpace {
             self.reopen_garbage_collection(self.state.compact_revision);
         }
         self.state = state;
-        self.value_cache.set_all(index, keys);
+        let cached = |kv| CurrentValue::of(kv, self.options.value_cache_bytes_max);
+        self.value_cache.set_all(index, keys.into_iter().map(|(key, now)| (key, now.map(cached))));
         for events in revisions {
             self.count_changes(&events);
             self.learn_keys(&events);

@@ -9,6 +9,7 @@
 
 use super::KeySpace;
 use super::changed_keys::ChangedKeys;
+use crate::current_value::CurrentValue;
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
 use crate::layout::{EventKind, EventRecord, Layout, State, put_record, tombstone_record};
@@ -31,7 +32,7 @@ pub(crate) struct Draft<'a> {
     layout: &'a Layout,
     /// The state before the entry.
     before: &'a State,
-    value_cache: &'a NewestCache<KeyValue>,
+    value_cache: &'a NewestCache<CurrentValue>,
     counts: &'a KeyCounts,
     key_filter: &'a KeyFilter,
     /// Taken on first use; most puts of cached keys never need it.
@@ -124,7 +125,7 @@ impl<'a> Draft<'a> {
 
     /// The current value of a key, drafted changes included.
     pub(crate) fn current(&mut self, key: &Bytes) -> Result<Option<KeyValue>, Fatal> {
-        if let Some(known) = self.known(key) {
+        if let Some(known) = self.known(key)? {
             return Ok(known);
         }
         if self.key_filter.lacks(key) {
@@ -141,7 +142,7 @@ impl<'a> Draft<'a> {
         key: &Bytes,
         written: Revision,
     ) -> Result<Option<KeyValue>, Fatal> {
-        if let Some(known) = self.known(key) {
+        if let Some(known) = self.known(key)? {
             return Ok(known);
         }
         let layout = self.layout;
@@ -153,10 +154,19 @@ impl<'a> Draft<'a> {
         self.key_filter.lacks(key)
     }
 
-    /// The current value of a key, if it is in memory.
-    fn known(&self, key: &Bytes) -> Option<Option<KeyValue>> {
-        let drafted = self.changes.keys.get(key).cloned();
-        drafted.or_else(|| self.value_cache.get(key))
+    /// The current value of a key, if it needs no search.
+    fn known(&mut self, key: &Bytes) -> Result<Option<Option<KeyValue>>, Fatal> {
+        if let Some(drafted) = self.changes.keys.get(key) {
+            return Ok(Some(drafted.clone()));
+        }
+        let layout = self.layout;
+        Ok(match self.value_cache.get(key) {
+            None => None,
+            Some(None) => Some(None),
+            Some(Some(CurrentValue::Whole(kv))) => Some(Some(kv)),
+            // A large value is nearly all of its block, so it is not copied out.
+            Some(Some(large)) => Some(large.load(self.view(), layout, key)?),
+        })
     }
 
     /// The current values of all keys in a range.

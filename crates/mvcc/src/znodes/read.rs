@@ -95,7 +95,7 @@ impl Reader {
     pub fn znode_data(&self, path: &str, znode: &Znode) -> Result<Bytes, ReadError> {
         let key = key_of(path);
         self.check_shown(&KeyRange::single(key.clone()))?;
-        let found = match self.remembered().value_cache.get_at(&key, self.applied()) {
+        let found = match self.cached(&key)? {
             Some(known) => known,
             None => written_at(self.view(), self.layout(), &key, Revision(znode.modified))?,
         };

@@ -169,6 +169,16 @@ impl DiskFile for RealFile {
         self.file.sync_data()
     }
 
+    #[cfg(target_os = "linux")]
+    fn uncache(&self, offset: u64, length: u64) {
+        // No length would mean the rest of the file.
+        if let Some(length) = std::num::NonZero::new(length) {
+            // Only the speed depends on it.
+            let _ =
+                rustix::fs::fadvise(&self.file, offset, Some(length), rustix::fs::Advice::DontNeed);
+        }
+    }
+
     fn set_length(&self, length: u64) -> io::Result<()> {
         self.file.set_len(length)
     }

@@ -15,6 +15,10 @@ const LARGE_BATCH_BYTES: usize = 256 << 10;
 /// How many zeros are preallocated after a large batch, in bytes: room for the small batches that come before the next one.
 const PREALLOCATED_AFTER_LARGE_BYTES: u64 = 32 << 10;
 
+/// Batches leave the cache in pieces of at least this many bytes. Only followers that lag far behind read them again, and
+/// without that the log would push the engines' tables out of the cache.
+const UNCACHED_BYTES: u64 = 1 << 20;
+
 /// The segment files of a log.
 #[derive(Debug)]
 pub(super) struct Segments {
@@ -30,6 +34,8 @@ pub(super) struct Segments {
     /// The end of the preallocated zeros: the length of the file, if that is more than the batches
     /// take.
     preallocated: u64,
+    /// The newest segment has left the cache up to here.
+    uncached: u64,
     /// The length of every segment by its number, including the newest.
     lengths: BTreeMap<u64, u64>,
 }
@@ -60,6 +66,7 @@ impl Segments {
             header: newest.header,
             file: newest.file,
             preallocated: 0,
+            uncached: 0,
             lengths,
         }
     }
@@ -126,12 +133,20 @@ impl Segments {
                 self.sync_newest()?;
             }
         }
-        self.preallocated = 0;
+        (self.preallocated, self.uncached) = (0, 0);
         Ok(())
     }
 
-    pub(super) fn sync_newest(&self) -> Result<(), LogError> {
-        self.file.sync_data().map_err(|error| self.newest_failed("syncing", &error))
+    pub(super) fn sync_newest(&mut self) -> Result<(), LogError> {
+        self.file.sync_data().map_err(|error| self.newest_failed("syncing", &error))?;
+        let end = self.position().offset;
+        if end >= self.uncached + UNCACHED_BYTES {
+            // The cache keeps pieces of up to 2 MiB that reach beyond the range, so ranges overlap.
+            let from = self.uncached.saturating_sub(2 * UNCACHED_BYTES);
+            self.file.uncache(from, end - from);
+            self.uncached = end;
+        }
+        Ok(())
     }
 
     /// Begins the next segment. The caller has synced the current one.
