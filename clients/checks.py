@@ -200,6 +200,8 @@ CHECKS = (
         *build_with_engine(),
         ("bench/compute/queries.py", "--rounds=1", "--factor=0.01", "--seconds=1", f"--directory={BENCH_DIRECTORY}"),
         ("bench/compute/sort.py", "--rounds=1", "--mib=16", f"--directory={BENCH_DIRECTORY}"),
+        ("bench/isolation.py", "--rounds=1", "--seconds=1", "--factor=0.01", f"--synod={ENGINE}",
+         f"--directory={BENCH_DIRECTORY}", "values", "upload", "query"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),

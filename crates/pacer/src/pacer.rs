@@ -113,3 +113,34 @@ impl Pacer {
         self.lock().waited += now - begun;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    const BULK: GroupId = GroupId(16);
+
+    /// Small writes never end, and the debt of the group is renewed all the time.
+    #[tokio::test]
+    async fn a_request_goes_on_in_the_end_however_much_its_group_owes() {
+        let (pacer, is_over) = (Pacer::default(), AtomicBool::new(false));
+        let load = async {
+            while !is_over.load(Ordering::Relaxed) {
+                pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
+                pacer.wrote_bulk(BULK, BULK_BYTES, WAIT_MAX);
+                tokio::task::yield_now().await;
+            }
+        };
+        let request = async {
+            pacer.turn(BULK, BULK_BYTES - 1).await;
+            assert_eq!(pacer.waited(), Duration::ZERO, "a small request has waited");
+            while pacer.waited().is_zero() {
+                pacer.turn(BULK, BULK_BYTES).await;
+                tokio::task::yield_now().await;
+            }
+            is_over.store(true, Ordering::Relaxed);
+        };
+        tokio::join!(load, request);
+    }
+}

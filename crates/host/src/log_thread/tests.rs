@@ -18,13 +18,17 @@ fn open(disk: &SimDisk) -> (Log, BTreeMap<GroupId, GroupLog>) {
         .unwrap()
 }
 
+fn install(group: GroupId) -> Record {
+    let membership = Membership::of_voters([StoreId(1)]);
+    let meta = SnapshotMeta { index: LogIndex::ZERO, ballot: Ballot::ZERO, membership };
+    Record::Install(group, meta, 1)
+}
+
 /// A log that knows the group, so that any record may follow.
 fn prepared() -> SimDisk {
     let disk = SimDisk::new(7);
     let (mut log, _) = open(&disk);
-    let membership = Membership::of_voters([StoreId(1)]);
-    let meta = SnapshotMeta { index: LogIndex::ZERO, ballot: Ballot::ZERO, membership };
-    log.append(&[Record::Install(GROUP, meta, 1)]).unwrap();
+    log.append(&[install(GROUP)]).unwrap();
     log.sync().unwrap();
     disk
 }
@@ -193,4 +197,44 @@ fn a_full_disk_is_told_as_such() {
     let error = world.work(vec![write(1, true, true)]).unwrap_err();
     assert!(matches!(error, LogError::Full { .. }), "{error}");
     assert!(world.sent().is_empty());
+}
+
+/// A write of another group with one large entry. Its response has the number of the group and the index.
+fn large(group: u64, index: u64) -> LogTask {
+    let payload = vec![7; LOG_PACED_TURN_BYTES].into();
+    let entry = Entry { payload, ..entries(index..=index).remove(0) };
+    let (group, session) = (GroupId(group), 10 * group + index);
+    let write = LogWrite {
+        id: WriteId(index),
+        records: vec![Record::Entries(group, vec![entry])],
+        must_sync: true,
+        responses: vec![Outgoing { to: StoreId(2), message: GroupMessage::SnapshotGone { session } }],
+    };
+    LogTask::Write { group, bytes: weight_bytes(&write), write, queued: Instant::now() }
+}
+
+#[test]
+fn small_writes_are_synced_first_and_wait_for_one_turn_of_large_ones_at_most() {
+    let mut world = World::new();
+    for group in [2, 3] {
+        world.thread.log.append(&[install(GroupId(group))]).unwrap();
+    }
+    let sent = Arc::new(Mutex::new(Vec::new()));
+    let (recorded, disk) = (Arc::clone(&sent), world.disk.clone());
+    world.thread.sender = PeerSender::to_test(move |_, outgoing| {
+        let GroupMessage::SnapshotGone { session } = outgoing.message else { unreachable!() };
+        recorded.lock().unwrap().push((session, disk.operations()));
+    });
+    let (mut turns, mut last_bulk) = (Turns::default(), GroupId::META);
+    for tasks in [vec![large(2, 1), large(3, 1), write(1, true, true)], vec![write(2, true, true)]] {
+        for task in tasks {
+            let (group, bytes) = (task.group(), task.bytes());
+            world.thread.queue.push(write(u64::MAX, false, false), bytes);
+            turns.add(group, task, bytes);
+        }
+        world.thread.round(&mut turns, &mut last_bulk, &mut world.unsynced).unwrap();
+    }
+    let (order, operations): (Vec<_>, Vec<_>) = sent.lock().unwrap().iter().copied().unzip();
+    assert_eq!(order, [1, 21, 2, 31]);
+    assert!(operations.is_sorted_by(|one, next| one < next), "each has a sync of its own");
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use synod_consensus::{Origin, StoreId};
 use synod_mvcc::{
     Command, Commit, Compare, CompareOperator, CompareTarget, Delete, Fate, KeyRange,
-    KeySpaceOptions, LeaseId, Put, Range, RangeEnd, Revision, TransactionCommand, Txn,
+    KeySpaceOptions, LeaseId, Put, Range, RangeEnd, Reply, Revision, TransactionCommand, Txn,
     TxnOperation, VoteStep,
 };
 
@@ -270,4 +270,21 @@ fn a_look_for_records_scans_nothing_while_there_are_none() {
         reader.all_prepared().unwrap().is_empty() && reader.all_decisions().unwrap().is_empty()
     );
     assert_eq!(engine.take(), "get ledger");
+}
+
+/// A search would read a block of the value's size from every run of the engine.
+#[test]
+fn a_large_value_is_found_by_one_lookup_and_pushes_no_small_one_out_of_the_cache() {
+    let engine = Recorder::default();
+    let mut store = Store::with(Arc::new(engine.clone()), KeySpaceOptions::default());
+    let large = Put { value: vec![7; 1 << 20].into(), want_previous: true, ..put("", "") };
+    let large = |key: u8| Command::Put(Put { key: vec![key].into(), ..large.clone() });
+    store.apply(&Command::Put(put("small", "1")));
+    (0..40).for_each(|key| drop(store.apply(&large(key))));
+    engine.take();
+    store.apply(&Command::Put(put("small", "2")));
+    assert_eq!(engine.take(), "write +version +event +state");
+    let Ok(Reply::Put(reply)) = store.apply(&large(0)).result else { panic!("it is a put") };
+    assert_eq!(reply.previous.unwrap().value.len(), 1 << 20);
+    assert_eq!(engine.take(), "view, get version, write +version +event +state");
 }
