@@ -30,6 +30,8 @@ pub struct Engines {
 #[derive(Debug, Default)]
 struct OwnEngines {
     open: BTreeMap<GroupId, Arc<dyn Engine>>,
+    /// Whether new engines keep large values in blob files.
+    may_have_blobs: bool,
     /// Engines that are deleted when their last user drops them.
     closing: BTreeMap<GroupId, Weak<()>>,
 }
@@ -66,6 +68,11 @@ impl Engines {
         self.root.join(GROUPS_DIRECTORY).join(format!("{:016x}", group.0))
     }
 
+    /// Lets engines that are created from now on keep large values in blob files. The cluster's version must be 3 or more.
+    pub fn allow_blobs(&self) {
+        self.lock().may_have_blobs = true;
+    }
+
     /// The engine of a group, which is opened when it is first asked for.
     pub fn of(&self, group: GroupId) -> Result<Arc<dyn Engine>, EngineError> {
         if BOOTSTRAP_GROUPS.contains(&group) {
@@ -77,6 +84,7 @@ impl Engines {
         }
         assert!(!own.is_closing(group), "the old state would be deleted with the new one");
         let options = self.options.paced(&self.pacer, group);
+        let options = if own.may_have_blobs { options.with_blobs() } else { options };
         let engine: Arc<dyn Engine> = Arc::new(LsmEngine::open(&self.directory(group), &options)?);
         own.open.insert(group, Arc::clone(&engine));
         Ok(engine)

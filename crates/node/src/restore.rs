@@ -128,6 +128,9 @@ impl FirstMember {
             .map_err(|error| RestoreError::Log(error.to_string()))?;
         let engines = Engines::open(&self.data_directory, OPEN_FILES_DEFAULT, Pacer::default())
             .map_err(RestoreError::engine)?;
+        if bootstrap.cluster_version >= ClusterVersion::V3 {
+            engines.allow_blobs();
+        }
         let engine = engines.of(GroupId::META).map_err(RestoreError::engine)?;
         let meta = KeySpace::open(Arc::clone(&engine), GroupId::META, GENERATION)
             .map_err(RestoreError::engine)?;

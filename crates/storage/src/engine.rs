@@ -8,7 +8,7 @@
 mod lsm;
 mod memory;
 
-pub use lsm::{CACHE_BYTES_DEFAULT, LsmEngine, LsmOptions, OPEN_FILES_DEFAULT};
+pub use lsm::{BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, LsmEngine, LsmOptions, OPEN_FILES_DEFAULT};
 pub use memory::MemoryEngine;
 
 use bytes::Bytes;

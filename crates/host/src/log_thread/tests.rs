@@ -208,7 +208,10 @@ fn large(group: u64, index: u64) -> LogTask {
         id: WriteId(index),
         records: vec![Record::Entries(group, vec![entry])],
         must_sync: true,
-        responses: vec![Outgoing { to: StoreId(2), message: GroupMessage::SnapshotGone { session } }],
+        responses: vec![Outgoing {
+            to: StoreId(2),
+            message: GroupMessage::SnapshotGone { session },
+        }],
     };
     LogTask::Write { group, bytes: weight_bytes(&write), write, queued: Instant::now() }
 }
@@ -226,7 +229,8 @@ fn small_writes_are_synced_first_and_wait_for_one_turn_of_large_ones_at_most() {
         recorded.lock().unwrap().push((session, disk.operations()));
     });
     let (mut turns, mut last_bulk) = (Turns::default(), GroupId::META);
-    for tasks in [vec![large(2, 1), large(3, 1), write(1, true, true)], vec![write(2, true, true)]] {
+    for tasks in [vec![large(2, 1), large(3, 1), write(1, true, true)], vec![write(2, true, true)]]
+    {
         for task in tasks {
             let (group, bytes) = (task.group(), task.bytes());
             world.thread.queue.push(write(u64::MAX, false, false), bytes);

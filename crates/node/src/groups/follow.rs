@@ -2,6 +2,7 @@
 //! hosted group.
 
 use crate::accounts::{follow_accounts, require_rights};
+use crate::cluster_version::ClusterVersion;
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
@@ -148,6 +149,15 @@ impl NodeHandle {
         Ok(self.carry_out_plan().await? && services && is_founded)
     }
 
+    /// Gives engines that are created from now on the newest form that the cluster's version allows.
+    pub(crate) fn choose_form_of_engines(&self) {
+        if self.cluster_version() >= ClusterVersion::V3
+            && let Some(engines) = self.host().engines()
+        {
+            engines.allow_blobs();
+        }
+    }
+
     /// Does one thing that the records ask of this node.
     async fn follow_records(&self) -> Result<Followed, Failure> {
         let records = self.group_records()?;
@@ -158,6 +168,7 @@ impl NodeHandle {
             match record.duty(self.store(), self.host().status().holding(group)) {
                 Duty::Nothing => continue,
                 Duty::Begin => {
+                    self.choose_form_of_engines();
                     let hosted = self.host().begin_hosting(group, record.first()).await;
                     if !hosted.map_err(|cause| self.give_up(cause.into()))? {
                         waits = true;

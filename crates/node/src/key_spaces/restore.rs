@@ -98,6 +98,7 @@ impl NodeHandle {
         group: GroupId,
         restore: KeySpaceRestore,
     ) -> Result<LogIndex, Failure> {
+        self.choose_form_of_engines();
         let engines = self.host().engines().ok_or(Failure::Refused(Refused::Stopped))?;
         let KeySpaceRestore { applied, policy, mut records, .. } = restore;
         let importing = tokio::task::spawn_blocking(move || {

@@ -19,6 +19,7 @@
 //! - A table on disk holds nothing newer than any view that reads it.
 //! - After an error every later write and flush fails.
 
+mod blobs;
 mod compaction;
 mod damage;
 mod memtable;
@@ -32,10 +33,11 @@ mod write_behind;
 
 use super::{Engine, EngineError, Rewritten, View, WriteBatch, check_batch};
 use crate::private::create_directory;
+pub use blobs::BLOB_BYTES_MIN;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
-use lsm_tree::file::TABLES_FOLDER;
+use lsm_tree::file::{BLOBS_FOLDER, TABLES_FOLDER};
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
@@ -46,7 +48,7 @@ use pacing::Pacing;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_consensus::GroupId;
@@ -69,6 +71,7 @@ pub struct LsmOptions {
     files: Arc<DescriptorTable>,
     pacer: Pacer,
     group: GroupId,
+    wants_blobs: bool,
 }
 
 impl LsmOptions {
@@ -77,7 +80,14 @@ impl LsmOptions {
     pub fn new(cache_bytes: u64, open_files: usize) -> Self {
         let blocks = Arc::new(Cache::with_capacity_bytes(cache_bytes));
         let files = Arc::new(DescriptorTable::new(open_files));
-        Self { blocks, files, pacer: Pacer::default(), group: GroupId::DEFAULT }
+        Self { blocks, files, pacer: Pacer::default(), group: GroupId::DEFAULT, wants_blobs: false }
+    }
+
+    /// The same options for an engine that keeps large values in blob files, unless it exists without them. Releases before
+    /// cluster version 3 cannot open such an engine.
+    #[must_use]
+    pub fn with_blobs(self) -> Self {
+        Self { wants_blobs: true, ..self }
     }
 
     /// The same options for an engine whose flushes and merges are the bulk work of a group.
@@ -158,17 +168,21 @@ impl LsmEngine {
 impl Shared {
     fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
         let diagnosis = Arc::new(Diagnosis::new(directory));
-        let created = create_directory(directory);
-        created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;
+        let created = create_directory(directory)
+            .and_then(|()| blobs::options(directory, options.wants_blobs));
+        let blobs = created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;
         let next = SequenceNumberCounter::default();
         // The tree advances its own visible sequence number when its files change, even during a
         // batch. The one in `Writer` advances between batches only.
         let unused = SequenceNumberCounter::default();
         let interrupt = Interrupt::default();
         let pacing = Pacing::new(options.pacer.clone(), options.group);
-        let filters = MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone() };
+        let with_blobs = blobs.is_some().then(|| directory.to_owned());
+        let filters =
+            MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone(), with_blobs };
         let tree = Config::new(directory, next.clone(), unused)
             .with_compaction_filter_factory(Some(Arc::new(filters)))
+            .with_kv_separation(blobs)
             .use_cache(Arc::clone(&options.blocks))
             .use_descriptor_table(Some(Arc::clone(&options.files)))
             .open()
@@ -245,7 +259,7 @@ impl Shared {
         self.check_running()?;
         let (sealed, covered_bytes) = self.rotate_memtable();
         if let Some(sealed) = sealed {
-            let flushed = write_behind(&self.tables_directory(), || self.write_tables(&sealed));
+            let flushed = self.write_behind(|| self.write_tables(&sealed));
             let flushed =
                 flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None));
             self.stop_on_error(flushed)?;
@@ -273,8 +287,11 @@ impl Shared {
                 None => InternalValue::new_tombstone(key, sequence),
             })
         });
-        let (tables, _) = self.tree.flush_to_tables(newest)?.unwrap_or_default();
-        self.tree.register_tables(&tables, None, None, &[], SUPERSEDED)
+        let (tables, blob_files) = self.tree.flush_to_tables(newest)?.unwrap_or_default();
+        if blob_files.as_ref().is_some_and(|files| !files.is_empty()) {
+            blobs::sync_names(&self.tree.tree_config().path)?;
+        }
+        self.tree.register_tables(&tables, blob_files.as_deref(), None, &[], SUPERSEDED)
     }
 
     /// Returns the number of runs that are not compacted yet, and tells it to the merge in progress.
@@ -293,8 +310,10 @@ impl Shared {
         self.diagnosis.of_read(operation, error, &tables)
     }
 
-    fn tables_directory(&self) -> PathBuf {
-        self.tree.tree_config().path.join(TABLES_FOLDER)
+    /// Does work that adds files, which go to the disk while they grow.
+    fn write_behind<T>(&self, work: impl FnOnce() -> T) -> T {
+        let directory = &self.tree.tree_config().path;
+        write_behind([TABLES_FOLDER, BLOBS_FOLDER].map(|name| directory.join(name)), work)
     }
 
     /// Lets new views read the current tables.

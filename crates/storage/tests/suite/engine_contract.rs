@@ -8,7 +8,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use synod_storage::{
-    Engine, KEY_BYTES_MAX, KeyBounds, LsmEngine, LsmOptions, MemoryEngine, View, WriteBatch,
+    BLOB_BYTES_MIN, Engine, KEY_BYTES_MAX, KeyBounds, LsmEngine, LsmOptions, MemoryEngine, View,
+    WriteBatch,
 };
 use tempfile::TempDir;
 
@@ -38,13 +39,17 @@ struct Lsm {
 
 impl Lsm {
     fn new() -> Self {
+        Self::created_with(&LsmOptions::default())
+    }
+
+    fn created_with(options: &LsmOptions) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let engine = Some(Self::open(&directory));
+        let engine = Some(Self::open(&directory, options));
         Self { directory, engine }
     }
 
-    fn open(directory: &TempDir) -> LsmEngine {
-        LsmEngine::open(&directory.path().join("engine"), &LsmOptions::default()).unwrap()
+    fn open(directory: &TempDir, options: &LsmOptions) -> LsmEngine {
+        LsmEngine::open(&directory.path().join("engine"), options).unwrap()
     }
 }
 
@@ -56,7 +61,7 @@ impl Subject for Lsm {
     /// There is no journal, so closing without a flush loses the tables in memory as a crash does.
     fn crash(&mut self) {
         self.engine = None;
-        self.engine = Some(Self::open(&self.directory));
+        self.engine = Some(Self::open(&self.directory, &LsmOptions::default()));
     }
 }
 
@@ -65,6 +70,7 @@ enum Op {
     /// Changes, keys that are set often, and whether anybody looks behind it.
     Write(Vec<(u8, Option<Vec<u8>>)>, Vec<(u8, Vec<u8>)>, bool),
     Flush,
+    Rewrite,
     TakeView,
     DropView(usize),
     CheckView(usize, Bound<u8>, Bound<u8>),
@@ -73,6 +79,11 @@ enum Op {
 
 fn any_op() -> impl Strategy<Value = Op> {
     let value = proptest::collection::vec(any::<u8>(), 0..40);
+    // Some are around the size from which they go to blob files.
+    let value = (value, 0..6).prop_map(|(small, kind)| match kind {
+        0 => [vec![7; BLOB_BYTES_MIN as usize - 5], small].concat(),
+        _ => small,
+    });
     let change = (0u8..30, proptest::option::weighted(0.7, value.clone()));
     let often = proptest::collection::vec((0u8..6, value), 0..3);
     let write = (proptest::collection::vec(change, 0..6), often, any::<bool>());
@@ -86,6 +97,7 @@ fn any_op() -> impl Strategy<Value = Op> {
     prop_oneof![
         6 => write.prop_map(|(changes, often, looked_at)| Op::Write(changes, often, looked_at)),
         2 => Just(Op::Flush),
+        1 => Just(Op::Rewrite),
         2 => Just(Op::TakeView),
         1 => any::<usize>().prop_map(Op::DropView),
         4 => (any::<usize>(), bound(), bound()).prop_map(|(v, a, b)| Op::CheckView(v, a, b)),
@@ -168,6 +180,12 @@ fn run(subject: &mut dyn Subject, ops: Vec<Op>) {
                 assert_eq!(subject.engine().unflushed_bytes(), 0);
                 flushed.clone_from(&model);
             }
+            Op::Rewrite => {
+                let (sender, receiver) = std::sync::mpsc::channel();
+                subject.engine().rewrite(Box::new(move |result| sender.send(result).unwrap()));
+                receiver.recv().unwrap().unwrap();
+                flushed.clone_from(&model);
+            }
             Op::TakeView => views.push((subject.engine().view(), model.clone())),
             Op::DropView(which) if !views.is_empty() => {
                 views.swap_remove(which % views.len());
@@ -202,6 +220,11 @@ proptest! {
     #[test]
     fn the_engine_on_disk_keeps_the_contract(ops in proptest::collection::vec(any_op(), 0..80)) {
         run(&mut Lsm::new(), ops);
+    }
+
+    #[test]
+    fn the_engine_with_blob_files_keeps_the_contract(ops in proptest::collection::vec(any_op(), 0..80)) {
+        run(&mut Lsm::created_with(&LsmOptions::default().with_blobs()), ops);
     }
 }
 

@@ -4,6 +4,7 @@
 mod budget;
 mod support;
 
+mod engine_blobs;
 mod engine_contract;
 mod log_crash;
 mod log_format;

@@ -10,7 +10,7 @@
 
 use super::super::{EngineError, Rewritten};
 use super::merge_filter::Interrupt;
-use super::{SUPERSEDED, Shared, write_behind};
+use super::{SUPERSEDED, Shared};
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::{CompactionStrategy, Leveled};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -215,7 +215,7 @@ fn merge(
     for _ in 0..MERGES_PER_WAKING_MAX {
         let before = shared.tree.current_version().id();
         let merge = || shared.tree.compact(strategy.clone(), SUPERSEDED);
-        let merged = write_behind(&shared.tables_directory(), merge);
+        let merged = shared.write_behind(merge);
         merged.map_err(|error| shared.merge_failed("compacting", &error))?;
         shared.refresh_tables();
         signal.report(shared.count_unmerged_runs());

@@ -29,6 +29,11 @@ impl Diagnosis {
         self.describe(operation, error, damaged.as_deref().map(PathBuf::as_path))
     }
 
+    /// Describes the failure to read a value from a blob file.
+    pub(super) fn of_blob(&self, error: &Error, file: &Path) -> EngineError {
+        self.describe("reading", error, may_be_damage(error).then_some(file))
+    }
+
     /// Describes the failure to open the tree, which reads the metadata of every table.
     pub(super) fn of_opening(&self, error: &Error, options: &LsmOptions) -> EngineError {
         let files = std::fs::read_dir(self.directory.join(TABLES_FOLDER)).into_iter().flatten();

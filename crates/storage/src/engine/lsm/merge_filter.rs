@@ -1,8 +1,10 @@
 //! Sees every item of a merge. It paces the merge, and ends it early when the engine closes: merging a large tree takes
 //! minutes. The tree deletes the files of an incomplete merge when it is opened again.
 
+use super::blobs::{BLOB_BYTES_MIN, sync_names};
 use super::pacing::Pacing;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -25,6 +27,8 @@ impl Interrupt {
 pub(super) struct MergeFilters {
     pub(super) interrupt: Interrupt,
     pub(super) pacing: Pacing,
+    /// The engine's directory, if it has blob files.
+    pub(super) with_blobs: Option<PathBuf>,
 }
 
 impl Factory for MergeFilters {
@@ -33,13 +37,15 @@ impl Factory for MergeFilters {
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(MergeFilter { interrupt: self.interrupt.clone(), pace: self.pacing.of_merge() })
+        let (interrupt, with_blobs) = (self.interrupt.clone(), self.with_blobs.clone());
+        Box::new(MergeFilter { interrupt, pace: self.pacing.of_merge(), with_blobs })
     }
 }
 
 struct MergeFilter<P> {
     interrupt: Interrupt,
     pace: P,
+    with_blobs: Option<PathBuf>,
 }
 
 impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
@@ -47,7 +53,17 @@ impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
         if self.interrupt.is_set() {
             return Err(lsm_tree::Error::Unrecoverable);
         }
-        (self.pace)(item.key().len() + item.value()?.len());
+        // The merge may copy a value in a blob file, whose size only reading it would tell.
+        let bytes =
+            if item.is_indirection() { BLOB_BYTES_MIN as usize } else { item.value()?.len() };
+        (self.pace)(item.key().len() + bytes);
         Ok(Verdict::Keep)
+    }
+
+    /// The tree calls this after the last item, before it refers to the new files. Only a panic keeps it from doing so.
+    fn finish(self: Box<Self>) {
+        if let Some(Err(error)) = self.with_blobs.as_deref().map(sync_names) {
+            panic!("cannot sync the directory of blob files: {error}");
+        }
     }
 }

@@ -2,7 +2,7 @@
 //! background free it, too, but only after enough has been written.
 
 use super::super::EngineError;
-use super::{SUPERSEDED, Shared, write_behind};
+use super::{SUPERSEDED, Shared};
 use lsm_tree::AbstractTree;
 
 /// The size of the new tables, in bytes: that of merges in the background.
@@ -12,11 +12,18 @@ impl Shared {
     /// Flushes, and rewrites the tables if any entry was removed.
     pub(super) fn rewrite(&self) -> Result<(), EngineError> {
         self.flush()?;
-        if self.tree.tombstone_count() == 0 {
-            return Ok(());
+        if self.tree.tombstone_count() > 0 {
+            self.merge_all()?;
         }
-        let merge = || self.tree.major_compact(TABLE_BYTES, SUPERSEDED);
-        let rewritten = write_behind(&self.tables_directory(), merge);
+        // Only a merge finds out which large values are gone, and only the next one frees them.
+        if self.tree.stale_blob_bytes() > 0 {
+            self.merge_all()?;
+        }
+        Ok(())
+    }
+
+    fn merge_all(&self) -> Result<(), EngineError> {
+        let rewritten = self.write_behind(|| self.tree.major_compact(TABLE_BYTES, SUPERSEDED));
         rewritten.map_err(|error| self.merge_failed("rewriting", &error))?;
         self.refresh_tables();
         self.drop_replaced();

@@ -5,6 +5,7 @@ use super::memtable::Memtable;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
 use lsm_tree::{AbstractTree, AnyTree, InternalValue, Slice, Table, Tree};
 use std::ops::Bound;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The entries found, in key order.
@@ -24,6 +25,7 @@ struct Inner {
     /// The memtable that is being flushed, if any.
     sealed: Option<Arc<Memtable>>,
     find_on_disk: Box<FindOnDisk>,
+    blob_file: Box<dyn Fn(u64) -> Option<PathBuf> + Send + Sync>,
     files: Box<dyn Fn() -> Vec<Table> + Send + Sync>,
 }
 
@@ -33,15 +35,21 @@ impl Tables {
     /// Returns the current tables. Waits for a change of files in progress. `sealed` is the memtable that is not
     /// certainly on disk yet, if any.
     pub(super) fn of(tree: &AnyTree, sealed: Option<Arc<Memtable>>) -> Self {
-        let version = tree.get_version_history_lock().latest_version();
-        // Merges may have changed the files since, but not what they contain.
-        let files = tree.current_version();
-        let listed = files.clone();
+        // Both must be of one version, whose blob files those of its tables are.
+        let (version, files) = loop {
+            let files = tree.current_version();
+            let version = tree.get_version_history_lock().latest_version();
+            if tree.current_version().id() == files.id() {
+                break (version, files);
+            }
+        };
+        let (listed, blobs) = (files.clone(), Arc::clone(&files.blob_files));
         Self(Arc::new(Inner {
             files: Box::new(move || listed.iter_tables().cloned().collect()),
             range: Box::new(move |between, sequence| {
                 Box::new(Tree::create_internal_range(version.clone(), &between, sequence, None))
             }),
+            blob_file: Box::new(move |number| Some(blobs.get(number)?.path().to_owned())),
             sealed,
             find_on_disk: Box::new(move |key, sequence| {
                 let hash = Filter::get_hash(key);
@@ -63,6 +71,11 @@ impl Tables {
         let mut files = (self.0.files)();
         files.retain(|table| table.metadata.key_range.overlaps_with_bounds(&bounds));
         files
+    }
+
+    /// The path of a blob file that these tables refer to.
+    pub(super) fn blob_file(&self, number: u64) -> Option<PathBuf> {
+        (self.0.blob_file)(number)
     }
 
     /// Whether anyone else reads them.

@@ -2,12 +2,13 @@
 
 use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, Scan, View, is_empty_range};
 use super::Sequence;
+use super::blobs::Pointer;
 use super::damage::Diagnosis;
 use super::memtable::{Direction, Memtable};
 use super::overlay::overlay;
 use super::tables::{Between, Tables};
 use bytes::Bytes;
-use lsm_tree::InternalValue;
+use lsm_tree::{Error, InternalValue, ValueType};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -45,7 +46,7 @@ impl LsmView {
             Direction::Descending => files.next_back(),
         });
         let files = files.map(move |found| match found {
-            Ok(InternalValue { key, value }) => Ok((key.user_key.into(), value.into())),
+            Ok(found) => self.key_and_value(found),
             Err(error) => Err(self.failed(&error, &between)),
         });
         let active = self.memtable.scan(bounds.clone(), self.sequence, direction);
@@ -59,7 +60,26 @@ impl LsmView {
         }
     }
 
-    fn failed(&self, error: &lsm_tree::Error, between: &Between) -> EngineError {
+    /// Reads the value from its blob file, if it is in one.
+    fn key_and_value(&self, found: InternalValue) -> Result<(Bytes, Bytes), EngineError> {
+        let (key, value) = (Bytes::from(found.key.user_key), Bytes::from(found.value));
+        if found.key.value_type != ValueType::Indirection {
+            return Ok((key, value));
+        }
+        let place =
+            Pointer::decode(value).and_then(|it| Some((it, self.tables.blob_file(it.file)?)));
+        let Some((pointer, path)) = place else {
+            return Err(self.diagnosis.describe(
+                "finding a large value",
+                &Error::Unrecoverable,
+                None,
+            ));
+        };
+        let value = pointer.read(&path, &key);
+        Ok((key, value.map_err(|error| self.diagnosis.of_blob(&error.into(), &path))?))
+    }
+
+    fn failed(&self, error: &Error, between: &Between) -> EngineError {
         self.diagnosis.of_read("reading", error, &self.tables.files_within(between))
     }
 }
@@ -77,7 +97,7 @@ impl View for LsmView {
         let found = self.tables.find(key, self.sequence);
         let found = found.map_err(|error| self.failed(&error, &(only(), only())))?;
         let found = found.filter(|found| !found.is_tombstone());
-        Ok(found.map(|found| Bytes::from(found.value)))
+        found.map(|found| Ok(self.key_and_value(found)?.1)).transpose()
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {

@@ -2,7 +2,7 @@
 //! tens of MiB at once, and the log, on which every client waits, must wait for them.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
@@ -15,17 +15,19 @@ const GROWTH_BYTES_MIN: u64 = 1 << 20;
 /// A table by its number, and its length in bytes.
 type Written = (u64, u64);
 
-/// Does `work`, which adds tables to `directory`. Only the speed of the disk depends on the syncs here: the tree's own make
+/// Does `work`, which adds files to these directories. Only the speed of the disk depends on the syncs here: the tree's own make
 /// a table durable, and report errors.
-pub(super) fn write_behind<T>(directory: &Path, work: impl FnOnce() -> T) -> T {
+pub(super) fn write_behind<T>(directories: [PathBuf; 2], work: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (working, done) = channel::<()>();
         let behind = std::thread::Builder::new().name("engine-write-behind".to_owned());
         // Without the thread, the work is done all the same.
         let _ = behind.spawn_scoped(scope, move || {
-            let mut synced = (0, 0);
+            let mut synced = [(0, 0); 2];
             while done.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                synced = sync_newest(directory, synced).unwrap_or(synced);
+                for (directory, synced) in directories.iter().zip(&mut synced) {
+                    *synced = sync_newest(directory, *synced).unwrap_or(*synced);
+                }
             }
         });
         let result = work();
@@ -65,6 +67,6 @@ mod tests {
     #[test]
     fn the_result_of_the_work_comes_back() {
         let directory = tempfile::tempdir().unwrap();
-        assert_eq!(write_behind(directory.path(), || 7), 7);
+        assert_eq!(write_behind(["a", "b"].map(|name| directory.path().join(name)), || 7), 7);
     }
 }
