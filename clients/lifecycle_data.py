@@ -142,6 +142,8 @@ class KeySpace(Keys):
             for words in ("user grant-role root root", "auth enable"):
                 self.cluster.run(*words.split(), port=self.port, user=None)
         super().write(step)
+        # From cluster version 3 on, new replicas keep such values in blob files.
+        self.put(f"app/large/{step % 3}", f"{step:10}" * 4000)
 
     def compare(self, node: str) -> None:
         super().compare(node)

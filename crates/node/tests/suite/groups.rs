@@ -212,6 +212,22 @@ async fn an_old_cluster_has_no_further_groups() {
     node.stop().await;
 }
 
+/// The release of version 2 could not open an engine with blob files.
+#[tokio::test(flavor = "multi_thread")]
+async fn new_groups_have_blob_files_from_version_3_on() {
+    for (founding_version, has_blobs) in [(ClusterVersion::V2, false), (ClusterVersion::V3, true)] {
+        let env = TestEnv::new(&["only"], Protocol::Raft);
+        let config = NodeConfig { founding_version, ..env.config("only") };
+        let groups = config.data_directory.join("groups");
+        let node = env.start_with(config).await.unwrap();
+        let group = create(&node, Replicas::Everywhere).await;
+        let engine = groups.join(format!("{:016x}", group.0));
+        assert!(engine.is_dir());
+        assert_eq!(engine.join("blobs").exists(), has_blobs);
+        node.stop().await;
+    }
+}
+
 /// A group that is being founded needs all its founders, and gives way if one is removed from the cluster.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_founder_that_is_lost_can_be_removed() {

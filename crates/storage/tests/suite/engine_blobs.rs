@@ -81,3 +81,28 @@ fn merges_copy_no_large_value_and_a_rewrite_frees_those_that_no_view_reads() {
     assert_eq!(blob_files(directory.path()).len(), 1);
     assert_eq!(open(directory.path()).view().get(&[37]).unwrap().unwrap(), vec![37; VALUE_BYTES]);
 }
+
+fn copy_directory(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.is_dir() { copy_directory(&from, &to) } else { drop(std::fs::copy(from, to).unwrap()) }
+    }
+}
+
+/// The files contain the time of their writing, so they are read, not compared.
+#[test]
+fn the_golden_engine_opens_whole() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/engine-v3");
+    if std::env::var_os("SYNOD_WRITE_GOLDEN").is_some() && !golden.exists() {
+        let (engine, mut batch) = (open(&golden), WriteBatch::default());
+        batch.put("small", "value");
+        engine.write(batch).unwrap();
+        put(&engine, *b"a");
+    }
+    let directory = tempfile::tempdir().unwrap();
+    copy_directory(&golden, directory.path());
+    let view = open(directory.path()).view();
+    assert_eq!(view.get(b"a").unwrap().unwrap(), vec![b'a'; VALUE_BYTES]);
+    assert_eq!(view.get(b"small").unwrap().unwrap(), "value");
+}
