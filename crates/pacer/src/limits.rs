@@ -7,7 +7,7 @@ pub const BULK_BYTES: usize = 64 << 10;
 
 /// The share of the time that bulk work keeps by default, in percent, however small writes fare. A piece of it delays the small
 /// writes that it meets, and with this share they meet few.
-pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 6;
+pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 4;
 
 /// The share of bulk work beside small writes that it does not delay. A disk that is never idle would hide that it does.
 pub(crate) const SHARE_MAX: f64 = 0.8;

@@ -37,7 +37,6 @@ pub use blobs::BLOB_BYTES_MIN;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
-use lsm_tree::file::{BLOBS_FOLDER, TABLES_FOLDER};
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
@@ -55,7 +54,6 @@ use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use tables::Tables;
 use view::LsmView;
-use write_behind::write_behind;
 
 /// Size limit of the block cache, in bytes.
 pub const CACHE_BYTES_DEFAULT: u64 = 64 << 20;
@@ -176,7 +174,7 @@ impl Shared {
         // batch. The one in `Writer` advances between batches only.
         let unused = SequenceNumberCounter::default();
         let interrupt = Interrupt::default();
-        let pacing = Pacing::new(options.pacer.clone(), options.group);
+        let pacing = Pacing::new(options.pacer.clone(), options.group, directory);
         let with_blobs = blobs.is_some().then(|| directory.to_owned());
         let filters =
             MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone(), with_blobs };
@@ -259,7 +257,7 @@ impl Shared {
         self.check_running()?;
         let (sealed, covered_bytes) = self.rotate_memtable();
         if let Some(sealed) = sealed {
-            let flushed = self.write_behind(|| self.write_tables(&sealed));
+            let flushed = self.write_tables(&sealed);
             let flushed =
                 flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None));
             self.stop_on_error(flushed)?;
@@ -308,12 +306,6 @@ impl Shared {
         }
         let tables: Vec<_> = self.tree.current_version().iter_tables().cloned().collect();
         self.diagnosis.of_read(operation, error, &tables)
-    }
-
-    /// Does work that adds files, which go to the disk while they grow.
-    fn write_behind<T>(&self, work: impl FnOnce() -> T) -> T {
-        let directory = &self.tree.tree_config().path;
-        write_behind([TABLES_FOLDER, BLOBS_FOLDER].map(|name| directory.join(name)), work)
     }
 
     /// Lets new views read the current tables.
@@ -446,6 +438,7 @@ const SUPERSEDED: Sequence = Sequence::MAX;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use lsm_tree::file::TABLES_FOLDER;
 
     fn engine() -> (tempfile::TempDir, LsmEngine) {
         let directory = tempfile::tempdir().unwrap();

@@ -214,8 +214,7 @@ fn merge(
 ) -> Result<(), EngineError> {
     for _ in 0..MERGES_PER_WAKING_MAX {
         let before = shared.tree.current_version().id();
-        let merge = || shared.tree.compact(strategy.clone(), SUPERSEDED);
-        let merged = shared.write_behind(merge);
+        let merged = shared.tree.compact(strategy.clone(), SUPERSEDED);
         merged.map_err(|error| shared.merge_failed("compacting", &error))?;
         shared.refresh_tables();
         signal.report(shared.count_unmerged_runs());

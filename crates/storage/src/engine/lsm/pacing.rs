@@ -1,5 +1,7 @@
 //! Paces flushes and merges beside the small writes of other groups. The more they fall behind, the less they pause.
 
+use super::write_behind::WriteBehind;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use synod_consensus::GroupId;
@@ -20,6 +22,7 @@ const ITEM_BYTES: usize = 256;
 pub(super) struct Pacing {
     pacer: Pacer,
     group: GroupId,
+    directory: PathBuf,
     /// Bytes written and not yet flushed.
     pub(super) unflushed_bytes: Arc<AtomicU64>,
     /// The runs that are not compacted yet. The tree knows them only under a lock that a merge may hold.
@@ -27,8 +30,9 @@ pub(super) struct Pacing {
 }
 
 impl Pacing {
-    pub(super) fn new(pacer: Pacer, group: GroupId) -> Self {
-        Self { pacer, group, unflushed_bytes: Arc::default(), unmerged_runs: Arc::default() }
+    pub(super) fn new(pacer: Pacer, group: GroupId, directory: &Path) -> Self {
+        let (unflushed_bytes, unmerged_runs) = Default::default();
+        Self { pacer, group, directory: directory.to_owned(), unflushed_bytes, unmerged_runs }
     }
 
     /// Returns the function that a flush calls with the size of each item.
@@ -46,6 +50,11 @@ impl Pacing {
 
     fn slices<B: Fn() -> f64 + Send>(&self, backlog: B) -> impl FnMut(usize) + Send + use<B> {
         let mut slices = Slices::begin(self.pacer.clone(), self.group);
-        move |bytes| slices.add(bytes + ITEM_BYTES, &backlog)
+        let mut write_behind = WriteBehind::new(&self.directory);
+        move |bytes| {
+            // The time of the disk is part of the slice.
+            write_behind.add(bytes);
+            slices.add(bytes + ITEM_BYTES, &backlog);
+        }
     }
 }

@@ -23,7 +23,7 @@ impl Shared {
     }
 
     fn merge_all(&self) -> Result<(), EngineError> {
-        let rewritten = self.write_behind(|| self.tree.major_compact(TABLE_BYTES, SUPERSEDED));
+        let rewritten = self.tree.major_compact(TABLE_BYTES, SUPERSEDED);
         rewritten.map_err(|error| self.merge_failed("rewriting", &error))?;
         self.refresh_tables();
         self.drop_replaced();

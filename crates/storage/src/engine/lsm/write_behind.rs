@@ -1,42 +1,45 @@
-//! Has new tables written to the disk while they grow. The tree syncs a table once it is complete; the disk then gets
+//! Has new files written to the disk while they grow. The tree syncs a file once it is complete; the disk then gets
 //! tens of MiB at once, and the log, on which every client waits, must wait for them.
+//!
+//! Only the speed of the disk depends on the syncs here: the tree's own make a file durable, and report errors.
 
+use lsm_tree::file::{BLOBS_FOLDER, TABLES_FOLDER};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
 
-/// The pause between two looks at the newest table. A disk writes a few MiB in this time.
-const INTERVAL: Duration = Duration::from_millis(10);
+/// New files are synced after about this many bytes. A disk writes them in a millisecond or two, for which the log may wait.
+const SYNC_BYTES: usize = 1 << 20;
 
-/// A table is synced once it has grown by this many bytes. Each sync makes those of the log wait, however little it writes.
-const GROWTH_BYTES_MIN: u64 = 1 << 20;
-
-/// A table by its number, and its length in bytes.
+/// A file by its number, and its length in bytes.
 type Written = (u64, u64);
 
-/// Does `work`, which adds files to these directories. Only the speed of the disk depends on the syncs here: the tree's own make
-/// a table durable, and report errors.
-pub(super) fn write_behind<T>(directories: [PathBuf; 2], work: impl FnOnce() -> T) -> T {
-    std::thread::scope(|scope| {
-        let (working, done) = channel::<()>();
-        let behind = std::thread::Builder::new().name("engine-write-behind".to_owned());
-        // Without the thread, the work is done all the same.
-        let _ = behind.spawn_scoped(scope, move || {
-            let mut synced = [(0, 0); 2];
-            while done.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                for (directory, synced) in directories.iter().zip(&mut synced) {
-                    *synced = sync_newest(directory, *synced).unwrap_or(*synced);
-                }
-            }
-        });
-        let result = work();
-        drop(working);
-        result
-    })
+/// The files of one flush or merge.
+pub(super) struct WriteBehind {
+    /// Each with what was synced last in it.
+    directories: [(PathBuf, Written); 2],
+    unsynced_bytes: usize,
 }
 
-/// Tables are numbered, and the one with the highest number is being written. Returns what was synced, if anything.
+impl WriteBehind {
+    /// For the engine in `directory`.
+    pub(super) fn new(directory: &Path) -> Self {
+        let directories = [TABLES_FOLDER, BLOBS_FOLDER].map(|name| (directory.join(name), (0, 0)));
+        Self { directories, unsynced_bytes: 0 }
+    }
+
+    /// Counts bytes that were written, and syncs if they are enough.
+    pub(super) fn add(&mut self, bytes: usize) {
+        self.unsynced_bytes += bytes;
+        if self.unsynced_bytes >= SYNC_BYTES {
+            self.unsynced_bytes = 0;
+            for (directory, synced) in &mut self.directories {
+                *synced = sync_newest(directory, *synced).unwrap_or(*synced);
+            }
+        }
+    }
+}
+
+/// Files are numbered, and the one with the highest number is being written. Syncs it if it has grown enough to be worth that.
 fn sync_newest(directory: &Path, (last, last_length): Written) -> Option<Written> {
     let names = std::fs::read_dir(directory)
         .ok()?
@@ -45,8 +48,8 @@ fn sync_newest(directory: &Path, (last, last_length): Written) -> Option<Written
     let file = File::open(directory.join(newest.to_string())).ok()?;
     let length = file.metadata().ok()?.len();
     let synced_bytes = if newest == last { last_length } else { 0 };
-    (length >= synced_bytes + GROWTH_BYTES_MIN && file.sync_data().is_ok())
-        .then_some((newest, length))
+    let has_grown = length >= synced_bytes + SYNC_BYTES as u64 / 2;
+    (has_grown && file.sync_data().is_ok()).then_some((newest, length))
 }
 
 #[cfg(test)]
@@ -54,19 +57,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_with_the_highest_number_is_synced_when_it_has_grown() {
-        let directory = tempfile::tempdir().unwrap();
+    fn the_file_with_the_highest_number_is_synced_when_it_has_grown() {
+        let (directory, length) = (tempfile::tempdir().unwrap(), SYNC_BYTES as u64);
         assert_eq!(sync_newest(directory.path(), (0, 0)), None);
         for name in ["9", "10", "other"] {
-            File::create(directory.path().join(name)).unwrap().set_len(GROWTH_BYTES_MIN).unwrap();
+            File::create(directory.path().join(name)).unwrap().set_len(length).unwrap();
         }
-        assert_eq!(sync_newest(directory.path(), (9, 1)), Some((10, GROWTH_BYTES_MIN)));
-        assert_eq!(sync_newest(directory.path(), (10, 1)), None);
-    }
-
-    #[test]
-    fn the_result_of_the_work_comes_back() {
-        let directory = tempfile::tempdir().unwrap();
-        assert_eq!(write_behind(["a", "b"].map(|name| directory.path().join(name)), || 7), 7);
+        assert_eq!(sync_newest(directory.path(), (9, length)), Some((10, length)));
+        assert_eq!(sync_newest(directory.path(), (10, length - 1)), None);
     }
 }
