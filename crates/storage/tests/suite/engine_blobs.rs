@@ -87,9 +87,9 @@ fn copy_directory(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy_directory(&from, &to)
+            copy_directory(&from, &to);
         } else {
-            drop(std::fs::copy(from, to).unwrap())
+            std::fs::copy(from, to).unwrap();
         }
     }
 }
