@@ -4,6 +4,7 @@
 use crate::apply::{ApplyTask, RemovedHistory};
 use crate::engines::BOOTSTRAP_GROUPS;
 use crate::handle::HostHandle;
+use std::collections::BTreeMap;
 use synod_backend::{Failure, Refused};
 use synod_consensus::GroupId;
 use tokio::sync::oneshot;
@@ -22,24 +23,32 @@ impl HostHandle {
         // This node may not have applied the compaction yet. Without a leader, it frees what it can.
         let _ = self.linearize(group).await;
         let mut freed = self.shared.freed_history.lock().await;
-        let mut removed = self.remove_history().await?;
         // Groups that share an engine are freed together.
-        let is_common = BOOTSTRAP_GROUPS.contains(&group);
-        removed.retain(|other, _| *other == group || is_common && BOOTSTRAP_GROUPS.contains(other));
+        let groups: &[GroupId] =
+            if BOOTSTRAP_GROUPS.contains(&group) { &BOOTSTRAP_GROUPS } else { &[group] };
+        let removed = self.remove_history(groups).await?;
         if removed.iter().any(|(group, history)| freed.get(group) != Some(history)) {
             self.rewrite_engine(group).await?;
             // The published readers keep the old files.
-            self.remove_history().await?;
+            self.remove_history(groups).await?;
             freed.extend(removed);
         }
         Ok(())
     }
 
-    /// Waits until the apply thread has removed all compacted history and replaced the readers.
-    async fn remove_history(&self) -> Result<RemovedHistory, Failure> {
-        let (sender, receiver) = oneshot::channel();
-        self.shared.apply.push(ApplyTask::RemoveHistory(sender), 0);
-        receiver.await.map_err(|_| STOPPED)
+    /// Waits until these groups have removed all compacted history and replaced their readers.
+    async fn remove_history(
+        &self,
+        groups: &[GroupId],
+    ) -> Result<BTreeMap<GroupId, RemovedHistory>, Failure> {
+        let mut removed = BTreeMap::new();
+        for &group in groups {
+            let (sender, receiver) = oneshot::channel();
+            self.shared.apply.push(group, ApplyTask::RemoveHistory(sender));
+            let left_or_stopped = |_| self.hosted(group).err().unwrap_or(STOPPED);
+            removed.insert(group, receiver.await.map_err(left_or_stopped)?);
+        }
+        Ok(removed)
     }
 
     async fn rewrite_engine(&self, group: GroupId) -> Result<(), Failure> {

@@ -1,6 +1,6 @@
 //! The handle of a running host, and what it shows of the groups. `submit.rs` has its requests.
 
-use crate::apply::{ApplyTask, RemovedHistory};
+use crate::apply::{ApplyQueues, RemovedHistory};
 use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::durations::{DurationCounter, histogram};
@@ -12,6 +12,7 @@ use crate::requests::Requests;
 use crate::shared_status::{CoreStatus, SharedGroup, SharedStatus};
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use synod_backend::{Failure, Leadership, NodeMetrics, Refused};
 use synod_consensus::{GroupId, LogIndex, StoreId};
@@ -36,10 +37,10 @@ pub(crate) struct HostShared {
     pub(crate) log: Arc<Queue<LogTask>>,
     pub(crate) pacer: Pacer,
     pub(crate) log_syncs: Arc<DurationCounter>,
-    pub(crate) apply: Arc<Queue<ApplyTask>>,
+    pub(crate) apply: Arc<ApplyQueues>,
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
     /// The history whose space is free, as far as that is known. Locked while space is being freed.
-    pub(crate) freed_history: Mutex<RemovedHistory>,
+    pub(crate) freed_history: Mutex<BTreeMap<GroupId, RemovedHistory>>,
     /// Weak, so that a handle that outlives its node keeps no files open.
     pub(crate) engines: Weak<Engines>,
     pub(crate) stop_signal: StopSignal,

@@ -4,7 +4,6 @@
 //! - A group's first record is durable before the group runs.
 //! - Every thread knows a group before the core passes on anything of it.
 
-use crate::apply::ApplyTask;
 use crate::departure::Leftover;
 use crate::error::HostError;
 use crate::handle::HostHandle;
@@ -48,7 +47,7 @@ impl HostHandle {
         let OpenGroup { generation, machine, core } = opened;
         shared.status.add(group, Arc::clone(&core.shared));
         shared.snapshots.push(SnapshotTask::Host(group, generation), 0);
-        shared.apply.push(ApplyTask::Host(group, Box::new(machine)), 0);
+        shared.apply.host(machine);
         shared.inbox.host(group, Box::new(core));
         Ok(true)
     }

@@ -157,7 +157,7 @@ impl Inbox {
         });
     }
 
-    /// Has the core and the apply thread give up a group, unless it has added the node again after this was `removed`. Nothing
+    /// Has the core and the apply threads give up a group, unless it has added the node again after this was `removed`. Nothing
     /// uses the group any more when the answer comes.
     pub(crate) fn leave(
         &self,

@@ -3,8 +3,8 @@
 //! [`OpenHost::open`] recovers the groups, and [`OpenHost::start`] starts the threads. A [`HostHandle`]
 //! submits requests and shows the groups' states, and [`Transactions`] commits across groups.
 //!
-//! The core thread owns the groups, the log thread makes their writes durable, and the apply thread
-//! applies committed entries. Further threads flush the engines and transfer snapshots, so that none
+//! The core thread owns the groups, the log thread makes their writes durable, and the apply threads
+//! apply committed entries, each group by itself. Further threads flush the engines and transfer snapshots, so that none
 //! of this delays a heartbeat. What clients rely on is decided without IO, by the groups and key
 //! spaces.
 //!

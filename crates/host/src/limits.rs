@@ -50,7 +50,17 @@ pub const APPLY_QUEUE_BYTES_MAX: usize = 4 * APPLY_GROUP_BYTES_MAX;
 /// clients are answered after it.
 pub const APPLY_BATCH_BYTES: usize = 1 << 20;
 
-/// Steps of garbage collection, and of counting keys, at a time, when nothing waits to be applied:
+/// The apply threads are at most as many as the cores, and this many more. So many groups can each apply a long entry
+/// without delaying another one. With many more, the core and the log thread would get too little CPU time.
+pub const APPLY_THREADS_SPARE: usize = 8;
+
+/// So many idle apply threads stay: one for the next entries, and one for the timers.
+pub const APPLY_THREADS_IDLE_MIN: usize = 2;
+
+/// A further apply thread ends when it was idle for this long, so that the allocator reuses its memory.
+pub const APPLY_THREAD_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Steps of garbage collection, and of counting keys, at a time, when no entry of the group waits:
 /// some milliseconds.
 pub const BACKGROUND_STEPS: usize = 512;
 

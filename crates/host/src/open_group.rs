@@ -1,6 +1,6 @@
 //! Opens a group: its state, its replica and its recording.
 
-use crate::apply::{HostedMachine, StateMachine};
+use crate::apply::StateMachine;
 use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::core_group::CoreGroup;
@@ -8,18 +8,18 @@ use crate::engines::Engines;
 use crate::error::HostError;
 use crate::random;
 use crate::recording::Recording;
-use crate::shared_status::{CoreStatus, SharedGroup};
+use crate::shared_status::CoreStatus;
 use std::sync::Arc;
 use synod_consensus::{Config, GroupId};
 use synod_group::GroupConfig;
 use synod_group::recording::{InitialState, RecordedGroup};
-use synod_mvcc::Keeper;
+use synod_mvcc::{Keeper, KeySpace};
 use synod_storage::{Generation, GroupLog};
 
 /// A group that is ready to run, in the parts that the node's threads own.
 pub(crate) struct OpenGroup {
     pub(crate) generation: Generation,
-    pub(crate) machine: HostedMachine,
+    pub(crate) machine: StateMachine,
     pub(crate) core: CoreGroup,
 }
 
@@ -37,9 +37,9 @@ impl OpenGroup {
         let engine = engines.of(group).map_err(HostError::Engine)?;
         let keeper = Keeper::new(config.store, config.incarnation);
         let generation = log.generation;
-        let machine = StateMachine::open(Arc::clone(&engine), group, generation, keeper);
-        let machine = machine.map_err(HostError::State)?;
-        let (applied, first) = (machine.applied(), log.snapshot.index);
+        let key_space = KeySpace::open(Arc::clone(&engine), group, generation);
+        let key_space = key_space.map_err(HostError::State)?;
+        let (applied, first) = (key_space.applied(), log.snapshot.index);
         if applied < first {
             return Err(HostError::EngineLost { group, engine: applied, log: first });
         }
@@ -50,13 +50,9 @@ impl OpenGroup {
         let opening = InitialState { config, log, applied, started: clock.now() };
         let recorded = RecordedGroup::begin(&opening, recording.is_some());
         let status = CoreStatus::of(recorded.group());
-        let shared = SharedGroup::new(status, machine.reader());
-        let shared = Arc::new(shared);
-        Ok(Self {
-            generation,
-            machine: HostedMachine { machine, engine, shared: Arc::clone(&shared) },
-            core: CoreGroup { recorded, recording, shared },
-        })
+        let machine = StateMachine::new(group, (engine, generation), key_space, keeper, status);
+        let core = CoreGroup { recorded, recording, shared: machine.shared() };
+        Ok(Self { generation, machine, core })
     }
 }
 

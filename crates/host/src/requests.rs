@@ -25,7 +25,7 @@ pub(crate) enum Waiter {
     Ask(oneshot::Sender<Result<Bytes, Failure>>, OwnedSemaphorePermit),
     /// An operator's request.
     Control(oneshot::Sender<Result<(), Failure>>, OwnedSemaphorePermit),
-    /// The lease keeper's own command, whose outcome the apply thread handles.
+    /// The lease keeper's own command, whose outcome an apply thread handles.
     Keeper,
 }
 

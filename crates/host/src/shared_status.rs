@@ -61,7 +61,7 @@ pub struct SharedGroup {
     leader_changes: AtomicU64,
     /// Whether clients may use it: not while it is being founded.
     serves: AtomicBool,
-    /// The size of the entries that the apply thread has and has not applied yet.
+    /// The size of the entries that the state machine has and has not applied yet.
     bytes_to_apply: AtomicUsize,
     /// How large the group may become, in bytes; 0 if it has no quota of its own.
     quota: AtomicU64,
@@ -195,7 +195,7 @@ impl SharedGroup {
         Some(self.quota.load(Ordering::Relaxed)).filter(|quota| *quota > 0)
     }
 
-    /// Counts entries that the core passes to the apply thread.
+    /// Counts entries that the core passes to the state machine.
     pub(crate) fn to_apply(&self, bytes: usize) {
         self.bytes_to_apply.fetch_add(bytes, Ordering::Relaxed);
     }

@@ -162,7 +162,7 @@ impl Work {
             }
             SnapshotEffect::Finish { from, session } => self.finish(group, from, session)?,
             SnapshotEffect::Abandon { from, session } => self.abandon(group, from, session)?,
-            // The core sends it to the apply thread.
+            // The core sends it to the state machine.
             SnapshotEffect::Switch { .. } => {}
         }
         Ok(())

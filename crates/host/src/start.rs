@@ -1,6 +1,6 @@
 //! Opens the groups that a node's log has, connects the threads, and starts them.
 
-use crate::apply::{ApplyThread, HostedMachine};
+use crate::apply::{ApplyThreads, StateMachine};
 use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::core::{Core, CoreThread, EffectRouter};
@@ -31,7 +31,7 @@ pub struct OpenHost {
     handle: HostHandle,
     engines: Arc<Engines>,
     groups: BTreeMap<GroupId, CoreGroup>,
-    machines: BTreeMap<GroupId, HostedMachine>,
+    machines: Vec<StateMachine>,
     /// The generation that each hosted group uses.
     newest: BTreeMap<GroupId, Generation>,
     /// The generation that each group which the node has left used last.
@@ -55,12 +55,12 @@ impl OpenHost {
         let left = |(group, log): (&GroupId, &GroupLog)| Some((*group, LeftGroup::in_log(log)?));
         let left: BTreeMap<GroupId, LeftGroup> = logs.iter().filter_map(left).collect();
         let (mut newest, mut shared) = (BTreeMap::new(), BTreeMap::new());
-        let (mut machines, mut groups) = (BTreeMap::new(), BTreeMap::new());
+        let (mut machines, mut groups) = (Vec::new(), BTreeMap::new());
         for (group, log) in logs.into_iter().filter(|(group, _)| !left.contains_key(group)) {
             let opened = OpenGroup::open(&config, clock, &engines, group, log, 0)?;
             newest.insert(group, opened.generation);
             shared.insert(group, Arc::clone(&opened.core.shared));
-            machines.insert(group, opened.machine);
+            machines.push(opened.machine);
             groups.insert(group, opened.core);
         }
         for group in BOOTSTRAP_GROUPS {
@@ -94,11 +94,12 @@ impl OpenHost {
         let mut host = Host { handle: handle.clone(), transactions, flush, threads };
 
         let log_thread = log_thread(shared, log, sender.clone());
-        let apply_thread = apply_thread(&host, &engines, machines);
+        machines.into_iter().for_each(|machine| shared.apply.host(machine));
+        let apply_threads = apply_threads(&host, &engines);
         let snapshot_thread = snapshot_thread(shared, &engines, newest, left);
         let flush_thread = flush_thread(&host, &engines);
         host.spawn("log", move || log_thread.run())?;
-        host.spawn("apply", move || apply_thread.run())?;
+        host.spawn("apply", move || apply_threads.run())?;
         host.spawn("snapshot", move || snapshot_thread.run())?;
         host.spawn("flush", move || flush_thread.run())?;
         let (core, stop_signal) = (core(shared, groups, sender), &shared.stop_signal);
@@ -155,24 +156,18 @@ fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
     }
 }
 
-fn apply_thread(
-    host: &Host,
-    engines: &Arc<Engines>,
-    groups: BTreeMap<GroupId, HostedMachine>,
-) -> ApplyThread {
+fn apply_threads(host: &Host, engines: &Arc<Engines>) -> ApplyThreads {
     let shared = &host.handle.shared;
-    ApplyThread {
+    ApplyThreads {
+        store: shared.config.store,
         clock: shared.clock,
         engines: Arc::clone(engines),
-        queue: Arc::clone(&shared.apply),
+        queues: Arc::clone(&shared.apply),
         inbox: Arc::clone(&shared.inbox),
         requests: Arc::clone(&shared.requests),
         flush: Arc::clone(&host.flush),
         snapshots: Arc::clone(&shared.snapshots),
         stop_signal: shared.stop_signal.clone(),
-        groups,
-        history_waiters: Vec::new(),
-        is_counting: false,
     }
 }
 

@@ -1,145 +1,250 @@
-//! One group's state machine: its key space, and its keeper of leases.
+//! One group's state machine: applies its entries, and collects garbage and counts keys while none waits.
 
-use crate::inbox::Inbox;
-use crate::limits::REQUEST_TIMEOUT_DEFAULT;
-use crate::requests::{Requests, Waiter};
-use bytes::Bytes;
-use std::sync::Arc;
-use synod_consensus::{Entry, GroupId, Instant, LogIndex, Role, SoftState};
-use synod_group::{Evaluate, Proposal, RequestId};
-use synod_mvcc::{
-    Applied, Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reader, Revision,
+use super::keeper::{CommandResult, SharedKeeper};
+use super::pool::Next;
+use super::{ApplyTask, ApplyThreads, RemovedHistory};
+use crate::departure::Leftover;
+use crate::limits::{
+    APPLY_BATCH_BYTES, BACKGROUND_STEPS, ENGINE_MEMORY_BYTES_MAX, FLUSH_BYTES, FULL_ENGINE_DELAY,
+    READER_REFRESH_INTERVAL,
 };
+use crate::requests::Waiter;
+use crate::shared_status::{CoreStatus, SharedGroup};
+use crate::snapshot_thread::SnapshotTask;
+use crate::trace_point;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use synod_consensus::{GroupId, Instant, LogIndex};
+use synod_group::{Committed, Outcome, UnknownReason};
+use synod_mvcc::{Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
 use synod_storage::{Engine, Generation};
+use tokio::sync::oneshot;
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct StateMachine {
     group: GroupId,
     generation: Generation,
+    engine: Arc<dyn Engine>,
     key_space: KeySpace,
-    keeper: Keeper,
-    /// The keeper's command in progress.
-    own_request: Option<RequestId>,
+    keeper: Arc<SharedKeeper>,
+    shared: Arc<SharedGroup>,
+    /// The tasks that are left for later turns.
+    backlog: VecDeque<ApplyTask>,
+    /// The requests that wait until all compacted history is removed.
+    history_waiters: Vec<oneshot::Sender<RemovedHistory>>,
+    /// Whether there may be garbage to collect or keys to count.
+    has_background_work: bool,
+    /// Whether counting keys was not complete the last time.
+    is_counting: bool,
+    /// What the engine held in memory when all engines together last had room, in bytes.
+    bytes_with_room: u64,
+    refresh_at: Instant,
 }
 
 impl StateMachine {
-    /// Opens the key space in `generation`.
-    pub(crate) fn open(
-        engine: Arc<dyn Engine>,
+    /// The state machine of `key_space`, which is open in this generation of the engine. Publishes its state.
+    pub(crate) fn new(
         group: GroupId,
-        generation: Generation,
+        (engine, generation): (Arc<dyn Engine>, Generation),
+        key_space: KeySpace,
         keeper: Keeper,
-    ) -> Result<Self, Fatal> {
-        let key_space = KeySpace::open(engine, group, generation)?;
-        Ok(Self { group, generation, key_space, keeper, own_request: None })
-    }
-
-    /// Where the engine has the state.
-    pub(crate) fn generation(&self) -> Generation {
-        self.generation
-    }
-
-    /// The last applied entry.
-    pub(crate) fn applied(&self) -> LogIndex {
-        self.key_space.applied()
-    }
-
-    /// A reader of the current state.
-    pub(crate) fn reader(&self) -> Reader {
-        self.key_space.reader()
-    }
-
-    /// Applies the next entry. Returns `None` if the entry carries no command, or if a snapshot had
-    /// its effect already.
-    pub(crate) fn apply(
-        &mut self,
-        now: Instant,
-        entry: &Entry,
-        request: Option<RequestId>,
-    ) -> Result<Option<Applied>, Fatal> {
-        if entry.index <= self.applied() {
-            return Ok(None);
+        status: CoreStatus,
+    ) -> Self {
+        Self {
+            group,
+            generation,
+            engine,
+            keeper: Arc::new(SharedKeeper::new(group, keeper)),
+            shared: Arc::new(SharedGroup::new(status, key_space.reader())),
+            key_space,
+            backlog: VecDeque::new(),
+            history_waiters: Vec::new(),
+            has_background_work: true,
+            is_counting: false,
+            bytes_with_room: 0,
+            refresh_at: Instant::default(),
         }
-        let applied = self.key_space.apply(entry)?;
-        if let Some(applied) = &applied {
-            let own = request.is_some() && request == self.own_request;
-            if own {
-                self.own_request = None;
+    }
+
+    pub(super) fn group(&self) -> GroupId {
+        self.group
+    }
+
+    pub(super) fn keeper(&self) -> Arc<SharedKeeper> {
+        Arc::clone(&self.keeper)
+    }
+
+    /// Where the state is published.
+    pub(crate) fn shared(&self) -> Arc<SharedGroup> {
+        Arc::clone(&self.shared)
+    }
+
+    /// Does a bounded amount of work. `new` follow the tasks of earlier turns.
+    pub(super) fn turn(
+        &mut self,
+        threads: &ApplyThreads,
+        new: impl Iterator<Item = ApplyTask>,
+    ) -> Result<Next, Fatal> {
+        self.backlog.extend(new);
+        let is_idle = self.backlog.is_empty();
+        let must_wait = (!is_idle || self.has_background_work) && self.is_full(threads);
+        if must_wait {
+            // A slow flush slows the writes of this group down.
+            threads.flush.ask();
+        } else {
+            self.carry_out_backlog(threads)?;
+            if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
+                self.has_background_work = self.work_in_background()?;
             }
-            self.keeper.applied(now, applied, own, || self.key_space.reader())?;
         }
-        Ok(applied)
+        let now = threads.clock.now();
+        let poll_at = self.keeper.poll(threads, now, &self.key_space)?;
+        if now >= self.refresh_at {
+            self.refresh();
+            self.refresh_at = now.after(threads.clock.until_check(READER_REFRESH_INTERVAL));
+        }
+        Ok(match () {
+            () if must_wait => Next::At(now.after(FULL_ENGINE_DELAY)),
+            () if self.has_background_work || !self.backlog.is_empty() => Next::Again,
+            () => Next::At(poll_at.min(self.refresh_at)),
+        })
     }
 
-    /// Continues from another generation, and returns the one before it.
-    pub(crate) fn switch(
+    /// Whether the group has to wait, because engines hold too much in memory and its own is one of those to blame.
+    fn is_full(&mut self, threads: &ApplyThreads) -> bool {
+        let own = self.engine.unflushed_bytes();
+        // The sum visits every engine, so it is not taken for each small batch.
+        let had_room = own.abs_diff(self.bytes_with_room) < APPLY_BATCH_BYTES as u64;
+        // Group 0 writes little: the default key space has filled their engine.
+        if own <= FLUSH_BYTES || had_room || self.group == GroupId::META {
+            return false;
+        }
+        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX;
+        self.bytes_with_room = if is_full { 0 } else { own };
+        is_full
+    }
+
+    /// Carries out the tasks that begin within [`APPLY_BATCH_BYTES`].
+    fn carry_out_backlog(&mut self, threads: &ApplyThreads) -> Result<(), Fatal> {
+        let mut bytes = 0;
+        while bytes < APPLY_BATCH_BYTES
+            && let Some(task) = self.backlog.pop_front()
+        {
+            bytes += task.bytes();
+            self.has_background_work = true;
+            self.carry_out(threads, task)?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, threads: &ApplyThreads, task: ApplyTask) -> Result<(), Fatal> {
+        match task {
+            ApplyTask::Committed(committed, bytes) => {
+                self.apply(threads, committed)?;
+                // The core may wait for this room, and looks when it gets the report.
+                self.shared.applied(bytes);
+                threads.queues.release(bytes);
+                threads.inbox.applied(self.group, self.key_space.applied());
+            }
+            ApplyTask::Switch(generation, index) => self.switch(threads, generation, index)?,
+            ApplyTask::KeeperFailed(request) => self.keeper.failed(threads.clock.now(), request),
+            ApplyTask::Leave(leftover, left) => {
+                threads.queues.forget(self.group);
+                // The node may be stopping; then it leaves the group after its next start.
+                let _ = left.send(Some(Leftover { generation: self.generation, ..leftover }));
+            }
+            ApplyTask::RemoveHistory(waiter) => self.history_waiters.push(waiter),
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, threads: &ApplyThreads, committed: Vec<Committed>) -> Result<(), Fatal> {
+        trace_point::record("apply begins");
+        let mut results = Vec::with_capacity(committed.len());
+        for Committed { entry, request } in committed {
+            let is_in_snapshot = entry.index <= self.key_space.applied();
+            let applied = if is_in_snapshot { None } else { self.key_space.apply(&entry)? };
+            if let Some(applied) = applied {
+                let begins_epoch = matches!(applied.result, Ok(Reply::LessorEpoch { .. }));
+                results.push((applied, request));
+                if begins_epoch {
+                    // A new lessor reads the state right after its entry.
+                    self.publish(threads, &mut results)?;
+                }
+            } else if let Some(request) = request {
+                let behind = Outcome::Unknown(UnknownReason::BehindSnapshot);
+                let _ = threads.requests.finish(request, behind);
+            }
+        }
+        self.publish(threads, &mut results)
+    }
+
+    /// Publishes the reader, then tells the keeper, then answers the requests. Leaves `results` empty.
+    fn publish(
+        &self,
+        threads: &ApplyThreads,
+        results: &mut Vec<CommandResult>,
+    ) -> Result<(), Fatal> {
+        self.shared.set_reader(self.key_space.reader());
+        trace_point::record("apply has published");
+        self.keeper.applied(threads.clock.now(), results, &self.key_space)?;
+        for (applied, request) in results.drain(..) {
+            let waiter = request.and_then(|request| threads.requests.take(request));
+            if let Some(Waiter::Propose(sender, _permit)) = waiter {
+                let _ = sender.send(Ok(applied));
+            }
+        }
+        Ok(())
+    }
+
+    fn switch(
         &mut self,
-        now: Instant,
-        engine: Arc<dyn Engine>,
+        threads: &ApplyThreads,
         generation: Generation,
-    ) -> Result<Generation, Fatal> {
-        self.own_request = None;
-        self.keeper.state_replaced(now);
-        self.key_space = KeySpace::open(engine, self.group, generation)?;
-        Ok(std::mem::replace(&mut self.generation, generation))
+        index: LogIndex,
+    ) -> Result<(), Fatal> {
+        self.key_space = KeySpace::open(Arc::clone(&self.engine), self.group, generation)?;
+        let applied = self.key_space.applied();
+        assert!(applied >= index, "an installed generation holds what it was to hold");
+        let before = std::mem::replace(&mut self.generation, generation);
+        self.shared.set_reader(self.key_space.reader());
+        self.keeper.state_replaced(threads.clock.now());
+        threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
+        threads.inbox.applied(self.group, applied);
+        Ok(())
     }
 
-    /// Reports a change of this node's role, or of the ballot with which it leads.
-    pub(crate) fn role_changed(&mut self, soft_state: SoftState) {
-        let leads = (soft_state.role == Role::Leader).then_some(soft_state.ballot);
-        self.keeper.leadership(leads);
-        if leads.is_none() {
-            self.own_request = None;
+    /// Collects some garbage, or counts some keys once there is none. Returns whether work is left.
+    fn work_in_background(&mut self) -> Result<bool, Fatal> {
+        if self.key_space.collect_garbage(BACKGROUND_STEPS)? == GarbageCollection::More {
+            return Ok(true);
+        }
+        self.report_removed_history();
+        let more = self.key_space.count_keys(BACKGROUND_STEPS)? == KeyCounting::More;
+        if self.is_counting && !more {
+            // Reads gain from the counts at once.
+            self.refresh();
+        }
+        self.is_counting = more;
+        Ok(more)
+    }
+
+    /// Answers the requests that wait for the end of the garbage collection.
+    fn report_removed_history(&mut self) {
+        if self.history_waiters.is_empty() {
+            return;
+        }
+        self.refresh();
+        let removed = (self.generation, self.shared.reader().compact_revision());
+        for waiter in self.history_waiters.drain(..) {
+            // The request may have been given up.
+            let _ = waiter.send(removed);
         }
     }
 
-    /// Reports that the keeper's command was refused, or that its outcome is not known.
-    pub(crate) fn keeper_failed(&mut self, now: Instant, request: RequestId) {
-        if self.own_request == Some(request) {
-            self.own_request = None;
-            self.keeper.failed(now);
-        }
-    }
-
-    /// Answers a question; `None` if the keeper cannot.
-    pub(crate) fn answer(&mut self, now: Instant, evaluate: Evaluate) -> Option<Bytes> {
-        self.keeper.answer(now, evaluate.confirmed_at, evaluate.question)
-    }
-
-    /// When the keeper has something to do next.
-    pub(crate) fn next_timeout(&self) -> Instant {
-        self.keeper.next_timeout()
-    }
-
-    /// Lets the keeper take over some more leases, if it has just become lessor.
-    pub(crate) fn take_over(&mut self, now: Instant) -> Result<(), Fatal> {
-        self.keeper.take_over(now, || self.key_space.reader())
-    }
-
-    /// Proposes the keeper's next command, if one is due.
-    pub(crate) fn poll_keeper(&mut self, now: Instant, requests: &Requests, inbox: &Inbox) {
-        let Some(command) = self.keeper.poll(now) else { return };
-        // The keeper has one command in progress at a time, and a stopping node proposes nothing.
-        self.own_request = requests.add(Waiter::Keeper);
-        if let Some(request) = self.own_request {
-            let deadline = now.after(REQUEST_TIMEOUT_DEFAULT);
-            inbox.propose(self.group, Proposal { request, payload: command.encode(), deadline });
-        }
-    }
-
-    /// The compact revision, and the generation that it belongs to.
-    pub(crate) fn removed_history(&self) -> (Generation, Revision) {
-        (self.generation, self.reader().compact_revision())
-    }
-
-    /// Collects garbage in at most `steps` steps. Returns whether more is left.
-    pub(crate) fn collect_garbage(&mut self, steps: usize) -> Result<bool, Fatal> {
-        Ok(self.key_space.collect_garbage(steps)? == GarbageCollection::More)
-    }
-
-    /// Counts keys in at most `steps` steps. Returns whether more are left.
-    pub(crate) fn count_keys(&mut self, steps: usize) -> Result<bool, Fatal> {
-        Ok(self.key_space.count_keys(steps)? == KeyCounting::More)
+    /// Replaces the reader, since an old one keeps the engine from reclaiming what it sees.
+    fn refresh(&self) {
+        self.shared.replace_reader(self.key_space.reader());
     }
 }

@@ -1,6 +1,6 @@
 //! Routes a group's effects to the threads and peers that carry them out.
 
-use crate::apply::ApplyTask;
+use crate::apply::{ApplyQueues, ApplyTask, KeeperTask};
 use crate::departure::Leftover;
 use crate::log_thread::LogTask;
 use crate::peer_sender::PeerSender;
@@ -23,7 +23,7 @@ const TASK_BYTES: usize = 64;
 pub(crate) struct EffectRouter {
     pub(crate) sender: PeerSender,
     pub(crate) log: Arc<Queue<LogTask>>,
-    pub(crate) apply: Arc<Queue<ApplyTask>>,
+    pub(crate) apply: Arc<ApplyQueues>,
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
     pub(crate) requests: Arc<Requests>,
 }
@@ -44,23 +44,23 @@ impl EffectRouter {
             self.log.push(LogTask::Read { group, read }, 0);
         }
         if let Some(soft_state) = effects.soft_state.take() {
-            self.apply.push(ApplyTask::Role(group, soft_state), 0);
+            self.apply.push_for_keeper(group, KeeperTask::Role(soft_state));
         }
         for evaluate in effects.evaluate.drain(..) {
-            self.apply.push(ApplyTask::Evaluate(group, evaluate), 0);
+            self.apply.push_for_keeper(group, KeeperTask::Evaluate(evaluate));
         }
         for (request, answer) in effects.answers.drain(..) {
             self.requests.answer(request, answer);
         }
         for (request, outcome) in effects.outcomes.drain(..) {
             if let Some(request) = self.requests.finish(request, outcome) {
-                self.apply.push(ApplyTask::KeeperFailed(group, request), 0);
+                self.apply.push(group, ApplyTask::KeeperFailed(request));
             }
         }
         effects.clear();
     }
 
-    /// Has the apply thread forget a group, after everything that was passed on before.
+    /// Has the apply threads forget a group, after everything that was passed on before.
     pub(super) fn leave(
         &self,
         id: GroupId,
@@ -72,7 +72,7 @@ impl EffectRouter {
         let end = SnapshotMeta { index: applied, ballot: group.replica().promised(), membership };
         let (removed_before, departures) = (group.removed_before(removed), group.returns() + 1);
         let leftover = Leftover { end, generation: 0, removed_before, departures };
-        self.apply.push(ApplyTask::Leave(id, leftover, left), 0);
+        self.apply.push(id, ApplyTask::Leave(leftover, left));
     }
 
     /// Refuses a request that no group takes.
@@ -84,7 +84,7 @@ impl EffectRouter {
     fn snapshot(&self, group: GroupId, effect: SnapshotEffect) {
         match effect {
             SnapshotEffect::Switch { generation, index } => {
-                self.apply.push(ApplyTask::Switch(group, generation, index), 0);
+                self.apply.push(group, ApplyTask::Switch(generation, index));
             }
             SnapshotEffect::WriteChunk { ref chunk, .. } => {
                 let bytes = chunk.len();
@@ -101,7 +101,7 @@ impl EffectRouter {
 
     /// Has entries of this size applied.
     pub(crate) fn apply_committed(&self, group: GroupId, committed: Vec<Committed>, bytes: usize) {
-        self.apply.push(ApplyTask::Committed(group, committed, bytes), bytes);
+        self.apply.push(group, ApplyTask::Committed(committed, bytes));
     }
 }
 
