@@ -117,8 +117,8 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// Returns a view of the current state. Cheap, but a long-lived view keeps old data from being
     /// reclaimed.
     fn view(&self) -> Arc<dyn View>;
-    /// Writes a batch, which is visible in every view taken after the call returns. There must be
-    /// one writer at a time.
+    /// Writes a batch, which is visible in every view taken after the call returns. Concurrent
+    /// batches must have no key in common. They take effect one after another, each as a whole.
     fn write(&self, batch: WriteBatch) -> Result<(), EngineError>;
     /// Makes everything written before the call durable. Can run concurrently with writes and
     /// reads.

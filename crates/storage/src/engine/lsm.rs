@@ -2,6 +2,7 @@
 //!
 //! Every batch has a sequence number, and a view sees the batches below its own. A batch is written
 //! and the memtable rotated under the same lock, so a flush always ends between two batches.
+//! `large_batch.rs` has the same guarantees for batches that would hold this lock for long.
 //!
 //! Coalesced puts ([`WriteBatch::put_coalesced`]) are held back until a view is taken or the
 //! memtable is rotated. A reader always finds the last value, and no reader could have seen the
@@ -22,6 +23,7 @@
 mod blobs;
 mod compaction;
 mod damage;
+mod large_batch;
 mod memtable;
 mod merge_filter;
 mod overlay;
@@ -37,6 +39,7 @@ pub use blobs::BLOB_BYTES_MIN;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
+use large_batch::LARGE_BATCH_CHANGES;
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
@@ -121,6 +124,8 @@ struct Shared {
     next: SequenceNumberCounter,
     /// Locked while a batch is written, the memtable is rotated, or a view is taken.
     writer: Mutex<Writer>,
+    /// Locked while a large batch is written or the memtable is rotated.
+    large_batch: Mutex<()>,
     /// Tables that the writer has replaced. The last owner of a table frees its memory and deletes its files, which takes
     /// milliseconds: that must be a thread that flushes or merges, not one that answers clients.
     replaced: Mutex<Vec<Tables>>,
@@ -145,6 +150,8 @@ struct Writer {
     tables: Tables,
     /// Values from [`WriteBatch::put_coalesced`] that are not in the memtable yet.
     coalesced: BTreeMap<Bytes, Bytes>,
+    /// The number of the large batch in progress, if any.
+    large_sequence: Option<Sequence>,
 }
 
 impl LsmEngine {
@@ -193,12 +200,14 @@ impl Shared {
             memtable: Arc::default(),
             tables: Tables::of(&tree, None),
             coalesced: BTreeMap::new(),
+            large_sequence: None,
         };
         Ok(Self {
             tree,
             diagnosis,
             next,
             writer: Mutex::new(writer),
+            large_batch: Mutex::new(()),
             replaced: Mutex::new(Vec::new()),
             pacing,
             stopped: Mutex::new(None),
@@ -209,18 +218,21 @@ impl Shared {
     }
 
     fn write(&self, WriteBatch { changes, coalesced }: WriteBatch) {
+        if changes.len() >= LARGE_BATCH_CHANGES {
+            return self.write_large(&changes, coalesced);
+        }
         let mut writer = self.lock_writer();
         let sequence = self.next.next();
         for (key, value) in changes {
             writer.coalesced.remove(&key);
-            self.change(&writer, &key, value.as_ref(), sequence);
+            self.change(&writer.memtable, &key, value.as_ref(), sequence);
         }
         writer.coalesced.extend(coalesced);
         writer.visible = sequence + 1;
     }
 
-    fn change(&self, writer: &Writer, key: &[u8], value: Option<&Bytes>, sequence: Sequence) {
-        let added = writer.memtable.insert(key, value, sequence);
+    fn change(&self, memtable: &Memtable, key: &[u8], value: Option<&Bytes>, sequence: Sequence) {
+        let added = memtable.insert(key, value, sequence);
         self.pacing.unflushed_bytes.fetch_add(added, Ordering::Relaxed);
     }
 
@@ -232,7 +244,7 @@ impl Shared {
         }
         let sequence = self.next.next();
         for (key, value) in &writer.coalesced {
-            self.change(writer, key, Some(value), sequence);
+            self.change(&writer.memtable, key, Some(value), sequence);
         }
         writer.coalesced.clear();
         writer.visible = sequence + 1;
@@ -332,6 +344,7 @@ impl Shared {
 
     /// Rotates the memtable. Returns the sealed one unless it is empty, and the size of all that is not flushed, in bytes.
     fn rotate_memtable(&self) -> (Option<Arc<Memtable>>, u64) {
+        let _no_large_batch = self.wait_for_large_batch();
         let mut writer = self.lock_writer_between_changes();
         self.write_coalesced(&mut writer);
         let sealed = (!writer.memtable.is_empty()).then(|| std::mem::take(&mut writer.memtable));
@@ -352,10 +365,21 @@ impl Shared {
     /// wait.
     fn lock_writer_between_changes(&self) -> MutexGuard<'_, Writer> {
         drop(self.tree.active_memtable());
-        self.lock_writer()
+        self.lock_writer_at_once()
     }
 
+    /// Locks the writer, with sequence numbers for a batch.
     fn lock_writer(&self) -> MutexGuard<'_, Writer> {
+        let writer = self.lock_writer_at_once();
+        if !self.lacks_numbers(&writer) {
+            return writer;
+        }
+        drop(writer);
+        let _no_large_batch = self.wait_for_large_batch();
+        self.lock_writer_at_once()
+    }
+
+    fn lock_writer_at_once(&self) -> MutexGuard<'_, Writer> {
         // A panic during a batch leaves `visible` below it, so the state is still consistent.
         self.writer.lock().unwrap_or_else(PoisonError::into_inner)
     }

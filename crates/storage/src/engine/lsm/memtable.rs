@@ -43,7 +43,7 @@ pub(super) struct Entry {
     pub(super) sequence: Sequence,
 }
 
-/// See the module's documentation. One thread writes, any may read.
+/// See the module's documentation. Any thread may write and read.
 #[derive(Default)]
 pub(super) struct Memtable(RwLock<Content>);
 
