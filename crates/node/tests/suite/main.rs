@@ -3,6 +3,7 @@
 mod common;
 
 mod accounts;
+mod busy_groups;
 mod chunks;
 mod cluster;
 mod cluster_version;
