@@ -101,8 +101,9 @@ pub struct Committed {
     pub request: Option<RequestId>,
 }
 
-/// A question to answer now. This store's leadership is confirmed, and its state machine has
-/// applied everything that was committed when the question arrived.
+/// A question to answer now. This store's leadership is confirmed, but its state machine may be
+/// behind. If the answer depends on an entry that is not applied yet, the host gives none, and gets the
+/// question once more when `index` is applied.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evaluate {
     /// Reported back by [`crate::Input::Answered`].
@@ -112,6 +113,10 @@ pub struct Evaluate {
     /// A quorum confirmed the leadership at this instant or later: the answer may assume that no
     /// other leader began before it.
     pub confirmed_at: Instant,
+    /// The answer must reflect the entries up to this one: all that were committed when the question arrived.
+    pub index: LogIndex,
+    /// Those of them that were not reported as applied, and that no earlier question has brought along.
+    pub unapplied: Vec<Entry>,
 }
 
 /// The host's part in a snapshot transfer.
@@ -193,7 +198,7 @@ pub struct GroupEffects {
     pub outcomes: Vec<(RequestId, Outcome)>,
     /// Answers to local questions.
     pub answers: Vec<(RequestId, Bytes)>,
-    /// Questions for the state machine to answer.
+    /// Questions for the state machine to answer, in order.
     pub evaluate: Vec<Evaluate>,
     /// Snapshot work, in order. Begin it before taking entries from
     /// [`crate::Group::take_committed`].

@@ -27,6 +27,8 @@ pub struct Group<C = Replica> {
     /// Index of the last entry that [`Group::take_committed`] returned.
     pub(crate) last_taken: LogIndex,
     pub(crate) applied: LogIndex,
+    /// Index of the last entry that a question has brought along.
+    pub(crate) last_previewed: LogIndex,
     pub(crate) proposals: Proposals,
     pub(crate) leader_term: LeaderTerm,
     pub(crate) reads: Requests<()>,
@@ -108,6 +110,7 @@ impl<C: Consensus> Group<C> {
             replica,
             now,
             last_taken: applied,
+            last_previewed: applied,
             applied,
             proposals: Proposals::new(store, incarnation, last_number),
             leader_term: LeaderTerm::default(),

@@ -1,5 +1,6 @@
-//! Reads and questions: the leader confirms them in rounds, and they are answered once the state
-//! has caught up.
+//! Reads and questions: the leader confirms them in rounds. A read is answered once the state has
+//! caught up. A question goes to the state machine at once, with the entries that it has not applied
+//! yet, and waits only if the answer depends on them.
 
 use crate::group::Confirmation;
 use crate::limits::{QUESTIONS_MAX, READ_ROUNDS_MAX, RETRY_HEARTBEATS};
@@ -9,7 +10,7 @@ use crate::{
     GroupMessage, Outcome, RefusedReason, RequestId,
 };
 use bytes::Bytes;
-use synod_consensus::{Ballot, Instant, LogIndex, NotTaken, ReadId, ReadOutcome, StoreId};
+use synod_consensus::{Ballot, Entry, Instant, LogIndex, NotTaken, ReadId, ReadOutcome, StoreId};
 
 impl<C: Consensus> Group<C> {
     pub(crate) fn accept_read(&mut self, request: RequestId, deadline: Instant) {
@@ -117,7 +118,9 @@ impl<C: Consensus> Group<C> {
         let ask = AskId(self.next_number());
         let taken = self.confirm(Confirmation::Question(ask));
         if taken {
-            self.questions.insert(ask, Question { from, question, asked_at: self.now });
+            let (asked_at, index) = (self.now, LogIndex::ZERO);
+            self.questions
+                .insert(ask, Question { from, question, asked_at, index, is_early: false });
         }
         taken
     }
@@ -190,12 +193,36 @@ impl<C: Consensus> Group<C> {
     }
 
     fn question_confirmed(&mut self, ask: AskId, index: Option<LogIndex>) {
-        match index {
-            Some(index) => {
+        let Some(index) = index else { return self.answered(ask, None) };
+        let unapplied = self.preview(index);
+        let question = self.questions.get_mut(&ask).expect("a question stays until it is answered");
+        (question.index, question.is_early) = (index, unapplied.is_some());
+        match unapplied {
+            Some(unapplied) => self.evaluate(ask, unapplied),
+            None => {
                 self.ask_waits.wait(index, [ask]);
                 self.release_applied();
             }
-            None => self.answered(ask, None),
+        }
+    }
+
+    /// Takes the entries up to `index` that the state machine has neither applied nor seen. `None` if it has applied that index,
+    /// or if a snapshot has replaced some of them.
+    fn preview(&mut self, index: LogIndex) -> Option<Vec<Entry>> {
+        if index <= self.applied || index > self.replica.committed() {
+            return None;
+        }
+        let unseen = self.applied.max(self.last_previewed).next().0..=index.0;
+        let entries = unseen.map(|index| self.replica.entry(LogIndex(index)).cloned());
+        let entries = entries.collect::<Option<_>>()?;
+        self.last_previewed = self.last_previewed.max(index);
+        Some(entries)
+    }
+
+    fn evaluate(&mut self, ask: AskId, unapplied: Vec<Entry>) {
+        if let Some(Question { question, asked_at, index, .. }) = self.questions.get(&ask) {
+            let (question, confirmed_at, index) = (question.clone(), *asked_at, *index);
+            self.effects.evaluate.push(Evaluate { ask, question, confirmed_at, index, unapplied });
         }
     }
 
@@ -208,13 +235,7 @@ impl<C: Consensus> Group<C> {
             }
         }
         for ask in self.ask_waits.release(self.applied) {
-            if let Some(question) = self.questions.get(&ask) {
-                self.effects.evaluate.push(Evaluate {
-                    ask,
-                    question: question.question.clone(),
-                    confirmed_at: question.asked_at,
-                });
-            }
+            self.evaluate(ask, Vec::new());
         }
     }
 
@@ -238,6 +259,11 @@ impl<C: Consensus> Group<C> {
     /// Handles the host's answer to a question, or `None` if the leadership was lost.
     pub(crate) fn answered(&mut self, ask: AskId, answer: Option<Bytes>) {
         let Some(question) = self.questions.remove(&ask) else { return };
+        if question.is_early && answer.is_none() {
+            self.ask_waits.wait(question.index, [ask]);
+            self.questions.insert(ask, Question { is_early: false, ..question });
+            return self.release_applied();
+        }
         match question.from {
             Asker::Local(round) => self.round_answered(round, answer),
             Asker::Remote { store, incarnation, sequence } => {

@@ -183,6 +183,10 @@ pub(crate) struct Question {
     pub(crate) question: Bytes,
     /// When the confirmation was requested.
     pub(crate) asked_at: Instant,
+    /// The commit index of the confirmation; zero until then.
+    pub(crate) index: LogIndex,
+    /// Whether the state machine has got the question before it had applied that index.
+    pub(crate) is_early: bool,
 }
 
 /// The origin of a question.

@@ -3,7 +3,7 @@
 //!
 //! Each group has two mailboxes in one [`Pool`] of threads: one for its state machine (`machine.rs`),
 //! and one for its keeper of leases (`keeper.rs`). So a group that is busy, or whose engine is full,
-//! delays only its own entries.
+//! delays only its own entries, and not even the renewals of its leases.
 //!
 //! # Invariants
 //! - Only these threads change key spaces, each key space one thread at a time.

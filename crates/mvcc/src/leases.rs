@@ -2,7 +2,8 @@
 //!
 //! That a lease exists, and which keys are attached to it, is replicated (`apply.rs`). Only the
 //! leader knows how long it still lasts: `lessor.rs` tracks the time and proposes expiries, and
-//! `keeper.rs` runs the lessor while its store leads.
+//! `keeper.rs` runs the lessor while its store leads. With `unapplied.rs` it answers renewals while
+//! entries are being applied.
 
 mod apply;
 mod codec;
@@ -13,6 +14,7 @@ mod lessor;
 mod question;
 mod read;
 mod reference_model;
+mod unapplied;
 
 pub(crate) use apply::LeaseChanges;
 pub(crate) use codec::{read_command, write_command};

@@ -72,6 +72,8 @@ pub enum KeySpaceFault {
     HurryLingering,
     /// The lessor renews a lingering lease.
     RenewLingering,
+    /// The lessor answers a question without regard to the committed entries that are not applied yet.
+    IgnoreUnapplied,
     /// An import takes its revision from the newest existing key, not from the state record.
     ImportRevisionOfKeys,
     /// A put without a lease leaves the key attached to its previous one.

@@ -99,6 +99,7 @@ pub(crate) fn check(
         }
         check_reads(&model, reads.remove(&index))?;
     }
+    history.of(group).try_for_each(|operation| leases.check_renewal(operation))?;
     let events = model.history().to_vec();
     Ok(ReplayedLog { model, events, executed })
 }
@@ -231,13 +232,15 @@ fn model_keys(model: &ReferenceModel, wanted: &[Bytes]) -> Result<Snapshot, Tran
     Ok(Snapshot { revision, last_change, required_rights, keys })
 }
 
-/// Checks acknowledgements of leases against the times at which leases expired.
+/// Checks responses about leases against the times at which leases began and ended.
 struct Leases {
     /// Acknowledged grants and renewals of each lease: request time, response time, time to live in
     /// seconds.
     renewals: BTreeMap<LeaseId, Vec<(Micros, Micros, i64)>>,
     /// When each existing lease was granted.
     granted: BTreeMap<LeaseId, Micros>,
+    /// Each time that a lease lived: from its grant until it ended or began to linger, if it did.
+    lives: BTreeMap<LeaseId, Vec<(Micros, Option<Micros>)>>,
     drift_per_million: i64,
 }
 
@@ -260,13 +263,22 @@ impl Leases {
             };
             renewals.entry(lease).or_default().push((operation.invoked, ended, seconds));
         }
-        Self { renewals, granted: BTreeMap::new(), drift_per_million }
+        Self { renewals, granted: BTreeMap::new(), lives: BTreeMap::new(), drift_per_million }
     }
 
     fn applied(&mut self, command: &Command, applied: &Applied, at: Micros) -> Checked {
         match &applied.result {
-            Ok(Reply::LeaseGrant { lease, .. }) => _ = self.granted.insert(*lease, at),
+            Ok(Reply::LeaseGrant { lease, .. }) => {
+                self.granted.insert(*lease, at);
+                self.lives.entry(*lease).or_default().push((at, None));
+            }
             Ok(Reply::LeaseEnd(end)) => {
+                for lease in end.lingering.iter().chain(&end.ended) {
+                    if let Some((_, over)) = self.lives.get_mut(lease).and_then(|it| it.last_mut())
+                    {
+                        over.get_or_insert(at);
+                    }
+                }
                 for lease in &end.lingering {
                     self.check_expiry(*lease, at)?;
                 }
@@ -280,6 +292,28 @@ impl Leases {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Checks that a lease which was renewed lived at some time during the request, and that one which was reported as gone did not
+    /// live all the time.
+    fn check_renewal(&self, operation: &Operation) -> Checked {
+        let (ClientRequest::Renew(lease), Response::Renewed(known), Some(ended)) =
+            (&operation.client_request, &operation.response, operation.ended)
+        else {
+            return Ok(());
+        };
+        let (invoked, lives) =
+            (operation.invoked, self.lives.get(lease).map_or(&[][..], Vec::as_slice));
+        let is_right = if known.is_some() {
+            lives.iter().any(|(began, over)| *began <= ended && over.is_none_or(|it| it >= invoked))
+        } else {
+            !lives.iter().any(|(began, over)| *began < invoked && over.is_none_or(|it| it > ended))
+        };
+        if is_right {
+            return Ok(());
+        }
+        let detail = format!("it was sent at {invoked:?}, and the lease lived {lives:?}");
+        Err(violation(Property::SessionGrace, operation, detail))
     }
 
     /// Allows for twice the drift: both the lessor's clock and the one it is compared with may be

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_consensus::{CoverageMarks, GroupId, Instant, Replica, StoreId};
 use synod_group::recording::{InitialState, RecordedGroup};
 use synod_group::{Committed, Consensus, Group, GroupConfig, GroupEffects, Input};
-use synod_mvcc::{Fatal, Keeper, KeySpace, KeySpaceOptions, KeySpaceStore};
+use synod_mvcc::{Fatal, Keeper, KeySpace, KeySpaceOptions, KeySpaceStore, Reader};
 use synod_storage::{Engine, Generation, GroupLog, StateStore, StateView, StateWriter};
 
 /// A member of a group.
@@ -17,12 +17,16 @@ pub struct Member {
     pub recorded: RecordedGroup<Core>,
     /// The state machine.
     pub keyspace: KeySpace,
+    /// The state that clients read.
+    pub published: Reader,
     /// What the member does on its own while it leads: maintenance of leases.
     pub keeper: Keeper,
     /// Committed entries that are not yet applied.
     pub queue: VecDeque<Committed>,
     /// Whether the next entry is already scheduled to be applied.
     pub applying: bool,
+    /// Whether that entry takes long.
+    pub is_applying_long: bool,
     /// The current generation.
     pub generation: Generation,
     /// Where its states are.
@@ -68,10 +72,12 @@ impl Member {
         Ok(Self {
             id,
             recorded: RecordedGroup::begin_with(&opening, record, core),
+            published: keyspace.reader(),
             keyspace,
             keeper: Keeper::new(store, incarnation).with_fault(options.injected_fault),
             queue: VecDeque::new(),
             applying: false,
+            is_applying_long: false,
             generation,
             states: Arc::new(states),
             sending: BTreeMap::new(),

@@ -78,6 +78,12 @@ pub struct Scenario {
     pub sync_max: u64,
     /// Maximum time until an entry is applied, in microseconds.
     pub apply_max: u64,
+    /// In the fault phase, one entry in this many takes long to apply, on one store; 0 for none.
+    pub long_apply_odds: u64,
+    /// Shortest and longest time for such an entry, in microseconds.
+    pub long_apply: (u64, u64),
+    /// Whether leaders answer no question before they have applied all entries that precede it. That is slower, and as safe.
+    pub questions_wait: bool,
     /// Maximum error of a clock's rate, in millionths.
     pub drift_per_million: i64,
     /// See [`synod_consensus::Config`].

@@ -73,7 +73,7 @@ impl Sim {
         session: u64,
     ) -> Result<(), Violation> {
         let index = self.with(place, group, |member| {
-            let state: Arc<dyn StateView> = Arc::new(member.keyspace.reader());
+            let state: Arc<dyn StateView> = Arc::new(member.published.clone());
             let index = state.applied();
             member.sending.insert(session, state);
             index
@@ -181,8 +181,10 @@ impl Sim {
         let now = self.stores[place].now(self.now);
         let left = self.with(place, group, |member| {
             let left = std::mem::replace(&mut member.generation, generation);
+            member.published = keyspace.reader();
             member.keyspace = keyspace;
             member.keeper.state_replaced(now);
+            member.keeper.applied_through(now, index);
             let queue = std::mem::take(&mut member.queue);
             let (overtaken, queue) = queue.into_iter().partition(|it| it.entry.index <= index);
             member.queue = queue;

@@ -68,7 +68,7 @@ pub enum Property {
     /// When all faults have ended, every waiting client is granted its lock. No client is woken
     /// needlessly.
     HandOver,
-    /// A live session is renewed, and only an ended one is reported as gone.
+    /// A live lease or session is renewed, and only an ended one is reported as gone.
     SessionGrace,
     /// No update of a key that a lock guards is lost.
     Fencing,

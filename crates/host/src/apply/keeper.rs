@@ -8,7 +8,7 @@ use super::{ApplyThreads, KeeperTask};
 use crate::limits::REQUEST_TIMEOUT_DEFAULT;
 use crate::requests::Waiter;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use synod_consensus::{GroupId, Instant, Role, SoftState};
+use synod_consensus::{GroupId, Instant, LogIndex, Role, SoftState};
 use synod_group::{Evaluate, Input, Proposal, RequestId};
 use synod_mvcc::{Applied, Fatal, Keeper, KeySpace};
 
@@ -57,8 +57,11 @@ impl SharedKeeper {
     }
 
     fn evaluate(&self, threads: &ApplyThreads, evaluate: Evaluate) {
-        let Evaluate { ask, question, confirmed_at } = evaluate;
-        let answer = self.lock().keeper.answer(threads.clock.now(), confirmed_at, question);
+        let Evaluate { ask, question, confirmed_at, index, unapplied } = evaluate;
+        let mut state = self.lock();
+        state.keeper.preview(&unapplied);
+        let answer = state.keeper.answer(threads.clock.now(), confirmed_at, index, question);
+        drop(state);
         threads.inbox.completion(self.group, Input::Answered { ask, answer });
     }
 
@@ -75,14 +78,16 @@ impl SharedKeeper {
             let own = state.own_request.take_if(|own| Some(*own) == *request).is_some();
             state.keeper.applied(now, applied, own, || key_space.reader())?;
         }
+        state.keeper.applied_through(now, key_space.applied());
         Ok(())
     }
 
-    /// Reports that a snapshot has replaced the state.
-    pub(super) fn state_replaced(&self, now: Instant) {
+    /// Reports that a snapshot has replaced the state by that after this entry.
+    pub(super) fn state_replaced(&self, now: Instant, applied: LogIndex) {
         let mut state = self.lock();
         state.own_request = None;
         state.keeper.state_replaced(now);
+        state.keeper.applied_through(now, applied);
     }
 
     /// Reports that the keeper's command was refused, or that its outcome is not known.

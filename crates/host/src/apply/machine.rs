@@ -209,7 +209,7 @@ impl StateMachine {
         assert!(applied >= index, "an installed generation holds what it was to hold");
         let before = std::mem::replace(&mut self.generation, generation);
         self.shared.set_reader(self.key_space.reader());
-        self.keeper.state_replaced(threads.clock.now());
+        self.keeper.state_replaced(threads.clock.now(), applied);
         threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
         threads.inbox.applied(self.group, applied);
         Ok(())

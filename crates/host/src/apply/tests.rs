@@ -173,6 +173,8 @@ impl TestGroup {
             ask: AskId(1),
             question: LeaseQuestion::Renew(lease).encode(),
             confirmed_at: Instant::default(),
+            index: LogIndex(self.log.len() as u64),
+            unapplied: self.log.clone(),
         };
         self.host.queues.push_for_keeper(self.id, KeeperTask::Evaluate(evaluate));
         let (_, input) = self.host.receive(|mut batch| batch.completions.pop()).await;
@@ -211,5 +213,19 @@ async fn a_blocked_group_delays_only_its_own_entries() {
     let (first, second) = (applied(first).await, applied(second).await);
     assert_eq!(first.revision.next(), second.revision);
     assert_eq!(blocked.shared.reader().revision(), second.revision);
+    host.queues.close();
+}
+
+#[tokio::test]
+async fn a_group_renews_its_other_leases_while_it_revokes_one() {
+    let (_directory, host) = Host::start();
+    let (mut group, [kept, revoked]) = (host.group(GroupId::DEFAULT), [LeaseId(7), LeaseId(8)]);
+    group.lead(&[kept, revoked]).await;
+    let (response, release) = group.commit_and_block(&Command::LeaseRevoke { lease: revoked });
+    assert_eq!(group.renew(kept).await, Some(true));
+    assert_eq!(group.renew(revoked).await, None, "another node may have applied its end");
+    drop(release);
+    applied(response).await;
+    assert_eq!(group.renew(revoked).await, Some(false));
     host.queues.close();
 }

@@ -8,14 +8,19 @@
 //! - At most one command of the keeper is in flight.
 //! - The keeper answers only while its own epoch is in force, and its leadership is the one that
 //!   claimed it.
+//! - An answer holds in the state after the last entry that was committed when the question arrived,
+//!   whether that entry is applied or not.
+//! - A lease does not run out while its renewal waits for an entry to be applied.
 
+use super::unapplied::Unapplied;
 use crate::{
     Applied, Command, Fatal, KeySpaceFault, LeaseId, LeaseQuestion, LeaseTime, Lessor, Reader,
     RenewAll, Renewal, Renewals, Reply, TAKE_OVER_MAX,
 };
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::time::Duration;
-use synod_consensus::{Ballot, Instant, Origin, StoreId};
+use synod_consensus::{Ballot, Entry, Instant, LogIndex, Origin, StoreId};
 
 /// The delay before a failed claim is repeated: the group may be electing a leader.
 const CLAIM_RETRY: Duration = Duration::from_millis(100);
@@ -32,6 +37,10 @@ pub struct Keeper {
     claims: u64,
     in_flight: Option<InFlight>,
     claim_not_before: Instant,
+    unapplied: Unapplied,
+    /// The leases whose renewals wait until an entry is applied, and that entry.
+    waiting: BTreeMap<LeaseId, LogIndex>,
+    injected_fault: Option<KeySpaceFault>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,13 +61,16 @@ impl Keeper {
             claims: 0,
             in_flight: None,
             claim_not_before: Instant::default(),
+            unapplied: Unapplied::default(),
+            waiting: BTreeMap::new(),
+            injected_fault: None,
         }
     }
 
     /// Sets the injected fault; for the simulator.
     #[must_use]
     pub fn with_fault(self, fault: Option<KeySpaceFault>) -> Self {
-        Self { lessor: Lessor::with_fault(fault), ..self }
+        Self { lessor: Lessor::with_fault(fault), injected_fault: fault, ..self }
     }
 
     /// Reports that this store leads under a ballot, or does not lead.
@@ -89,6 +101,7 @@ impl Keeper {
             self.in_flight = Some(InFlight::Claim);
             return Some(Command::LessorEpoch { claimant: self.claimant() });
         }
+        self.extend_waiting(now);
         let expiry = self.lessor.poll(now)?;
         self.in_flight = Some(InFlight::Expiry);
         Some(expiry)
@@ -123,6 +136,27 @@ impl Keeper {
         Ok(())
     }
 
+    /// Reports that the state contains all entries up to `index`, after their results or a snapshot were reported.
+    pub fn applied_through(&mut self, now: Instant, index: LogIndex) {
+        self.unapplied.applied_through(index);
+        self.extend_waiting(now);
+        self.waiting.retain(|_, awaited| *awaited > index);
+    }
+
+    /// Gives their full time to the leases whose renewals wait. That promises nothing, and a lease may always last longer.
+    fn extend_waiting(&mut self, now: Instant) {
+        for lease in self.waiting.keys() {
+            self.lessor.renew(now, *lease);
+        }
+    }
+
+    /// Reports committed entries, in order, that may not be applied yet.
+    pub fn preview(&mut self, entries: &[Entry]) {
+        if self.injected_fault != Some(KeySpaceFault::IgnoreUnapplied) {
+            entries.iter().for_each(|entry| self.unapplied.preview(entry));
+        }
+    }
+
     fn epoch_began(&mut self, now: Instant, epoch: u64, reader: &Reader) -> Result<(), Fatal> {
         if self.in_flight == Some(InFlight::Claim) && reader.lessor_claimant() == self.claimant() {
             self.in_flight = None;
@@ -154,23 +188,20 @@ impl Keeper {
     /// Answers an encoded question. `None` if this store is not the lessor in force, or cannot tell
     /// yet.
     ///
-    /// Call this only when this store's leadership was confirmed at `confirmed_at` or later, and
-    /// its state has caught up with that.
+    /// Call this only when this store's leadership was confirmed at `confirmed_at` or later, with the
+    /// commit index `index`. Each entry up to that must be applied, or reported to [`Keeper::preview`].
     pub fn answer(
         &mut self,
         now: Instant,
         confirmed_at: Instant,
+        index: LogIndex,
         question: Bytes,
     ) -> Option<Bytes> {
         if let Ok(RenewAll(leases)) = RenewAll::decode(question.clone()) {
-            return self.renew_all(confirmed_at, &leases);
+            return self.renew_all(confirmed_at, index, &leases);
         }
-        let question = LeaseQuestion::decode(question).ok()?;
-        if !self.lessor.has_loaded(question.lease()) {
-            return None;
-        }
-        let known = match question {
-            LeaseQuestion::Renew(lease) => match self.lessor.renew(confirmed_at, lease) {
+        let known = match LeaseQuestion::decode(question).ok()? {
+            LeaseQuestion::Renew(lease) => match self.renew(confirmed_at, index, lease)? {
                 Renewal::Renewed { ttl_seconds } => {
                     Some(LeaseTime { left_seconds: ttl_seconds, granted_seconds: ttl_seconds })
                 }
@@ -178,6 +209,7 @@ impl Keeper {
                 // Whether the lease ends is decided when the expiry is applied: ask again then.
                 Renewal::ExpiryProposed | Renewal::NotLessor => return None,
             },
+            LeaseQuestion::TimeToLive(lease) if !self.can_tell(lease, index) => return None,
             LeaseQuestion::TimeToLive(lease) => {
                 self.lessor.remaining(now, lease).map(|remaining| LeaseTime {
                     left_seconds: remaining.ttl_seconds,
@@ -188,17 +220,36 @@ impl Keeper {
         Some(LeaseTime::encode(known))
     }
 
-    fn renew_all(&mut self, confirmed_at: Instant, leases: &[LeaseId]) -> Option<Bytes> {
+    /// Whether the lessor knows a lease as it is after the entry at `index`.
+    fn can_tell(&self, lease: LeaseId, index: LogIndex) -> bool {
+        self.lessor.has_loaded(lease) && !self.unapplied.may_change(lease, index)
+    }
+
+    /// Renews a lease; `None` if the lessor cannot tell yet.
+    fn renew(&mut self, confirmed_at: Instant, index: LogIndex, lease: LeaseId) -> Option<Renewal> {
+        if self.can_tell(lease, index) {
+            return Some(self.lessor.renew(confirmed_at, lease));
+        }
+        if !self.unapplied.is_applied(index) {
+            let awaited = self.waiting.entry(lease).or_insert(index);
+            *awaited = index.max(*awaited);
+        }
+        None
+    }
+
+    fn renew_all(
+        &mut self,
+        confirmed_at: Instant,
+        index: LogIndex,
+        leases: &[LeaseId],
+    ) -> Option<Bytes> {
         let mut renewals = Renewals::default();
         for lease in leases {
-            if !self.lessor.has_loaded(*lease) {
-                continue;
-            }
-            match self.lessor.renew(confirmed_at, *lease) {
-                Renewal::Renewed { .. } => renewals.renewed.insert(*lease),
-                Renewal::NotFound => renewals.gone.insert(*lease),
-                Renewal::NotLessor => return None,
-                Renewal::ExpiryProposed => false,
+            match self.renew(confirmed_at, index, *lease) {
+                Some(Renewal::Renewed { .. }) => renewals.renewed.insert(*lease),
+                Some(Renewal::NotFound) => renewals.gone.insert(*lease),
+                Some(Renewal::NotLessor) => return None,
+                Some(Renewal::ExpiryProposed) | None => false,
             };
         }
         Some(renewals.encode())

@@ -14,15 +14,6 @@ pub enum LeaseQuestion {
     TimeToLive(LeaseId),
 }
 
-impl LeaseQuestion {
-    /// The lease that the question is about.
-    pub(crate) fn lease(self) -> LeaseId {
-        match self {
-            Self::Renew(lease) | Self::TimeToLive(lease) => lease,
-        }
-    }
-}
-
 /// How long a lease still lasts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LeaseTime {

@@ -41,7 +41,7 @@ pub(crate) fn check(evidence: &LockEvidence<'_>) -> Findings {
     found.extend(wakes(&evidence.lock_history.wakes, &claims).err());
     match Sessions::of(evidence.executed, evidence.drift_per_million) {
         Ok(mut sessions) => {
-            found.extend(sessions.check_renewals(evidence.operations.iter().copied()).err());
+            sessions.note_renewals(evidence.operations.iter().copied());
             found.extend(delay(&granted, &sessions).err());
         }
         Err(violation) => found.push(violation),

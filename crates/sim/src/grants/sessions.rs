@@ -14,8 +14,6 @@ struct LeaseLifetime {
     ttl_seconds: i64,
     linger_seconds: u32,
     lingers_since: Option<Micros>,
-    /// When the lease could no longer be renewed, because it began to linger or ended.
-    over: Option<Micros>,
 }
 
 /// All leases of lock clients.
@@ -48,10 +46,10 @@ impl Sessions {
                 }
                 Ok(Reply::LeaseEnd(end)) => {
                     for lease in &end.lingering {
-                        sessions.over(*lease, done.at).lingers_since = Some(done.at);
+                        sessions.life(*lease).lingers_since = Some(done.at);
                     }
                     for lease in &end.ended {
-                        let life = *sessions.over(*lease, done.at);
+                        let life = *sessions.life(*lease);
                         if matches!(done.command, Command::LeaseExpire { .. }) {
                             sessions.check_lingering(*lease, life, done.at)?;
                         }
@@ -64,14 +62,12 @@ impl Sessions {
     }
 
     fn granted(&mut self, lease: LeaseId, ttl_seconds: i64, linger_seconds: u32) {
-        let life = LeaseLifetime { ttl_seconds, linger_seconds, lingers_since: None, over: None };
+        let life = LeaseLifetime { ttl_seconds, linger_seconds, lingers_since: None };
         self.lives.insert(lease, life);
     }
 
-    fn over(&mut self, lease: LeaseId, at: Micros) -> &mut LeaseLifetime {
-        let life = self.lives.get_mut(&lease).expect("what ends was granted");
-        life.over.get_or_insert(at);
-        life
+    fn life(&mut self, lease: LeaseId) -> &mut LeaseLifetime {
+        self.lives.get_mut(&lease).expect("what ends was granted")
     }
 
     /// Returns the minimum real duration of `seconds`, in microseconds. Both the lessor's and the
@@ -89,40 +85,22 @@ impl Sessions {
         Err(broken(Property::LockDelay, at, detail))
     }
 
-    /// Checks that no lease was renewed after it began to linger or ended, and that no live lease
-    /// was reported as gone. Applies only to leases whose ids are used once.
-    pub(super) fn check_renewals<'a>(
-        &mut self,
-        operations: impl Iterator<Item = &'a Operation>,
-    ) -> Checked {
+    /// Collects the grants and renewals that were acknowledged.
+    pub(super) fn note_renewals<'a>(&mut self, operations: impl Iterator<Item = &'a Operation>) {
         for operation in operations {
             let Some(ended) = operation.ended else { continue };
-            let (lease, lives) = match (&operation.client_request, &operation.response) {
-                (ClientRequest::Renew(lease), Response::Renewed(known)) => {
-                    (*lease, known.is_some())
-                }
+            let lease = match (&operation.client_request, &operation.response) {
+                (ClientRequest::Renew(lease), Response::Renewed(Some(_))) => *lease,
                 (ClientRequest::Command { .. }, Response::Applied { applied, .. }) => {
                     match applied.result {
-                        Ok(Reply::LeaseGrant { lease, .. }) => (lease, true),
+                        Ok(Reply::LeaseGrant { lease, .. }) => lease,
                         _ => continue,
                     }
                 }
                 _ => continue,
             };
-            let Some(over) = self.lives.get(&lease).map(|life| life.over) else { continue };
-            if lives && over.is_some_and(|over| over < operation.invoked) {
-                let detail = format!("{lease:?} was renewed after it had ended at {over:?}");
-                return Err(broken(Property::SessionGrace, ended, detail));
-            }
-            if !lives && over.is_none_or(|over| over > ended) {
-                let detail = format!("{lease:?} was reported as gone, but ended at {over:?}");
-                return Err(broken(Property::SessionGrace, ended, detail));
-            }
-            if lives {
-                self.acknowledged.entry(lease).or_default().push((operation.invoked, ended));
-            }
+            self.acknowledged.entry(lease).or_default().push((operation.invoked, ended));
         }
-        Ok(())
     }
 
     /// Returns the time until which the locks of a session that was not ended on request must not

@@ -54,6 +54,9 @@ impl Scenario {
             links: draw_links(&mut random, harsh),
             sync_max: *random.pick(&[500, 2_000, 20_000, 100_000]),
             apply_max: *random.pick(&[50, 500, 20_000]),
+            long_apply_odds: 0,
+            long_apply: (100 * MILLISECOND, 3 * SECOND),
+            questions_wait: false,
             drift_per_million,
             election_timeout: Duration::from_millis(*random.pick(&[100, 200, 400])),
             append_bytes_max: *random.pick(&[1, 200, 1_000, 1 << 20]),
@@ -280,6 +283,25 @@ impl Scenario {
             sync_max,
             ..base
         }
+    }
+
+    /// Draws the scenario of a seed, with six to eight busy key spaces, transactions over them, and entries that take long to
+    /// apply.
+    #[must_use]
+    pub fn busy_groups(seed: u64, protocol: Protocol, stores: usize) -> Self {
+        let other_key_spaces = Random::new(seed).split("busy groups").between(5, 7);
+        let clients = 3 * (other_key_spaces as usize + 1);
+        let base = Self::transactional(seed, protocol, stores);
+        // If every entry were slow, so many clients would overload the stores even without faults.
+        let apply_max = base.apply_max.min(500);
+        Self { other_key_spaces, clients, apply_max, ..base }.with_long_applies()
+    }
+
+    /// Lets some entries take long to apply.
+    #[must_use]
+    pub fn with_long_applies(self) -> Self {
+        let long_apply_odds = *Random::new(self.seed).split("long applies").pick(&[50, 150, 400]);
+        Self { long_apply_odds, ..self }
     }
 }
 

@@ -32,6 +32,8 @@ pub enum SetupFault {
     MoveTwice,
     /// Requests are sent to a second host whatever became of them at the first.
     RepeatRequests,
+    /// A store publishes the reader of an entry before it applies the entry.
+    PublishBeforeApply,
     /// Recordings lose their last byte before they are replayed.
     CutRecordings,
     /// A change of rights does not wait for the transactions that are prepared.

@@ -1,4 +1,5 @@
-//! The state machines of simulated stores: committed entries are applied one by one. Periodically,
+//! The state machines of simulated stores: committed entries are applied one by one, and then
+//! published to readers. Each group of a store has its own delays, some of them long. Periodically,
 //! the engine is flushed and garbage-collected, and log segments are reclaimed.
 
 use super::{
@@ -6,7 +7,7 @@ use super::{
 };
 use crate::history::Response;
 use crate::network::StoreIndex;
-use crate::scenario::SetupFault;
+use crate::scenario::{Scenario, SetupFault};
 use crate::schedule::Event;
 use crate::violation::Violation;
 use bytes::Bytes;
@@ -43,28 +44,47 @@ impl Sim {
 
     pub(super) fn apply_later(&mut self, place: StoreIndex, group: GroupId) {
         let delay = self.random.between(1, self.scenario.apply_max);
-        let (at, incarnation) = (self.now.plus(delay), self.stores[place].incarnation);
-        let Some(member) = self.member(place, group) else { return };
-        if !member.applying && !member.queue.is_empty() {
-            member.applying = true;
-            self.schedule.add(at, Event::Apply(place, incarnation, group));
+        if self.member(place, group).is_none_or(|it| it.applying || it.queue.is_empty()) {
+            return;
         }
+        let long_delay = self.draw_long_apply();
+        let member = self.member(place, group).expect("it has entries");
+        (member.applying, member.is_applying_long) = (true, long_delay.is_some());
+        let at = self.now.plus(long_delay.unwrap_or(delay));
+        self.schedule.add(at, Event::Apply(place, self.stores[place].incarnation, group));
+    }
+
+    /// Returns how long the next entry takes to apply, in microseconds, if it is a long one. It ends with the fault phase.
+    fn draw_long_apply(&mut self) -> Option<u64> {
+        let Scenario { long_apply_odds, long_apply: (min, max), fault_phase, .. } = self.scenario;
+        let left = fault_phase.saturating_sub(self.now.0);
+        let is_long = long_apply_odds > 0 && left > 0 && self.random.one_in(long_apply_odds);
+        is_long.then(|| self.random.between(min, max).min(left))
+    }
+
+    fn has_long_apply(&self, place: StoreIndex) -> bool {
+        let process = self.stores[place].process.as_ref();
+        process.is_some_and(|process| process.members.values().any(|it| it.is_applying_long))
     }
 
     pub(super) fn apply_one(&mut self, place: StoreIndex, group: GroupId) -> Checked {
         let clock_now = self.stores[place].now(self.now);
         let runs_older_release =
             self.scenario.setup_fault == SetupFault::NewerCommands && place == 0;
+        let publishes_first = self.scenario.setup_fault == SetupFault::PublishBeforeApply;
         let Some(member) = self.member(place, group) else { return Ok(()) };
-        member.applying = false;
+        (member.applying, member.is_applying_long) = (false, false);
         let Some(mut committed) = member.queue.pop_front() else { return Ok(()) };
         if runs_older_release {
             committed.entry.payload = as_older_release_reads(committed.entry.payload);
         }
+        let too_early = publishes_first.then(|| member.keyspace.reader());
         let applied = match member.keyspace.apply(&committed.entry) {
             Ok(applied) => applied,
             Err(fatal) => return self.apply_failed(place, &fatal),
         };
+        member.published = too_early.unwrap_or_else(|| member.keyspace.reader());
+        self.counters.applied_beside_long += u64::from(self.has_long_apply(place));
         let index = committed.entry.index;
         if let Some(applied) = applied {
             if self.scenario.users > 0 && group == GroupId::DEFAULT {
@@ -76,8 +96,7 @@ impl Sim {
             }
             let own = committed.request.is_some_and(|request| self.is_keepers(place, request));
             let member = self.member(place, group).expect("it has just applied");
-            let reader = member.keyspace.reader();
-            let kept = member.keeper.applied(clock_now, &applied, own, || reader);
+            let kept = member.keeper.applied(clock_now, &applied, own, || member.keyspace.reader());
             kept.map_err(|fatal| self.broken(fatal.to_string()))?;
             if let Some(workload) = self.workloads.get_mut(&group) {
                 workload.seen = workload.seen.max(applied.revision);
@@ -85,6 +104,9 @@ impl Sim {
             if let Some(request) = committed.request {
                 self.end(place, request, Response::Applied { index, applied })?;
             }
+        }
+        if let Some(member) = self.member(place, group) {
+            member.keeper.applied_through(clock_now, index);
         }
         self.note_caught_up(place);
         self.apply_later(place, group);
@@ -107,6 +129,7 @@ impl Sim {
             let Some(member) = self.member(place, group) else { return Ok(()) };
             let collected = member.keyspace.collect_garbage(GARBAGE_COLLECTION_EVENTS);
             let counted = member.keyspace.count_keys(GARBAGE_COLLECTION_EVENTS);
+            member.published = member.keyspace.reader();
             let applied = member.keyspace.applied();
             collected.map_err(|fatal| self.broken(fatal.to_string()))?;
             counted.map_err(|fatal| self.broken(fatal.to_string()))?;

@@ -180,7 +180,7 @@ impl Sim {
         let client_request = self.history.operations()[operation].client_request.clone();
         let Some(member) = self.member(place, group) else { return Ok(()) };
         if let ClientRequest::Look { lock_client } = client_request {
-            let reader = member.keyspace.reader();
+            let reader = member.published.clone();
             let response = match self.look(lock_client, &reader) {
                 Ok(response) => response,
                 Err(ReadError::Refused(_)) => Response::ConnectionLost,
@@ -188,7 +188,7 @@ impl Sim {
             };
             return self.end(place, request, response);
         }
-        let response = read_state(&member.keyspace.reader(), &client_request);
+        let response = read_state(&member.published, &client_request);
         let mut response = response.map_err(|fatal| self.broken(fatal.to_string()))?;
         if let (SetupFault::Canary, Response::Read { revision, .. }) =
             (self.scenario.setup_fault, &mut response)

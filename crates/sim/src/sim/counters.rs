@@ -49,6 +49,10 @@ pub struct Counters {
     pub transfers: u64,
     /// Reads sent to a store that held a leader lease.
     pub lease_reads: u64,
+    /// Questions about leases that a leader answered before it had applied all committed entries.
+    pub answered_early: u64,
+    /// Entries that a store applied while another of its groups was busy with a long one.
+    pub applied_beside_long: u64,
     /// Disks that were slow, stalled or full for a while.
     pub disk_faults: u64,
     /// Logs that were damaged.

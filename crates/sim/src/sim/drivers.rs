@@ -198,7 +198,7 @@ impl Sim {
             process.tasks.sweepers.remove(&group);
             return Ok(());
         }
-        let reader = process.member(group).keyspace.reader();
+        let reader = process.member(group).published.clone();
         let sweeper = process.tasks.sweepers.entry(group).or_default();
         match sweeper.look(config, || self.choices.next(), now, (group, &reader)) {
             Ok(Some(task)) => self.add_driver(place, None, Work::Sweep(task)),
@@ -334,7 +334,7 @@ impl Sim {
         }
         match (request, self.member(place, group)) {
             (Request::Query(query), Some(member)) if !query.needs_confirmation() => {
-                let response = query.answer(&member.keyspace.reader());
+                let response = query.answer(&member.published);
                 response.map(Some).map_err(|fatal| self.broken(fatal.to_string()))
             }
             _ => Ok(None),

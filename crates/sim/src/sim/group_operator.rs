@@ -140,7 +140,7 @@ impl Sim {
 
     fn carry_out_plan(&mut self, place: StoreIndex, records: &GroupRecords) -> Checked {
         let Some(meta) = self.member(place, GroupId::META) else { return Ok(()) };
-        let plan = Plan::read(&meta.keyspace.reader()).map_err(|it| self.broken(it.to_string()))?;
+        let plan = Plan::read(&meta.published).map_err(|it| self.broken(it.to_string()))?;
         let (members, _) = self.cluster();
         match plan.and_then(|plan| plan.next_step(records, &members)) {
             Some(step) => self.change_records(place, &step),

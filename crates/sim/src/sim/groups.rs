@@ -74,7 +74,7 @@ impl Sim {
         let Some(meta) = self.member(place, GroupId::META) else {
             return Ok(GroupRecords::default());
         };
-        GroupRecords::read(&meta.keyspace.reader()).map_err(|it| self.broken(it.to_string()))
+        GroupRecords::read(&meta.published).map_err(|it| self.broken(it.to_string()))
     }
 
     fn follow_record(

@@ -93,7 +93,7 @@ impl Sim {
             return Ok(());
         }
         let Some(member) = self.member(place, GROUP) else { return Ok(()) };
-        let reader = member.keyspace.reader();
+        let reader = member.published.clone();
         let now = self.now;
         let wanted = self.lock_clients[lock_client].wanted.as_mut().expect("it waits");
         let looked = wanted.looked;

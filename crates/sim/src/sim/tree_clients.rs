@@ -99,7 +99,7 @@ impl Sim {
         let Some(connection) = self.tree_clients[client].disconnect() else { return Ok(()) };
         if self.runs(connection.place, connection.incarnation) {
             let process = self.stores[connection.place].process.as_mut().expect("it runs");
-            let reader = process.member(GROUP).keyspace.reader();
+            let reader = process.member(GROUP).published.clone();
             process.hub.borrow_mut().disconnect(connection.id, &reader);
         }
         Ok(())
@@ -111,7 +111,7 @@ impl Sim {
         let drawn = (it.random.between(1, i64::MAX as u64) as i64, [it.random.next() as u8; 16]);
         let incarnation = self.stores[place].incarnation;
         let Some(process) = &mut self.stores[place].process else { return Ok(()) };
-        let reader = process.member(GROUP).keyspace.reader();
+        let reader = process.member(GROUP).published.clone();
         let totals = reader.tree_totals().map_err(|fatal| self.broken(fatal.to_string()))?;
         if totals.znodes == 0 {
             return self.found_tree(place);
@@ -167,7 +167,7 @@ impl Sim {
             let now = self.stores[place].now(self.now);
             let moment = Moment { now, unix_ms: i64::try_from(self.now.0 / 1000).unwrap_or(0) };
             let process = self.stores[place].process.as_mut().expect("it runs");
-            let reader = process.member(GROUP).keyspace.reader();
+            let reader = process.member(GROUP).published.clone();
             let connection = self.tree_clients[client].connection.as_mut().expect("it was there");
             if connection.is_busy || connection.is_closed() {
                 return Ok(());
@@ -227,7 +227,7 @@ impl Sim {
         let now = self.stores[place].now(self.now);
         let moment = Moment { now, unix_ms: i64::try_from(self.now.0 / 1000).unwrap_or(0) };
         let Some(process) = &mut self.stores[place].process else { return Ok(()) };
-        let reader = process.member(GROUP).keyspace.reader();
+        let reader = process.member(GROUP).published.clone();
         process.hub.borrow_mut().begin(connection.id, &reader);
         let told = connection.conversation.answered(&process.hub, &reader, moment, found);
         told.map_err(|error| self.broken(error.to_string()))
@@ -297,7 +297,7 @@ impl Sim {
         applied: &Applied,
     ) -> Checked {
         if let Some(process) = &mut self.stores[place].process {
-            let reader = process.member(GROUP).keyspace.reader();
+            let reader = process.member(GROUP).published.clone();
             process.hub.borrow_mut().advance(&reader);
         }
         if entry.index <= self.tree_modelled {

@@ -108,7 +108,7 @@ impl Sim {
         let Some(member) = self.member(place, GroupId::META) else {
             return Ok((Accounts::default(), Revision(0)));
         };
-        let reader = member.keyspace.reader();
+        let reader = member.published.clone();
         let start = Bytes::from_static(ACCOUNTS_PREFIX.as_bytes());
         let range = KeyRange { start, end: RangeEnd::Before(Bytes::from_static(b"auth0")) };
         let found = reader.range(&Range::of(range)).map_err(|it| self.broken(it.to_string()))?;
@@ -283,7 +283,7 @@ impl Sim {
         }
         let (accounts, _) = self.accounts_at(place)?;
         let Some(member) = self.member(place, GroupId::DEFAULT) else { return Ok(()) };
-        let required = member.keyspace.reader().required_rights();
+        let required = member.published.required_rights();
         let key = KeyRange::single(key_of(user));
         let shows = |rights: &Rights| rights.readable().is_none_or(|keys| keys.contains(&key));
         let Some(check) = may(&accounts, user, shows) else { return Ok(()) };

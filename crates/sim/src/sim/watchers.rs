@@ -15,7 +15,7 @@ impl Sim {
         };
         let now = self.now;
         let Some(member) = self.member(place, GroupId::DEFAULT) else { return Ok(()) };
-        let reader = member.keyspace.reader();
+        let reader = member.published.clone();
         let watcher = &mut self.watchers[watcher];
         if watcher.place().is_none() {
             watcher.connect(place, &reader);
@@ -26,7 +26,7 @@ impl Sim {
     pub(super) fn poll_watchers(&mut self, place: StoreIndex) -> Checked {
         let now = self.now;
         let Some(member) = self.member(place, GroupId::DEFAULT) else { return Ok(()) };
-        let reader = member.keyspace.reader();
+        let reader = member.published.clone();
         for watcher in self.watchers.iter_mut().filter(|watcher| watcher.place() == Some(place)) {
             watcher.poll(&reader, now)?;
         }

@@ -5,6 +5,7 @@
 //! says. `clients/run --all` does that, too.
 
 mod budget;
+mod busy_groups;
 mod canary;
 mod cost;
 mod crash_everywhere;

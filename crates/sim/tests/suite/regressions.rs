@@ -1,10 +1,12 @@
 //! Property: what a seed once found stays fixed.
+//!
+//! The seeds lead to their cases only if questions wait for the entries before them.
 
 use synod_consensus::{ConsensusFault, Protocol};
 use synod_sim::{InjectedFault, Property, Report, Scenario, run};
 
 fn again(seed: u64, protocol: Protocol, injected_fault: InjectedFault) -> Report {
-    run(Scenario { injected_fault, ..Scenario::draw_any(seed, protocol) })
+    run(Scenario { injected_fault, questions_wait: true, ..Scenario::draw_any(seed, protocol) })
 }
 
 /// Two members remained in a group, and the removed ones were a quorum of the previous membership.
@@ -60,7 +62,10 @@ fn a_leader_is_given_time_to_notice_a_disk_that_stalled_before_it_led() {
 #[test]
 fn a_disk_fails_by_nobodys_request_while_others_wait_to_be_told() {
     for (seed, stores) in [(18, 5), (245, 5), (1_884_855_504_732_246, 3)] {
-        let report = run(Scenario::transactional(seed, Protocol::Paxos, stores));
+        let report = run(Scenario {
+            questions_wait: true,
+            ..Scenario::transactional(seed, Protocol::Paxos, stores)
+        });
         assert_eq!(report.violation, None, "seed {seed}");
     }
 }

@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::{
-    Attempt, Fate, IntentWrite, KeySpace, Part, Put, Revision, TransactionCommand, TransactionId,
+    AttachKind, Attempt, Fate, IntentWrite, KeySpace, Part, Put, Revision, SessionAttach,
+    TransactionCommand, TransactionId,
 };
 use std::sync::Arc;
-use synod_consensus::{Entry, EntryKind, GroupId};
+use synod_consensus::{EntryKind, GroupId};
 use synod_storage::MemoryEngine;
 
 const STORE: StoreId = StoreId(1);
@@ -25,16 +26,21 @@ impl Host {
     }
 
     fn apply(&mut self, now: Instant, command: &Command, own: bool) -> Applied {
-        let entry = Entry {
-            index: self.space.applied().next(),
-            ballot: Ballot::ZERO,
-            origin: Origin::default(),
-            kind: EntryKind::Command,
-            payload: command.encode(),
-        };
+        let entry = entry(self.space.applied().next(), command);
         let applied = self.space.apply(&entry).unwrap().unwrap();
         self.keeper.applied(now, &applied, own, || self.space.reader()).unwrap();
+        self.keeper.applied_through(now, entry.index);
         applied
+    }
+
+    /// Commits commands after the last applied one, and applies none. Returns the commit index.
+    fn commit(&mut self, commands: &[Command]) -> LogIndex {
+        let mut index = self.space.applied();
+        for command in commands {
+            index = index.next();
+            self.keeper.preview(&[entry(index, command)]);
+        }
+        index
     }
 
     /// Applies the command that the keeper proposes, and returns it.
@@ -45,6 +51,11 @@ impl Host {
         self.apply(now, &command, true);
         Some(command)
     }
+}
+
+fn entry(index: LogIndex, command: &Command) -> Entry {
+    let (origin, payload) = (Origin::default(), command.encode());
+    Entry { index, ballot: Ballot::ZERO, origin, kind: EntryKind::Command, payload }
 }
 
 fn at(seconds: u64) -> Instant {
@@ -58,7 +69,7 @@ fn a_leader_claims_the_epoch_and_then_renews_and_expires_leases() {
     assert_eq!(renews(&mut host, at(1), 7), None, "it is not the lessor yet");
     assert!(matches!(host.step(at(1)), Some(Command::LessorEpoch { .. })));
     assert_eq!(renews(&mut host, at(2), 7), Some(true));
-    assert_eq!(host.keeper.answer(at(2), at(2), Bytes::from_static(b"?")), None);
+    assert_eq!(host.keeper.answer(at(2), at(2), LogIndex::ZERO, Bytes::from_static(b"?")), None);
     assert!(matches!(host.step(at(20)), Some(Command::LeaseExpire { .. })));
     assert_eq!(host.space.reader().leases().unwrap(), []);
     assert_eq!(host.step(at(20)), None);
@@ -106,7 +117,13 @@ fn grant(lease: i64) -> Command {
 
 /// Whether a lease can be renewed; `None` if the keeper cannot tell yet.
 fn renews(host: &mut Host, now: Instant, lease: i64) -> Option<bool> {
-    let answer = host.keeper.answer(now, now, LeaseQuestion::Renew(LeaseId(lease)).encode())?;
+    renews_at(host, now, host.space.applied(), lease)
+}
+
+/// The same, with this commit index.
+fn renews_at(host: &mut Host, now: Instant, index: LogIndex, lease: i64) -> Option<bool> {
+    let answer =
+        host.keeper.answer(now, now, index, LeaseQuestion::Renew(LeaseId(lease)).encode())?;
     Some(LeaseTime::decode(answer).unwrap().is_some())
 }
 
@@ -142,4 +159,66 @@ fn many_leases_are_taken_over_between_other_entries_and_none_is_missed() {
         assert!(matches!(host.step(now), Some(Command::LeaseExpire { .. })));
         now = host.keeper.next_timeout();
     }
+}
+
+/// A lessor since second 0, with these leases.
+fn lessor_of(leases: &[i64]) -> Host {
+    let mut host = Host::new();
+    host.step(at(0)).unwrap();
+    for lease in leases {
+        host.apply(at(0), &grant(*lease), false);
+    }
+    host
+}
+
+#[test]
+fn only_questions_about_leases_that_unapplied_entries_name_wait() {
+    let mut host = lessor_of(&[1, 2, 3]);
+    let attach =
+        SessionAttach { session: LeaseId(5), password: [0; 16], kind: AttachKind::Begin(9000) };
+    let commands = [
+        Command::LeaseRevoke { lease: LeaseId(2) },
+        Command::LeaseExpire {
+            epoch: 1,
+            granted_through: 3,
+            leases: vec![LeaseId(3)],
+            lingered: Vec::new(),
+        },
+        grant(4),
+        Command::AttachSessions(vec![attach]),
+        Command::Put(Put { key: "key".into(), lease: LeaseId(1), ..Put::default() }),
+    ];
+    let index = host.commit(&commands);
+    let answers = [1, 2, 3, 4, 5, 6].map(|lease| renews_at(&mut host, at(1), index, lease));
+    assert_eq!(answers, [Some(true), None, None, None, None, Some(false)]);
+    let mut ask = |question| host.keeper.answer(at(1), at(1), index, question);
+    assert_eq!(ask(LeaseQuestion::TimeToLive(LeaseId(2)).encode()), None);
+    let all = Renewals::decode(ask(RenewAll((1..=6).map(LeaseId).collect()).encode()).unwrap());
+    assert_eq!(all, Ok(Renewals { renewed: [LeaseId(1)].into(), gone: [LeaseId(6)].into() }));
+
+    commands[..3].iter().for_each(|command| drop(host.apply(at(2), command, false)));
+    let answers = [2, 3, 4, 5].map(|lease| renews_at(&mut host, at(2), index, lease));
+    assert_eq!(answers, [Some(false), Some(false), Some(true), None]);
+}
+
+#[test]
+fn nothing_is_renewed_while_the_claim_of_another_lessor_is_unapplied() {
+    let mut host = lessor_of(&[1]);
+    let index = host.commit(&[Command::LessorEpoch { claimant: Origin::default() }]);
+    assert_eq!(renews_at(&mut host, at(1), index, 1), None);
+}
+
+#[test]
+fn a_lease_does_not_run_out_while_its_renewal_waits() {
+    let mut host = lessor_of(&[1]);
+    // The grant is refused, since the lease exists.
+    let commands = [grant(1), grant(2)];
+    let index = host.commit(&commands);
+    assert_eq!(renews_at(&mut host, at(1), index, 1), None);
+    assert_eq!(host.keeper.poll(at(30)), None);
+    host.apply(at(60), &commands[0], false);
+    host.apply(at(90), &commands[1], false);
+    assert_eq!(host.keeper.poll(at(99)), None);
+    let Some(Command::LeaseExpire { leases, .. }) = host.keeper.poll(at(100)) else { panic!() };
+    assert_eq!(leases, [LeaseId(1), LeaseId(2)]);
 }
