@@ -32,6 +32,8 @@ ROUNDS_BETWEEN = 20
 PAUSES, PAUSE_SECONDS = 3, 10
 # Idle sessions, whose clients only send pings.
 SESSIONS = 10_000
+# Ephemeral znodes of one session: deleting them takes seconds.
+EPHEMERALS = 200_000
 
 # Parts of kazoo's suite that test what Synod does not have, each with its reason.
 LEFT_OUT = {
@@ -53,12 +55,12 @@ def java(*arguments: str | pathlib.Path) -> list[str]:
 
 
 @contextlib.contextmanager
-def cluster() -> Iterator[tuple[Cluster, str]]:
-    """Three nodes, and the addresses for ZooKeeper's clients."""
+def cluster(more: Callable[[int], list[str]] = lambda _: []) -> Iterator[tuple[Cluster, str]]:
+    """Three nodes, and the addresses for ZooKeeper's clients. `more` returns further arguments of a node."""
     with tempfile.TemporaryDirectory() as directory:
         ports = free_ports(3)
         nodes = Cluster(str(SYNOD), directory, "raft", lambda place: [
-            f"--listen-zookeeper-urls=http://127.0.0.1:{ports[place]}"])
+            f"--listen-zookeeper-urls=http://127.0.0.1:{ports[place]}", *more(place)])
         try:
             nodes.leader()
             yield nodes, ",".join(f"127.0.0.1:{port}" for port in ports)
@@ -331,6 +333,24 @@ def sessions() -> None:
         print(f"{SESSIONS} idle sessions, ZooKeeper: {busy(','.join(real), real.values())}%", flush=True)
 
 
+def long_entry() -> None:
+    """While a session with many ephemeral znodes is closed, other sessions and leases with short timeouts stay."""
+    python = python_packages(BUILD / "kazoo", HERE / "zookeeper" / "requirements.txt") / "python"
+    hosts, port = [f"127.0.0.{place + 1}" for place in range(3)], free_ports(1)[0]
+
+    def more(place: int) -> list[str]:
+        return ["--zookeeper-min-session-timeout=2000", f"--keyspace-host={hosts[place]}"]
+
+    with cluster(more) as (nodes, servers):
+        default, other = ",".join(nodes.clients), ",".join(f"{host}:{port}" for host in hosts)
+        run([SYNOD, "keyspace", "create", "other", "--port", str(port), "--endpoints", default, "--timeout", "20"])
+        program = [str(python), str(HERE / "zookeeper" / "long_entry.py"), servers, default, other, str(EPHEMERALS)]
+        found = json.loads(subprocess.check_output(program, timeout=TIMEOUT_SECONDS))
+    print(f"a session with {EPHEMERALS} znodes ends:", found)
+    if found["disconnected_readers"] or found["lost_sessions"] or found["lost_leases"]:
+        raise SystemExit("a client lost its connection, its session or its lease")
+
+
 def wait_for(server: str) -> str:
     """Waits until a server serves, and returns what it is among the others."""
     host, port = server.split(":")
@@ -348,7 +368,8 @@ def wait_for(server: str) -> str:
 
 PARTS: dict[str, Callable[[], None]] = {
     "shell": shell, "curator": curator, "kazoo": kazoo, "certificates": certificates, "imports": imports,
-    "monitors": monitors, "pauses": pauses, "sessions": sessions, "differential": differential,
+    "monitors": monitors, "pauses": pauses, "sessions": sessions, "long-entry": long_entry,
+    "differential": differential,
 }
 
 
