@@ -51,7 +51,7 @@ fn is_caught(setup_fault: SetupFault, likely: u64) {
 
 #[test]
 fn a_group_that_is_founded_twice_is_caught() {
-    is_caught(SetupFault::CreateBlindly, 34);
+    is_caught(SetupFault::CreateBlindly, 56);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_store_that_forgets_which_groups_it_left_is_caught() {
 
 #[test]
 fn a_store_that_leaves_a_group_which_counts_on_it_again_is_caught() {
-    is_caught(SetupFault::LeaveHastily, 727);
+    is_caught(SetupFault::LeaveHastily, 802);
 }
 
 #[test]

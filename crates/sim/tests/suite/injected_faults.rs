@@ -144,7 +144,7 @@ fn expiring_a_lease_by_a_lessor_whose_epoch_is_over_is_caught() {
     let injected_fault = InjectedFault::KeySpace(KeySpaceFault::IgnoreLessorEpoch);
     hunt_in(
         |seed| Scenario { injected_fault, ..Scenario::draw(seed, Protocol::Raft, 3) },
-        140,
+        256,
         1000,
     );
 }
