@@ -12,9 +12,13 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use synod_tree::{Happened, Occurrence, Readers, Znode};
 
-/// How much memory changes may take, besides those of the newest entry. Clients get them as soon as they are applied, so
+/// How much memory changes may take. Clients get them as soon as they are applied, so
 /// this is for bursts: about fifty thousand changes.
 const CHANGES_BYTES_MAX: usize = 8 << 20;
+
+/// The changes of one entry count as this much at most. Otherwise a session that ends with many znodes would displace changes
+/// that clients have not got yet, or be displaced by the next entry, and all connections would be closed.
+const ENTRY_BYTES_MAX: usize = CHANGES_BYTES_MAX / 2;
 
 /// Something that happened to a znode.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -79,6 +83,8 @@ struct Known {
     /// Of later revisions, every change is known.
     complete_after: Revision,
     changes: VecDeque<Arc<TreeChange>>,
+    /// The number of changes of each entry, and the size that they count as, oldest first.
+    entries: VecDeque<(usize, usize)>,
     changes_bytes: usize,
     child_names: ChildNames,
     /// The attachment that has each session of the cluster.
@@ -113,6 +119,7 @@ impl TreeClients {
             attachments,
             complete_after: revision,
             changes: VecDeque::new(),
+            entries: VecDeque::new(),
             changes_bytes: 0,
             child_names: ChildNames::default(),
             sessions: BTreeMap::new(),
@@ -228,19 +235,22 @@ impl TreeClients {
     /// Adds the changes of an entry that is committed. Returns the znodes whose children should be
     /// [kept](Self::keep_children).
     pub(super) fn push(&self, changes: Vec<TreeChange>) -> BTreeSet<String> {
-        let Some(newest) = changes.first().map(|change| change.revision) else {
+        if changes.is_empty() {
             return BTreeSet::new();
-        };
+        }
         let mut known = self.lock();
         let follow = |it: &TreeChange| known.child_names.follow(it.revision, &it.path, it.happened);
         let busy = changes.iter().filter_map(follow).collect();
-        known.changes_bytes += changes.iter().map(TreeChange::bytes).sum::<usize>();
+        let bytes = changes.iter().map(TreeChange::bytes).sum::<usize>().min(ENTRY_BYTES_MAX);
+        known.entries.push_back((changes.len(), bytes));
+        known.changes_bytes += bytes;
         known.changes.extend(changes.into_iter().map(Arc::new));
         while known.changes_bytes > CHANGES_BYTES_MAX
-            && let Some(oldest) = known.changes.pop_front_if(|oldest| oldest.revision < newest)
+            && let Some((count, bytes)) = known.entries.pop_front()
         {
-            known.changes_bytes -= oldest.bytes();
-            known.complete_after = oldest.revision;
+            known.changes_bytes -= bytes;
+            known.complete_after = known.changes[count - 1].revision;
+            known.changes.drain(..count);
         }
         busy
     }
@@ -297,8 +307,9 @@ mod tests {
         // Those of one entry are kept together, however many there are.
         let many = (CHANGES_BYTES_MAX / size_of::<TreeChange>()) as i64;
         clients.push((10..10 + many).map(change).collect());
-        assert_eq!((known(7, 9), known(9, 11)), (None, Some(vec![10, 11])));
         clients.push(vec![change(10 + many)]);
+        assert_eq!(known(7, 11), Some(vec![9, 10, 11]), "a large entry displaces nothing");
+        clients.push((11 + many..11 + 2 * many).map(change).collect());
         assert_eq!(known(9, 11), None);
         assert_eq!(known(9 + many, 10 + many), Some(vec![10 + many]));
     }
