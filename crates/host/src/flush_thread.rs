@@ -10,7 +10,10 @@
 use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES, LARGE_FLUSH_BYTES};
+use crate::limits::{
+    ENGINE_MEMORY_BYTES_URGENT, FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES,
+    LARGE_FLUSH_BYTES,
+};
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
 use std::cmp::Reverse;
@@ -102,6 +105,9 @@ impl FlushThread {
             for (_, flush) in running.extract_if(.., has_ended) {
                 flush.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             }
+            self.engines
+                .pacer()
+                .set_urgent(self.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_URGENT);
             let mut engines: Vec<_> = self.engines.all();
             engines.retain(|(group, _)| !running.contains_key(group));
             engines.sort_by_key(|(_, engine)| Reverse(engine.unflushed_bytes()));

@@ -85,6 +85,9 @@ pub const FLUSH_TOTAL_BYTES: u64 = 2 * FLUSH_BYTES;
 /// slow flush slows writes down instead of filling the memory. Heartbeats continue.
 pub const ENGINE_MEMORY_BYTES_MAX: u64 = 256 << 20;
 
+/// From here on flushes and merges are not paced, so that they make room before groups stop.
+pub const ENGINE_MEMORY_BYTES_URGENT: u64 = ENGINE_MEMORY_BYTES_MAX / 4 * 3;
+
 /// How long applying waits before it looks again whether a flush has made room: short beside a flush.
 pub const FULL_ENGINE_DELAY: Duration = Duration::from_millis(5);
 

@@ -21,6 +21,8 @@ struct State {
     schedule: Schedule,
     lines: BTreeMap<GroupId, Weak<Line>>,
     waited: Duration,
+    /// Whether threads must not pause.
+    is_urgent: bool,
 }
 
 impl Default for Pacer {
@@ -39,6 +41,7 @@ impl Pacer {
             schedule,
             lines: BTreeMap::new(),
             waited: Duration::ZERO,
+            is_urgent: false,
         })))
     }
 
@@ -74,6 +77,11 @@ impl Pacer {
         self.lock().schedule.wrote_bulk(group, bytes, took, Instant::now());
     }
 
+    /// Suspends the pauses of all threads, or resumes them: for when writes would otherwise have to wait for their work.
+    pub fn set_urgent(&self, is_urgent: bool) {
+        self.lock().is_urgent = is_urgent;
+    }
+
     /// Waits until a group may write so many bytes, at most for a second.
     pub async fn turn(&self, group: GroupId, bytes: usize) {
         if bytes < BULK_BYTES || !self.paces(group) {
@@ -105,7 +113,7 @@ impl Pacer {
         let begun = Instant::now();
         let end = begun + self.lock().schedule.pause_after(group, work, begun);
         let mut now = begun;
-        while now < end {
+        while now < end && !self.lock().is_urgent {
             let Some(paced_until) = self.lock().schedule.paced_until(group, now) else { break };
             std::thread::sleep(end.min(paced_until) - now);
             now = Instant::now();
@@ -120,6 +128,21 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
 
     const BULK: GroupId = GroupId(16);
+
+    #[test]
+    fn a_thread_pauses_beside_small_writes_unless_its_work_is_urgent() {
+        let pacer = Pacer::default();
+        let work = || {
+            pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
+            pacer.pause_after(BULK, Duration::from_millis(1));
+            pacer.waited()
+        };
+        pacer.set_urgent(true);
+        assert_eq!(work(), Duration::ZERO);
+        pacer.set_urgent(false);
+        // A stalled test may miss the time for which a small write counts.
+        assert!((0..100).any(|_| !work().is_zero()));
+    }
 
     /// Small writes never end, and the debt of the group is renewed all the time.
     #[tokio::test]

@@ -3,16 +3,19 @@
 use super::write_behind::WriteBehind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use synod_consensus::GroupId;
 use synod_pacer::{Pacer, Slices};
 
-/// A flush no longer pauses once this many bytes are in memory. The host stops the group's writes at twice as many.
+/// A flush no longer pauses once this many bytes are in memory: half of what the host allows all engines together.
 const UNFLUSHED_BYTES_URGENT: u64 = 128 << 20;
 
 /// Merges pause less from the first of these numbers of uncompacted runs, at which they begin, and not at all from the second,
 /// which is before flushes wait for them.
 const UNMERGED_RUNS_URGENT: (usize, usize) = (4, 11);
+
+/// A rewrite keeps only a tenth of its pauses: an operator waits for it, perhaps with a group that is over its quota.
+const REWRITE_BACKLOG: f64 = 0.9;
 
 /// What an item costs besides its key and value, as a number of bytes that take as long.
 const ITEM_BYTES: usize = 256;
@@ -27,12 +30,20 @@ pub(super) struct Pacing {
     pub(super) unflushed_bytes: Arc<AtomicU64>,
     /// The runs that are not compacted yet. The tree knows them only under a lock that a merge may hold.
     pub(super) unmerged_runs: Arc<AtomicUsize>,
+    pub(super) is_rewriting: Arc<AtomicBool>,
 }
 
 impl Pacing {
     pub(super) fn new(pacer: Pacer, group: GroupId, directory: &Path) -> Self {
-        let (unflushed_bytes, unmerged_runs) = Default::default();
-        Self { pacer, group, directory: directory.to_owned(), unflushed_bytes, unmerged_runs }
+        let (unflushed_bytes, unmerged_runs, is_rewriting) = Default::default();
+        Self {
+            pacer,
+            group,
+            directory: directory.to_owned(),
+            unflushed_bytes,
+            unmerged_runs,
+            is_rewriting,
+        }
     }
 
     /// Returns the function that a flush calls with the size of each item.
@@ -45,7 +56,8 @@ impl Pacing {
     pub(super) fn of_merge(&self) -> impl FnMut(usize) + Send + use<> {
         let (runs, (first, last)) = (Arc::clone(&self.unmerged_runs), UNMERGED_RUNS_URGENT);
         let behind = move || runs.load(Ordering::Relaxed).saturating_sub(first);
-        self.slices(move || behind() as f64 / (last - first) as f64)
+        let least = if self.is_rewriting.load(Ordering::Relaxed) { REWRITE_BACKLOG } else { 0.0 };
+        self.slices(move || least.max(behind() as f64 / (last - first) as f64))
     }
 
     fn slices<B: Fn() -> f64 + Send>(&self, backlog: B) -> impl FnMut(usize) + Send + use<B> {

@@ -4,6 +4,7 @@
 use super::super::EngineError;
 use super::{SUPERSEDED, Shared};
 use lsm_tree::AbstractTree;
+use std::sync::atomic::Ordering;
 
 /// The size of the new tables, in bytes: that of merges in the background.
 const TABLE_BYTES: u64 = 64 << 20;
@@ -23,7 +24,9 @@ impl Shared {
     }
 
     fn merge_all(&self) -> Result<(), EngineError> {
+        self.pacing.is_rewriting.store(true, Ordering::Relaxed);
         let rewritten = self.tree.major_compact(TABLE_BYTES, SUPERSEDED);
+        self.pacing.is_rewriting.store(false, Ordering::Relaxed);
         rewritten.map_err(|error| self.merge_failed("rewriting", &error))?;
         self.refresh_tables();
         self.drop_replaced();
