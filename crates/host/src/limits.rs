@@ -39,6 +39,9 @@ pub const LOG_TURN_BYTES: usize = LOG_APPEND_BYTES;
 /// The same for large entries while other groups have small writes: about a millisecond, or one write.
 pub const LOG_PACED_TURN_BYTES: usize = 256 << 10;
 
+/// After a step of reclaiming, the log serves writes for this many times as long, so that few of them meet a step.
+pub const RECLAIM_PAUSE_FACTOR: u32 = 7;
+
 /// Committed entries of a group are taken for applying while fewer than this many bytes of it wait. What is
 /// not taken stays in the group, which bounds it.
 pub const APPLY_GROUP_BYTES_MAX: usize = 32 << 20;

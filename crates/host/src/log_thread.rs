@@ -10,7 +10,7 @@
 use crate::durations::DurationCounter;
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{LOG_APPEND_BYTES, LOG_PACED_TURN_BYTES, LOG_TURN_BYTES};
+use crate::limits::{LOG_APPEND_BYTES, LOG_PACED_TURN_BYTES, LOG_TURN_BYTES, RECLAIM_PAUSE_FACTOR};
 use crate::peer_sender::PeerSender;
 use crate::queue::{Queue, TakeResult};
 use crate::stop_signal::StopSignal;
@@ -112,7 +112,8 @@ struct Unsynced {
     responses: Vec<(GroupId, Outgoing)>,
     installed: Vec<oneshot::Sender<()>>,
     must_sync: bool,
-    compacted: bool,
+    /// When to go on with reclaiming, if records were dropped.
+    reclaim_at: Option<Instant>,
 }
 
 impl LogThread {
@@ -121,7 +122,10 @@ impl LogThread {
         let (mut unsynced, mut turns) = (Unsynced::default(), Turns::default());
         let mut last_bulk = GroupId::META;
         loop {
-            let wait_max = (!turns.is_empty()).then_some(Duration::ZERO);
+            let until_reclaim = unsynced
+                .reclaim_at
+                .map(|due: Instant| due.saturating_duration_since(Instant::now()));
+            let wait_max = if turns.is_empty() { until_reclaim } else { Some(Duration::ZERO) };
             let TakeResult::Items(tasks) = self.queue.take(wait_max) else { return };
             for task in tasks {
                 let (group, bytes) = (task.group(), task.bytes());
@@ -161,7 +165,10 @@ impl LogThread {
                 self.pacer.wrote_bulk(group, bytes, begun.elapsed());
             }
         }
-        if std::mem::take(&mut unsynced.compacted) { self.reclaim() } else { Ok(()) }
+        if unsynced.reclaim_at.is_some_and(|due| due <= Instant::now()) {
+            unsynced.reclaim_at = self.reclaim()?;
+        }
+        Ok(())
     }
 
     fn work_on_small(
@@ -208,7 +215,7 @@ impl LogThread {
                     batch.extend(records);
                     unsynced.installed.push(installed);
                     unsynced.must_sync = true;
-                    unsynced.compacted = true;
+                    unsynced.reclaim_at.get_or_insert_with(Instant::now);
                     continue;
                 }
                 LogTask::Read { .. } => continue,
@@ -251,18 +258,15 @@ impl LogThread {
         unsynced.must_sync = false;
     }
 
-    /// Reclaims segments that are no longer needed, step by step, until there is another write.
-    fn reclaim(&mut self) -> Result<(), LogError> {
-        loop {
-            let reclaimed = self.log.reclaim()?;
-            if reclaimed.segments > 0 {
-                let (segments, bytes) = (reclaimed.segments, reclaimed.copied_bytes);
-                debug!(segments, copied_bytes = bytes, "reclaimed log segments");
-            }
-            if !reclaimed.more || self.queue.bytes() > 0 {
-                return Ok(());
-            }
+    /// Takes a step towards removing segments that are no longer needed. Returns when the next one is due, if any.
+    fn reclaim(&mut self) -> Result<Option<Instant>, LogError> {
+        let begun = Instant::now();
+        let reclaimed = self.log.reclaim_step()?;
+        if reclaimed.segments > 0 {
+            debug!(segments = reclaimed.segments, "reclaimed log segments");
         }
+        let pauses = if self.log.is_far_over_bound() { 0 } else { RECLAIM_PAUSE_FACTOR };
+        Ok(reclaimed.more.then(|| Instant::now() + pauses * begun.elapsed()))
     }
 }
 
@@ -273,7 +277,9 @@ impl Unsynced {
         // A response asserts its write, which must then be durable even if it asks for no sync.
         self.must_sync |= write.must_sync || !write.responses.is_empty();
         let forgets = |record: &Record| matches!(record, Record::Compact(..) | Record::Install(..));
-        self.compacted |= write.records.iter().any(forgets);
+        if write.records.iter().any(forgets) {
+            self.reclaim_at.get_or_insert_with(Instant::now);
+        }
     }
 }
 

@@ -43,7 +43,8 @@ pub use lock::{DirectoryLock, LockError};
 pub use log::{
     BATCH_BYTES_MAX, LOG_FORMAT_VERSION, Log, LogError, LogFault, LogIdentity, LogOptions,
     LogPosition, LogStats, OpenError, PREALLOCATED_BYTES_DEFAULT, RECLAIM_BATCH_BYTES,
-    RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, Reclaimed, SECTOR_BYTES, SEGMENT_BYTES_DEFAULT,
+    RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, RECLAIM_STEP_BYTES, Reclaimed, SECTOR_BYTES,
+    SEGMENT_BYTES_DEFAULT,
 };
 pub use record::{Generation, GroupLog, Record};
 pub use state::{StateError, StatePart, StateStore, StateView, StateWriter};

@@ -31,7 +31,8 @@ mod segments;
 pub use error::{LogError, OpenError};
 pub use options::{
     BATCH_BYTES_MAX, LogFault, LogIdentity, LogOptions, PREALLOCATED_BYTES_DEFAULT,
-    RECLAIM_BATCH_BYTES, RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, SEGMENT_BYTES_DEFAULT,
+    RECLAIM_BATCH_BYTES, RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, RECLAIM_STEP_BYTES,
+    SEGMENT_BYTES_DEFAULT,
 };
 pub use position::LogPosition;
 pub use reclaim::Reclaimed;
@@ -45,7 +46,7 @@ use segments::Segments;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_codec::Writer;
-use synod_consensus::{GroupId, StoreId};
+use synod_consensus::{GroupId, LogIndex, StoreId};
 
 /// The unit, in bytes, that a disk is assumed to write completely or not at all. Everything in the
 /// log begins at a multiple of it.
@@ -58,6 +59,8 @@ pub struct Log {
     index: Index,
     /// The oldest segment that is needed; earlier ones are being removed.
     first: u64,
+    /// The segment, group and entry up to which steps of reclaiming have copied.
+    copied: (u64, GroupId, LogIndex),
     /// Everything before this position is durable.
     synced: LogPosition,
     /// The failure that ended the log.

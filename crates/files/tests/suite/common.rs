@@ -73,6 +73,7 @@ impl Cluster {
     pub(crate) async fn serve(&mut self, name: &str, node: Node, reserve_bytes: u64) {
         let directory = self.data(name).join(synod_files::DIRECTORY);
         let options = FilesOptions {
+            pacer: synod_pacer::Pacer::default(),
             directory,
             reserve_bytes: Some(reserve_bytes),
             keep_deleted: Duration::ZERO,

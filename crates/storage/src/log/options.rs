@@ -20,6 +20,9 @@ pub const BATCH_BYTES_MAX: usize = 32 << 20;
 /// that a large segment needs no second buffer of its size.
 pub const RECLAIM_BATCH_BYTES: usize = 1 << 20;
 
+/// About so many bytes are read and copied in one step of reclaiming. Writes wait meanwhile, for about a millisecond.
+pub const RECLAIM_STEP_BYTES: usize = 128 << 10;
+
 /// Once [`crate::Log::reclaim`] has nothing left to do, the log is at most this many times as long
 /// as the records that it retains, plus [`RECLAIM_SLACK_SEGMENTS`]. With four, one byte is copied
 /// for at least every three that are dropped.

@@ -11,6 +11,7 @@ use super::item::{self, Item};
 use super::scan::scan;
 use super::{
     Log, LogError, LogFault, RECLAIM_BATCH_BYTES, RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS,
+    RECLAIM_STEP_BYTES,
 };
 use crate::Record;
 use crate::record::entry_weight_bytes;
@@ -53,6 +54,51 @@ impl Log {
         Ok(reclaimed)
     }
 
+    /// The same in small steps, for a log that is in use: a call reads and writes about [`RECLAIM_STEP_BYTES`], or one
+    /// larger batch.
+    pub fn reclaim_step(&mut self) -> Result<Reclaimed, LogError> {
+        self.check_running()?;
+        let first = self.skip_unneeded(self.first);
+        let must_copy = self.is_over_bound(first) && first < self.segments.newest().number;
+        let Some((group, from, upto)) = must_copy.then(|| self.next_to_copy(first)).flatten()
+        else {
+            return self.reclaim();
+        };
+        let before = self.segments.bytes_from(0);
+        let read = self.read(group, from, upto, RECLAIM_STEP_BYTES);
+        let entries = self.stop_on_error(read)?.expect("the index has the first of them");
+        let mut batch = Batch::default();
+        self.copy(&mut batch, Item::Record(Record::Entries(group, entries)))?;
+        self.write_copies(&mut batch)?;
+        self.copied = (first, group, from);
+        let copied_bytes = self.segments.bytes_from(0) - before;
+        let segments = if first > self.first { self.remove_before(first)? } else { 0 };
+        Ok(Reclaimed { segments, copied_bytes, more: true })
+    }
+
+    /// Returns whether the log is twice as long as it should be, so that reclaiming must not wait for anything.
+    #[must_use]
+    pub fn is_far_over_bound(&self) -> bool {
+        self.segments.bytes_from(self.first) > 2 * self.bound_bytes()
+    }
+
+    /// Returns the next consecutive entries that are needed of a segment, as far as their batches are close together.
+    fn next_to_copy(&self, segment: u64) -> Option<(GroupId, LogIndex, LogIndex)> {
+        // An old segment gains no entries, so the search goes on where it ended.
+        let begun = (self.copied.0 == segment).then_some((self.copied.1, self.copied.2));
+        let (last_group, last_index) = begun.unwrap_or((GroupId(0), LogIndex::ZERO));
+        self.index.groups().filter(|(group, _)| *group >= last_group).find_map(|(group, index)| {
+            let start = if group == last_group { last_index } else { LogIndex::ZERO };
+            let mut places = index.entries.range(start..);
+            let (from, first) = places.find(|(_, place)| place.segment == segment)?;
+            let near = first.position().offset..first.position().offset + RECLAIM_STEP_BYTES as u64;
+            let following = places.take_while(|(_, it)| {
+                it.segment == segment && near.contains(&it.position().offset)
+            });
+            Some((group, *from, following.last().map_or(*from, |(upto, _)| *upto)))
+        })
+    }
+
     /// Returns the oldest segment, from `first` on, that is needed; otherwise the newest.
     fn skip_unneeded(&self, mut first: u64) -> u64 {
         while first < self.segments.newest().number && !self.index.needs(first) {
@@ -63,9 +109,12 @@ impl Log {
 
     /// Returns whether the log from `first` on is too long for what it retains.
     fn is_over_bound(&self, first: u64) -> bool {
+        self.segments.bytes_from(first) > self.bound_bytes()
+    }
+
+    fn bound_bytes(&self) -> u64 {
         let slack_bytes = RECLAIM_SLACK_SEGMENTS * self.segments.segment_bytes();
-        let bound_bytes = RECLAIM_MULTIPLE * self.index.retained_bytes() + slack_bytes;
-        self.segments.bytes_from(first) > bound_bytes
+        RECLAIM_MULTIPLE * self.index.retained_bytes() + slack_bytes
     }
 
     /// Records durably that the log begins at `first`, and then removes earlier segments.
@@ -82,7 +131,8 @@ impl Log {
     /// Copies what is needed of `segment` to the head of the log. Afterwards nothing in it is
     /// needed.
     fn copy_forward(&mut self, segment: u64) -> Result<(), LogError> {
-        let read = self.read_back(segment);
+        let has_entries = self.next_to_copy(segment).is_some();
+        let read = if has_entries { self.read_back(segment) } else { Ok(Contents::default()) };
         let contents = self.stop_on_error(read)?;
         let mut batch = Batch::default();
         for item in self.small_items(segment) {

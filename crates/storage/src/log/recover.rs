@@ -17,7 +17,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use synod_consensus::{Entry, GroupId, StoreId};
+use synod_consensus::{Entry, GroupId, LogIndex, StoreId};
 
 type Groups = BTreeMap<GroupId, GroupLog>;
 
@@ -40,7 +40,8 @@ pub(super) fn open(
     let segments = Segments::new(disk.clone(), directory, identity, options, newest, lengths);
     let synced = segments.position();
     let injected_fault = options.injected_fault;
-    Ok((Log { segments, index, first, synced, stopped: None, injected_fault }, groups))
+    let copied = (0, GroupId(0), LogIndex::ZERO);
+    Ok((Log { segments, index, first, copied, synced, stopped: None, injected_fault }, groups))
 }
 
 /// See [`Log::stored_identity`].

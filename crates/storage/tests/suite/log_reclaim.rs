@@ -2,11 +2,15 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use crate::support::{Model, Progress, Step, apply, entry, meta, open, options, script};
-use synod_consensus::{GroupId, LogIndex};
-use synod_storage::{Log, RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, Record, SimDisk};
+use std::sync::Arc;
+use synod_consensus::{GroupId, LogIndex, StoreId};
+use synod_storage::{
+    Log, LogIdentity, LogOptions, RECLAIM_MULTIPLE, RECLAIM_SLACK_SEGMENTS, RECLAIM_STEP_BYTES,
+    Record, SimDisk,
+};
 
 fn reclaim_all(log: &mut Log) {
-    while log.reclaim().unwrap().more {}
+    while log.reclaim_step().unwrap().more {}
 }
 
 fn assert_within_bound(log: &Log) {
@@ -79,4 +83,40 @@ fn an_overwritten_position_that_moved_forward_keeps_its_last_value() {
     let (_, recovered) = open(&disk, 2).unwrap();
     let rounds: Vec<u64> = recovered[&group].entries.iter().map(|e| e.ballot.round).collect();
     assert_eq!(rounds, [199, 199, 199]);
+}
+
+/// Copying a whole segment at once made the writes of all groups wait for half a second.
+#[test]
+fn small_entries_among_large_ones_are_copied_in_small_steps_between_appends() {
+    let open = |disk: &SimDisk| {
+        let options = LogOptions { segment_bytes: 1 << 20, ..options() };
+        let identity = LogIdentity { store: StoreId(1), seed: 1 };
+        Log::open(Arc::new(disk.clone()), "log", options, identity).unwrap()
+    };
+    let (disk, mut model) = (SimDisk::new(1), Model::new());
+    let (mut log, _) = open(&disk);
+    let mut append = |log: &mut Log, record: Record| {
+        apply(&mut model, &record);
+        log.append(&[record]).unwrap();
+    };
+    let (small, large) = (GroupId(1), GroupId(2));
+    for group in [small, large] {
+        append(&mut log, Record::Install(group, meta(LogIndex(0)), 1));
+    }
+    let mut copied_bytes = Vec::new();
+    for index in (1..=400).map(LogIndex) {
+        let bytes = if index.0 <= 100 { 5_000 } else { 10 };
+        append(&mut log, Record::Entries(small, vec![entry(index, 1, vec![5; bytes])]));
+        if index.0 > 100 {
+            let index = LogIndex(index.0 - 100);
+            append(&mut log, Record::Entries(large, vec![entry(index, 1, vec![6; 64 << 10])]));
+            append(&mut log, Record::Compact(large, meta(index)));
+        }
+        copied_bytes.push(log.reclaim_step().unwrap().copied_bytes);
+    }
+    assert!(copied_bytes.iter().sum::<u64>() > 500_000);
+    assert!(copied_bytes.iter().all(|bytes| *bytes < 2 * RECLAIM_STEP_BYTES as u64));
+    assert!(!log.is_far_over_bound());
+    log.sync().unwrap();
+    assert_eq!(open(&disk).1, model);
 }

@@ -218,6 +218,10 @@ impl Progress {
         let done = match step {
             Step::Append(records) => self.append(log, records),
             Step::Sync => log.sync().map(drop),
+            // Both ways, also one after the other on the same segment.
+            Step::Reclaim if log.stats().position.offset.is_multiple_of(1024) => {
+                log.reclaim_step().map(drop)
+            }
             Step::Reclaim => log.reclaim().map(drop),
         };
         self.synced = self.synced.max(log.stats().synced);
