@@ -126,7 +126,7 @@ impl FlushThread {
                 match is_large.then(|| self.begin_flush(scope, group, Arc::clone(&engine))) {
                     Some(Ok(flush)) => drop(running.insert(group, flush)),
                     // Also if the operating system has no thread for it.
-                    _ => self.flush(group, &*engine)?,
+                    _ => self.flush(group, || engine.flush())?,
                 }
                 flushed_at.insert(group, Instant::now());
                 total -= bytes.min(total);
@@ -143,7 +143,7 @@ impl FlushThread {
         engine: Arc<dyn Engine>,
     ) -> io::Result<ScopedJoinHandle<'s, Result<(), EngineError>>> {
         let thread = std::thread::Builder::new().name("synod-flush".to_owned());
-        thread.spawn_scoped(scope, move || self.flush(group, &*engine))
+        thread.spawn_scoped(scope, move || self.flush(group, || engine.flush_in_background()))
     }
 
     /// The version of the rights that the clients' data in an engine requires.
@@ -152,12 +152,16 @@ impl FlushThread {
         shared.map_or(0, |shared| shared.reader().required_rights())
     }
 
-    fn flush(&self, group: Option<GroupId>, engine: &dyn Engine) -> Result<(), EngineError> {
+    fn flush(
+        &self,
+        group: Option<GroupId>,
+        flush: impl FnOnce() -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
         let applied = match group {
             Some(group) => self.status.applied_in(&[group]),
             None => self.status.applied_in(&BOOTSTRAP_GROUPS),
         };
-        engine.flush()?;
+        flush()?;
         self.inbox.flushed(&applied);
         Ok(())
     }

@@ -123,6 +123,10 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// Makes everything written before the call durable. Can run concurrently with writes and
     /// reads.
     fn flush(&self) -> Result<(), EngineError>;
+    /// The same when nobody waits for it, so that it may pause for the small writes of other groups.
+    fn flush_in_background(&self) -> Result<(), EngineError> {
+        self.flush()
+    }
     /// Frees the space of everything that was removed before the call: flushes, and rewrites the
     /// durable data without it. Returns at once, and calls `done` at the end; drops it if the engine
     /// closes before. Costs as much as the stored data is large, unless nothing was removed since the

@@ -428,6 +428,10 @@ impl Engine for LsmEngine {
     }
 
     fn flush(&self) -> Result<(), EngineError> {
+        self.shared.pacing.hurry(|| self.flush_in_background())
+    }
+
+    fn flush_in_background(&self) -> Result<(), EngineError> {
         self.shared.stop_on_error(self.shared.flush())?;
         self.compactor.wake();
         self.compactor.wait_while_behind();

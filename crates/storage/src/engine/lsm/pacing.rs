@@ -31,11 +31,13 @@ pub(super) struct Pacing {
     /// The runs that are not compacted yet. The tree knows them only under a lock that a merge may hold.
     pub(super) unmerged_runs: Arc<AtomicUsize>,
     pub(super) is_rewriting: Arc<AtomicBool>,
+    /// The number of threads that wait for a flush.
+    waiting: Arc<AtomicUsize>,
 }
 
 impl Pacing {
     pub(super) fn new(pacer: Pacer, group: GroupId, directory: &Path) -> Self {
-        let (unflushed_bytes, unmerged_runs, is_rewriting) = Default::default();
+        let (unflushed_bytes, unmerged_runs, is_rewriting, waiting) = Default::default();
         Self {
             pacer,
             group,
@@ -43,7 +45,16 @@ impl Pacing {
             unflushed_bytes,
             unmerged_runs,
             is_rewriting,
+            waiting,
         }
+    }
+
+    /// Does work for which somebody waits. No flush or merge of the engine pauses meanwhile, since the work may wait for them.
+    pub(super) fn hurry<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let result = work();
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        result
     }
 
     /// Returns the function that a flush calls with the size of each item.
@@ -63,10 +74,35 @@ impl Pacing {
     fn slices<B: Fn() -> f64 + Send>(&self, backlog: B) -> impl FnMut(usize) + Send + use<B> {
         let mut slices = Slices::begin(self.pacer.clone(), self.group);
         let mut write_behind = WriteBehind::new(&self.directory);
+        let waiting = Arc::clone(&self.waiting);
+        let backlog = move || if waiting.load(Ordering::Relaxed) > 0 { 1.0 } else { backlog() };
         move |bytes| {
             // The time of the disk is part of the slice.
             write_behind.add(bytes);
             slices.add(bytes + ITEM_BYTES, &backlog);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    /// The end of a snapshot's transfer waits for a flush, and its sender gives up after some seconds.
+    #[test]
+    fn a_flush_pauses_only_while_nobody_waits_for_it() {
+        let (directory, pacer) = (tempfile::tempdir().unwrap(), Pacer::default());
+        let pacing = Pacing::new(pacer.clone(), GroupId(16), directory.path());
+        let mut pace = pacing.of_flush();
+        let mut pauses = || {
+            (0..100).any(|_| {
+                pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
+                pace(1 << 20);
+                !pacer.waited().is_zero()
+            })
+        };
+        assert!(!pacing.hurry(&mut pauses));
+        assert!(pauses());
     }
 }

@@ -12,7 +12,7 @@ const TABLE_BYTES: u64 = 64 << 20;
 impl Shared {
     /// Flushes, and rewrites the tables if any entry was removed.
     pub(super) fn rewrite(&self) -> Result<(), EngineError> {
-        self.flush()?;
+        self.pacing.hurry(|| self.flush())?;
         if self.tree.tombstone_count() > 0 {
             self.merge_all()?;
         }
