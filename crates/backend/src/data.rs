@@ -22,7 +22,8 @@ pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send>>;
 /// [`Administration`].
 pub trait Backend: Send + Sync + 'static {
     /// Replicates a command and applies it. The proposal is submitted before this returns; dropping
-    /// the future abandons the answer, not the proposal.
+    /// the future abandons the answer, not the proposal. Only a command of 64 KiB or more may first wait for its turn, and is
+    /// dropped with the future meanwhile.
     fn propose(&self, context: &Context, command: &Command) -> Answer<Applied>;
 
     /// Waits until [`Backend::reader`] reflects every write that any node acknowledged before this

@@ -7,7 +7,7 @@ pub const BULK_BYTES: usize = 64 << 10;
 
 /// The share of the time that bulk work keeps by default, in percent, however small writes fare. A piece of it delays the small
 /// writes that it meets, and with this share they meet few.
-pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 4;
+pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 5;
 
 /// The share of bulk work beside small writes that it does not delay. A disk that is never idle would hide that it does.
 pub(crate) const SHARE_MAX: f64 = 0.8;
@@ -17,6 +17,10 @@ pub(crate) const PACED_FOR: Duration = Duration::from_millis(100);
 
 /// A request waits at most so long for its turn: well within the timeouts of clients, which must not fail because of pacing.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// A write of more bytes counts more, up to twice its duration at twice the size. It cannot be interrupted, and takes longer than
+/// a small write does, so each one that meets it is among the slowest.
+pub(crate) const LONG_WRITE_BYTES: usize = 512 << 10;
 
 /// A thread pauses after it has worked on this many bytes, which takes it about a millisecond.
 pub(crate) const SLICE_BYTES: usize = 256 << 10;

@@ -1,6 +1,6 @@
 //! Decides when a group's bulk work may go on. It takes the time as a value.
 
-use crate::limits::{PACED_FOR, WAIT_MAX};
+use crate::limits::{LONG_WRITE_BYTES, PACED_FOR, WAIT_MAX};
 use crate::share::Share;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -69,7 +69,7 @@ impl Schedule {
         now: Instant,
     ) {
         self.accounts.retain(|_, account| now < account.paid_at + WAIT_MAX);
-        let pause = self.pause_after(group, took, now);
+        let pause = self.pause_after(group, weighed(took, bytes), now);
         let cost = took.as_secs_f64() / bytes.max(1) as f64;
         let new = Account { seconds_per_byte: cost, paid_at: now, spaced_at: now };
         let account = self.accounts.entry(group).or_insert(new);
@@ -94,7 +94,7 @@ impl Schedule {
             return Err(due.min(paced_until));
         }
         let expected = Duration::from_secs_f64(account.seconds_per_byte * bytes as f64);
-        let spaced_at = now + self.pause_after(group, expected, now);
+        let spaced_at = now + self.pause_after(group, weighed(expected, bytes), now);
         self.accounts.entry(group).and_modify(|account| account.spaced_at = spaced_at);
         Ok(())
     }
@@ -109,6 +109,11 @@ impl Schedule {
         self.bulk_until = self.bulk_until.max(Some(now + pause + PACED_FOR));
         pause
     }
+}
+
+/// The duration with which a write counts: see [`LONG_WRITE_BYTES`].
+fn weighed(took: Duration, bytes: usize) -> Duration {
+    took.mul_f64((bytes as f64 / LONG_WRITE_BYTES as f64).clamp(1.0, 2.0))
 }
 
 /// The groups of every cluster share an engine, so they count as one.
@@ -148,7 +153,8 @@ mod tests {
 
     #[test]
     fn bulk_data_gets_its_share_beside_small_writes_of_another_group() {
-        let share = share_beside(SMALL, 2);
+        // Writes of this size count twice.
+        let share = 2.0 * share_beside(SMALL, 2);
         assert!((0.07..0.12).contains(&share), "{share}");
     }
 
