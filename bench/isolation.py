@@ -7,9 +7,10 @@ values  4 clients put values of 1 MiB into another key space
 upload  4 clients upload objects of 16 MiB through S3
 query   2 clients run query 9 of TPC-H in stages on all nodes; this needs a binary with the engine
 
-Each load gets a new cluster in each round. Small puts run alone, then the load, and then both at once. The small puts come
-from 8 clients, and then at a fixed rate: clients that wait for their answers send less during a stall, which hides it from
-a percentile. Prints every run, then a table: the median of all rounds, and in brackets the lowest and the highest.
+Each load gets a new cluster in each round. Small puts run alone, then the load, and then both at once. The small puts
+come from 8 clients, and then at a fixed rate: clients that wait for their answers send less during a stall, which
+hides it from a percentile. Prints every run, then a table: the median of all rounds, and in brackets the lowest and
+the highest.
 """
 
 import argparse
