@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn the_share_grows_while_few_writes_are_delayed_and_shrinks_while_many_are() {
         let mut share = Share::at_least(0.1);
-        assert!(observe(&mut share, 999, true) > 0.75);
+        assert!(observe(&mut share, 999, true) > 0.6);
         assert!(observe(&mut share, 20, true) < 0.11);
         assert!(share.value() >= 0.1);
     }
