@@ -64,7 +64,7 @@ impl LogTask {
         }
     }
 
-    /// Since when somebody waits for it to be durable, if so.
+    /// When it was queued, if it is a write that needs a sync.
     fn awaited_since(&self) -> Option<Instant> {
         match self {
             Self::Write { write, queued, .. } => write.must_sync.then_some(*queued),

@@ -123,7 +123,7 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// Makes everything written before the call durable. Can run concurrently with writes and
     /// reads.
     fn flush(&self) -> Result<(), EngineError>;
-    /// The same when nobody waits for it, so that it may pause for the small writes of other groups.
+    /// Like [`Engine::flush`], but may pause for the small writes of other groups.
     fn flush_in_background(&self) -> Result<(), EngineError> {
         self.flush()
     }

@@ -49,7 +49,7 @@ impl Pacing {
         }
     }
 
-    /// Does work for which somebody waits. No flush or merge of the engine pauses meanwhile, since the work may wait for them.
+    /// Runs `work` with the pauses of the engine's flushes and merges suspended, since it may wait for them.
     pub(super) fn hurry<T>(&self, work: impl FnOnce() -> T) -> T {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let result = work();
