@@ -86,6 +86,15 @@ pub mod synod {
         }
     }
 
+    /// How a cluster is doing.
+    pub mod monitoring {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.monitoring.v1.rs");
+        }
+    }
+
     /// Files through the client port.
     pub mod files {
         /// Version 1.
