@@ -97,6 +97,7 @@ CHECKS = (
     Check("clients", "client libraries of several languages while the leader is killed", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/run"),
+        (sys.executable, "clients/languages.py"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("users", "Patroni, CoreDNS, Kubernetes' API server, Traefik and tooz, also while nodes are lost", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),

@@ -1,4 +1,4 @@
-"""Installs what the checks run: packages of Python, npm and conda-forge, programs in Go, and earlier releases."""
+"""Installs what the checks run: packages of Python, npm, Maven and conda-forge, programs in Go, and releases."""
 
 import os
 import pathlib
@@ -38,6 +38,13 @@ def npm_program(place: pathlib.Path, program: pathlib.Path) -> Command:
         shutil.copy(program.parent / name, place)
     run(["npm", "ci", "--silent", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=place)
     return ["node", place / program.name]
+
+
+def maven_libraries(place: pathlib.Path, project: pathlib.Path) -> str:
+    """Installs the dependencies of a Maven project. Returns their class path."""
+    run(["mvn", "--quiet", "--batch-mode", "--file", project, "dependency:copy-dependencies",
+         f"-DoutputDirectory={place}"])
+    return f"{place}/*"
 
 
 def conda_program(place: pathlib.Path, name: str, version: str) -> pathlib.Path:
