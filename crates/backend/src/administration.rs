@@ -1,9 +1,9 @@
 //! The calls that concern the whole cluster.
 
 use crate::{
-    Answer, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure, KeySpace,
-    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PinnedCluster,
-    PlacementPlan, Route, Transactions,
+    Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
+    KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView,
+    Overview, PinnedCluster, PlacementPlan, Route, Transactions,
 };
 use tokio::sync::broadcast;
 
@@ -61,6 +61,18 @@ pub trait Administration: Send + Sync + 'static {
 
     /// The members, as this one sees them, without asking others.
     fn nodes(&self) -> Result<Vec<NodeView>, Failure>;
+
+    /// The members and groups, without asking others.
+    fn overview(&self) -> Result<Overview, Failure>;
+
+    /// This node's replicas, and the ports that it cannot open.
+    fn local_groups(&self) -> Vec<LocalGroup>;
+
+    /// The records of backups as this node knows them, the newest first.
+    fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure>;
+
+    /// Records a backup. Returns `false` if the cluster's version has no such records. Can be repeated.
+    fn add_backup_record(&self, record: BackupRecord) -> Answer<bool>;
 
     /// Sends a message to all members. Completes once it is on its way. Fails with [`crate::Refused::Broadcast`] in addition to what
     /// any request may meet.

@@ -36,6 +36,7 @@ mod lines;
 mod logins;
 mod members;
 mod memory;
+mod overview;
 mod peers;
 mod placement;
 mod proxies;
@@ -68,12 +69,14 @@ pub use key_spaces::{
 pub use limits::RIGHTS_CONFIRMED_FOR;
 pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;
+pub use overview::{GroupContent, KnownGroup, KnownMember, LocalGroup, LocalReplica, Overview};
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use status::{
     ClusterVersions, Histogram, Identity, Leadership, MemberVersion, NodeMetrics, Status,
 };
+pub use synod_catalog::BackupRecord;
 pub use synod_transport::{InboundStream, Service, Stream};
 pub use tokens::TokenKind;
 pub use transactions::Transactions;

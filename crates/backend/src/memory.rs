@@ -482,4 +482,20 @@ impl Administration for MemoryBackend {
     fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
         Err(NO_CLUSTER)
     }
+
+    fn overview(&self) -> Result<crate::Overview, Failure> {
+        Err(NO_CLUSTER)
+    }
+
+    fn local_groups(&self) -> Vec<crate::LocalGroup> {
+        Vec::new()
+    }
+
+    fn backup_records(&self) -> Result<Vec<crate::BackupRecord>, Failure> {
+        Err(NO_CLUSTER)
+    }
+
+    fn add_backup_record(&self, _record: crate::BackupRecord) -> Answer<bool> {
+        answer(Err(NO_CLUSTER))
+    }
 }

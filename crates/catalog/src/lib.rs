@@ -19,6 +19,7 @@
 //! states of group 0, and `tests/suite/slots.rs` members with chunks that come and go.
 
 mod absences;
+mod backups;
 mod chunk_stores;
 mod file_restore;
 mod health;
@@ -36,6 +37,7 @@ mod slots;
 mod steps;
 
 pub use absences::Absences;
+pub use backups::{BACKUP_RECORDS_MAX, BackupRecord, BackupRecords};
 pub use chunk_stores::{
     HandOver, Leaving, StoreNote, ask_to_leave, asked_to_leave, forget_store, has_store_notes,
     have_fetched, leaving_key, stay, store_keys,

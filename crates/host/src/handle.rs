@@ -156,10 +156,15 @@ impl HostHandle {
         self.shared.engines.upgrade().map_or(0, |engines| engines.bytes_of(group))
     }
 
-    /// Whether a group is larger than its own quota, or else than the node's.
-    pub fn is_over_quota(&self, group: GroupId) -> bool {
+    /// A group's own quota, or else the node's, in bytes.
+    pub fn quota_of(&self, group: GroupId) -> Option<u64> {
         let own = self.shared.status.group(group).and_then(|group| group.quota());
-        own.or(self.shared.config.quota_bytes).is_some_and(|quota| self.size_of(group) > quota)
+        own.or(self.shared.config.quota_bytes)
+    }
+
+    /// Whether a group is larger than its quota.
+    pub fn is_over_quota(&self, group: GroupId) -> bool {
+        self.quota_of(group).is_some_and(|quota| self.size_of(group) > quota)
     }
 
     /// The leader that this node believes in, and its term; none for an unknown group.

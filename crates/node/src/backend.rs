@@ -7,11 +7,11 @@ use crate::streams::open_stream;
 use std::future::Future;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
-    ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace, KeySpaceChange,
-    KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, Member, MemberChange,
-    NodeMetrics, NodeView, Opening, Peers, PinnedCluster, PlacementPlan, Refused, Route, Service,
-    SharedAccounts, SharedAlarms, Status, Transactions,
+    Administration, AlarmChange, Answer, Backend, BackupRecord, BackupSource, BroadcastMessage,
+    ClusterEvent, ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace,
+    KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, LocalGroup,
+    Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers, PinnedCluster,
+    PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -267,6 +267,22 @@ impl Administration for NodeHandle {
 
     fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
         Ok(self.view_nodes())
+    }
+
+    fn overview(&self) -> Result<Overview, Failure> {
+        self.describe_cluster()
+    }
+
+    fn local_groups(&self) -> Vec<LocalGroup> {
+        self.describe_local_groups()
+    }
+
+    fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure> {
+        Ok(self.read_backup_records()?.iter().cloned().collect())
+    }
+
+    fn add_backup_record(&self, record: BackupRecord) -> Answer<bool> {
+        self.host().explained(self.clone().record_backup(record))
     }
 
     fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()> {

@@ -41,6 +41,7 @@ pub enum ClusterVersion {
     /// - Access keys and rights to files (`accounts.rs`).
     /// - Transactions over several groups: their commands, records and requests to other nodes.
     /// - The definitions of tables and views with the files, and the records of jobs in group 0.
+    /// - The records of backups in group 0 (`backup_records.rs`).
     V3 = 3,
 }
 

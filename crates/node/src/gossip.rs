@@ -17,7 +17,7 @@ use silences::Silences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use synod_backend::NodeView;
 use synod_catalog::Reach;
 use synod_consensus::{GroupId, StoreId};
@@ -67,11 +67,29 @@ impl Packets {
 
 /// What this node knows by gossip: who is alive, and what each says of itself.
 #[derive(Debug, Default)]
-pub(crate) struct Neighbours(Mutex<BTreeMap<StoreId, Option<NodeFacts>>>);
+pub(crate) struct Neighbours {
+    alive: Mutex<BTreeMap<StoreId, Option<NodeFacts>>>,
+    last_connected: Mutex<BTreeMap<StoreId, SystemTime>>,
+}
 
 impl Neighbours {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<StoreId, Option<NodeFacts>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.alive.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// When this node last saw that it had a connection to a member.
+    pub(crate) fn last_connected(&self, store: StoreId) -> Option<SystemTime> {
+        self.last_connected.lock().unwrap_or_else(PoisonError::into_inner).get(&store).copied()
+    }
+
+    /// Takes the other members, and whether each is connected.
+    fn note_connections(&self, members: impl Iterator<Item = (StoreId, bool)>) {
+        let mut last = self.last_connected.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = SystemTime::now();
+        let time = |(store, is_connected)| {
+            Some((store, if is_connected { now } else { *last.get(&store)? }))
+        };
+        *last = members.filter_map(time).collect();
     }
 
     /// Whom the living members reach, as they say.
@@ -128,6 +146,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
                 let others = node.other_members();
                 node.look(&others, &mut gossip, &mut facts, begun.elapsed());
                 let connections = others.iter().map(|store| (*store, node.reaches(*store)));
+                node.shared.neighbours.note_connections(connections.clone());
                 if silences.observe(begun.elapsed(), connections) {
                     node.shared.broadcasts.report_gap();
                 }

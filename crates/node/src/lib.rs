@@ -20,6 +20,7 @@
 mod accounts;
 mod alarms;
 mod backend;
+mod backup_records;
 pub mod bootstrap;
 mod cluster_version;
 mod config;
@@ -39,6 +40,7 @@ pub mod limits;
 mod members;
 mod message;
 mod node;
+mod overview;
 mod peer_admission;
 pub mod recovery;
 mod restore;

@@ -1,5 +1,6 @@
 //! The errors that only Synod's own services return. They share the others with etcd's API.
 
+use crate::limits::{BACKUP_DIRECTORY_BYTES_MAX, BACKUP_NAME_BYTES_MAX};
 use synod_mvcc::SequencerError;
 use synod_port::grpc::status;
 use tonic::{Code, Status};
@@ -72,5 +73,21 @@ pub(crate) fn invalid_znode(why: &str) -> Status {
 pub(crate) fn secret_needs_authentication() -> Status {
     let text =
         "synod: the master secret is shown only to administrators: run `synod auth enable` first";
+    status(Code::FailedPrecondition, text, true)
+}
+
+/// The record of a backup is incomplete or too long.
+pub(crate) fn bad_backup_record() -> Status {
+    let text = format!(
+        "synod: the record of a backup needs a name of 1 to {BACKUP_NAME_BYTES_MAX} bytes, the origin \
+         `cluster` or `key space NAME`, and a directory of at most {BACKUP_DIRECTORY_BYTES_MAX} bytes"
+    );
+    status(Code::InvalidArgument, &text, true)
+}
+
+/// Older releases may still reopen the data directories.
+pub(crate) fn no_backup_records() -> Status {
+    let text =
+        "synod: the cluster records its backups from version 3 on: run `synod cluster upgrade`";
     status(Code::FailedPrecondition, text, true)
 }

@@ -1,10 +1,11 @@
 //! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's version and placement,
-//! files, key spaces, locks, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! files, key spaces, locks, monitoring, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
 //! # Invariants
 //! - A service reaches the cluster only through the `Call` that admits its request, with the rights of that user.
+//!   Monitoring is the exception: callers share what the node collects, and the service checks their rights first.
 //! - Every error states whether the request certainly had no effect.
 //!
 //! # Tests
@@ -13,6 +14,7 @@
 
 mod access;
 mod backup;
+mod backup_records;
 mod broadcasts;
 mod cluster;
 mod errors;
@@ -20,10 +22,13 @@ mod files;
 mod key_spaces;
 mod limits;
 mod locks;
+mod monitoring;
 mod server;
+mod time;
 mod transactions;
 mod tree;
 
 pub use cluster::ProtocolPorts;
 pub use files::add_file_metrics;
+pub use monitoring::Monitor;
 pub use server::{serve, serve_with};

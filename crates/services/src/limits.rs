@@ -42,3 +42,27 @@ pub(crate) const ZNODE_DIGESTS_MAX: (usize, usize) = (16, 1024);
 
 /// How often a commit decides on its files, if other clients change them in between.
 pub(crate) const FILE_DECISIONS_MAX: usize = 16;
+
+/// How long a member may take to send a report. One that is silent for so long counts as down, and the others are shown.
+pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The longest report, in bytes: an hour of traffic takes less than 200 kB, and so do the replicas of 1,024 groups.
+pub(crate) const REPORT_BYTES_MAX: u64 = 4 << 20;
+
+/// How long callers share the members' states and slow requests. Any number of consoles costs each member two reports a second.
+pub(crate) const REPORTS_SHARED_FOR: Duration = Duration::from_millis(500);
+
+/// The same for traffic, whose reports are larger and gain a step every 10 s.
+pub(crate) const TRAFFIC_SHARED_FOR: Duration = Duration::from_secs(2);
+
+/// The longest time between two collections in which a finding is assumed to have lasted, or a new one to have just begun.
+pub(crate) const OBSERVATION_GAP_MAX: Duration = Duration::from_secs(60);
+
+/// How many slow requests a response has: what a person looks through.
+pub(crate) const SLOW_REQUESTS_MAX: usize = 100;
+
+/// The longest name in the record of a backup, in bytes: that of a file.
+pub(crate) const BACKUP_NAME_BYTES_MAX: usize = 255;
+
+/// The longest directory in the record of a backup, in bytes: Linux's `PATH_MAX`.
+pub(crate) const BACKUP_DIRECTORY_BYTES_MAX: usize = 4096;

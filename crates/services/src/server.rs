@@ -2,12 +2,14 @@
 
 use crate::access::Access;
 use crate::backup::{Backup, FileBackup};
+use crate::backup_records::BackupRecords;
 use crate::broadcasts::Broadcasts;
 use crate::cluster::{Cluster, ProtocolPorts};
 use crate::files::Files;
 use crate::key_spaces::KeySpaces;
 use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
+use crate::monitoring::{Monitor, Monitoring};
 use crate::transactions::Transactions;
 use crate::tree::Tree;
 use futures::future::BoxFuture;
@@ -19,6 +21,8 @@ use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
 use synod_api::synod::files::v1::files_server::FilesServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
+use synod_api::synod::monitoring::v1::backup_records_server::BackupRecordsServer;
+use synod_api::synod::monitoring::v1::monitoring_server::MonitoringServer;
 use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
 use synod_backend::AccessControl;
@@ -33,6 +37,7 @@ fn add_services(
     locks: &LockPort,
     files: Option<synod_files::Files>,
     ports: ProtocolPorts,
+    monitor: Option<Monitor>,
 ) -> Routes {
     // Responses are not limited: a list may be larger than any request.
     macro_rules! service {
@@ -51,12 +56,14 @@ fn add_services(
         )
         .add_service(service!(AccessServer, Access(base.clone())))
         .add_service(service!(BackupServer, Backup(base.clone(), files.clone())))
+        .add_service(service!(BackupRecordsServer, BackupRecords(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone(), ports)))
         .add_service(service!(FileBackupServer, FileBackup(base.clone(), files.clone())))
         .add_service(service!(FilesServer, Files { base: base.clone(), files }))
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
         .add_service(service!(LocksServer, Locks(locks.clone())))
+        .add_service(service!(MonitoringServer, Monitoring { base: base.clone(), monitor }))
         .add_service(service!(TreeServer, Tree(base.clone())))
 }
 
@@ -85,8 +92,9 @@ pub fn serve_with(
 ) -> BoxFuture<'static, ()> {
     let files = frontend.extensions.get().cloned();
     let ports = frontend.extensions.get().cloned().unwrap_or_default();
+    let monitor = frontend.extensions.get().cloned();
     let extend = Box::new(|routes, base: &_, locks: &_| {
-        extend(add_services(routes, base, locks, files, ports))
+        extend(add_services(routes, base, locks, files, ports, monitor))
     });
     synod_etcd::serve_with(port, frontend, limits, extend)
 }

@@ -24,6 +24,8 @@ impl Service {
     pub const REPLICAS: Self = Self(6);
     /// The other node's store of chunks.
     pub const CHUNKS: Self = Self(7);
+    /// The other node's state, traffic and slow requests.
+    pub const REPORTS: Self = Self(8);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -55,6 +57,7 @@ impl fmt::Display for Service {
             Self::EVENTS => write!(f, "service {} (events)", self.0),
             Self::REPLICAS => write!(f, "service {} (replicas)", self.0),
             Self::CHUNKS => write!(f, "service {} (chunks)", self.0),
+            Self::REPORTS => write!(f, "service {} (reports)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

@@ -207,7 +207,7 @@ pub struct SlowRequest {
 pub struct BackupRecord {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// What it has, as in `synod backup list`.
+    /// What it has: `cluster`, or `key space NAME`.
     #[prost(string, tag = "2")]
     pub origin: ::prost::alloc::string::String,
     /// When it was complete, by the clock of the member that was told, since 1970.

@@ -1,10 +1,10 @@
 //! The calls of [`Administration`], each with the check of its rights.
 
-use super::{Access, Listener};
+use super::{Access, Listener, denied};
 use crate::{
-    Administration, BroadcastMessage, ClusterEvent, ClusterVersions, Failure, KeySpace,
-    KeySpaceChange, KeySpaceExport, KeySpaceRestore, MemberChange, NodeView, PinnedCluster,
-    PlacementPlan, Route,
+    Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Failure,
+    KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView,
+    Overview, PinnedCluster, PlacementPlan, Route,
 };
 #[cfg(doc)]
 use synod_auth::Denied;
@@ -120,6 +120,44 @@ impl Access {
     pub async fn nodes(&self) -> Result<Vec<NodeView>, Failure> {
         self.require_login().await?;
         self.administration()?.nodes()
+    }
+
+    /// See [`Administration::overview`]. It never waits, so it decides by the rights that this node knows.
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub fn overview(&self) -> Result<Overview, Failure> {
+        self.administration_for(&Need::Login)?.overview()
+    }
+
+    /// The same for [`Administration::local_groups`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub fn local_groups(&self) -> Result<Vec<LocalGroup>, Failure> {
+        Ok(self.administration_for(&Need::Login)?.local_groups())
+    }
+
+    /// The same for [`Administration::backup_records`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure> {
+        self.administration_for(&Need::Root)?.backup_records()
+    }
+
+    fn administration_for(&self, need: &Need) -> Result<&dyn Administration, Failure> {
+        self.meets(need).map_err(|reason| denied(self.refuse_with(reason)))?;
+        self.administration()
+    }
+
+    /// See [`Administration::add_backup_record`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn add_backup_record(&self, record: BackupRecord) -> Result<bool, Failure> {
+        self.require_root().await?;
+        self.administration()?.add_backup_record(record).await
     }
 
     /// See [`Administration::broadcast`].

@@ -194,6 +194,11 @@ const ROUTES: &[Route] = &[
     ("synod.lock.v1.Locks/OpenSession", &[("ttl", "60")], Login),
     ("synod.lock.v1.Locks/Queue", &[("name", "k")], Read),
     ("synod.lock.v1.Locks/Release", &[("sequencer", SEQUENCER)], Both),
+    ("synod.monitoring.v1.BackupRecords/Add", &[], Root),
+    ("synod.monitoring.v1.BackupRecords/List", &[], RootReads),
+    ("synod.monitoring.v1.Monitoring/Health", &[], Login),
+    ("synod.monitoring.v1.Monitoring/SlowRequests", &[], RootReads),
+    ("synod.monitoring.v1.Monitoring/Traffic", &[], Login),
     // `routes/transactions.rs` has the rights in the key spaces of teams.
     (
         "synod.transactions.v1.Transactions/Authenticate",

@@ -196,7 +196,7 @@ impl NodeHandle {
     }
 
     /// See [`ReplicaReport::works`]; `None` while the replica waits for its data.
-    fn replica_works(&self, replica: &SharedGroup) -> Option<bool> {
+    pub(crate) fn replica_works(&self, replica: &SharedGroup) -> Option<bool> {
         let membership = replica.with_status(|status| status.group.membership.clone());
         let own = self.store();
         let follows = membership.learners.contains(&own) && !membership.promoting.contains(&own);

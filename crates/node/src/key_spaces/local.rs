@@ -23,7 +23,7 @@ impl LocalKeySpaces {
     }
 
     /// Why the ports of these key spaces are not open.
-    pub(super) fn port_problems(&self) -> MutexGuard<'_, BTreeMap<GroupId, String>> {
+    pub(crate) fn port_problems(&self) -> MutexGuard<'_, BTreeMap<GroupId, String>> {
         self.port_problems.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -12,7 +12,7 @@ use synod_backend::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 10] = [
+pub(super) const ONLY_SHOWING: [&str; 12] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
@@ -23,6 +23,8 @@ pub(super) const ONLY_SHOWING: [&str; 10] = [
     "/synod.access.v1.Access/ListRights",
     "/synod.files.v1.Files/Lost",
     "/synod.files.v1.Files/Status",
+    "/synod.monitoring.v1.BackupRecords/List",
+    "/synod.monitoring.v1.Monitoring/SlowRequests",
 ];
 
 /// The message of a call, as far as it has arrived.

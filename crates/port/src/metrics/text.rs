@@ -12,12 +12,12 @@ pub(super) type Labels<'a> = &'a [(&'a str, &'a str)];
 
 impl Text {
     /// Begins a metric with its name, its type (`counter`, `gauge` or `histogram`) and its meaning.
-    pub(super) fn family(&mut self, name: &str, kind: &str, help: &str) {
+    pub fn family(&mut self, name: &str, kind: &str, help: &str) {
         self.line(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }
 
     /// Adds a value to the metric that was begun.
-    pub(super) fn sample(&mut self, name: &str, labels: Labels<'_>, value: impl Display) {
+    pub fn sample(&mut self, name: &str, labels: Labels<'_>, value: impl Display) {
         self.0.push_str(name);
         for (index, (label, content)) in labels.iter().enumerate() {
             let before = if index == 0 { '{' } else { ',' };

@@ -9,13 +9,14 @@ use super::root_reset::serve_resets;
 use super::serve::Failed;
 use super::signals::StopRequests;
 use crate::compute::ComputeEngine;
+use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::{AccessControl, Backend, Context};
 use synod_consensus::GroupId;
 use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Opened, Origins};
-use synod_services::ProtocolPorts;
+use synod_services::{Monitor, ProtocolPorts};
 use synod_tls::ServerTls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -81,6 +82,10 @@ pub(super) async fn serve_clients(
     let mut frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
     synod_services::add_file_metrics(&frontend.metrics, files.clone());
     compute.add_metrics(&frontend.metrics);
+    let (peers, data_directory) = (Arc::new(node.clone()), plan.data_directory.clone());
+    let monitor = Monitor::new(&frontend, peers, files.clone(), data_directory);
+    tasks.spawn(monitor.clone().serve_peers());
+    frontend.extensions.insert(monitor);
     frontend.extensions.insert(files);
     frontend.extensions.insert(ports.advertised);
     for port in ports.metrics {

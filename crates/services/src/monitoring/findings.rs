@@ -1,0 +1,117 @@
+//! Decides what is wrong with a cluster, and what to do about it. Sans-IO. `docs/reference/cli.md` lists the findings.
+//!
+//! A check is a function from an [`Observation`] to findings, and a line in [`CHECKS`].
+
+mod backups;
+mod files;
+mod groups;
+mod members;
+mod space;
+#[cfg(test)]
+mod tests;
+
+use super::observation::Observation;
+use synod_api::synod::monitoring::v1 as pb;
+
+/// How many names a sentence has. A failed member can concern hundreds of key spaces.
+const NAMES_MAX: usize = 5;
+
+/// Causes come before their consequences. Among findings of equal severity, this order stays.
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 12] = [
+    groups::without_majority,
+    members::down,
+    groups::without_leader,
+    groups::alarms,
+    space::quotas,
+    space::disks,
+    files::chunks,
+    members::unreachable,
+    groups::degraded,
+    groups::closed_ports,
+    members::clocks,
+    backups::old,
+];
+
+/// Something that is wrong. See [`pb::Finding`] for the fields.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Finding {
+    kind: &'static str,
+    /// Tells findings of one kind apart, while their texts change.
+    subject: String,
+    is_critical: bool,
+    text: String,
+    since_milliseconds: Option<u64>,
+    remedy: &'static str,
+    command: Vec<String>,
+}
+
+impl Finding {
+    /// A warning without a remedy yet.
+    fn new(kind: &'static str, subject: impl Into<String>, text: String) -> Self {
+        let (subject, command) = (subject.into(), Vec::new());
+        Self {
+            kind,
+            subject,
+            is_critical: false,
+            text,
+            since_milliseconds: None,
+            remedy: "",
+            command,
+        }
+    }
+
+    fn critical(self) -> Self {
+        Self { is_critical: true, ..self }
+    }
+
+    fn since(self, since_milliseconds: Option<u64>) -> Self {
+        Self { since_milliseconds, ..self }
+    }
+
+    fn remedy(self, remedy: &'static str, command: &[&str]) -> Self {
+        Self { remedy, command: command.iter().map(|&word| word.to_owned()).collect(), ..self }
+    }
+
+    /// Whether it tells what only administrators may list.
+    pub(super) fn is_for_root(&self) -> bool {
+        self.kind == backups::KIND
+    }
+
+    pub(super) fn message(&self) -> pb::Finding {
+        pb::Finding {
+            kind: self.kind.to_owned(),
+            is_critical: self.is_critical,
+            text: self.text.clone(),
+            since_milliseconds: self.since_milliseconds.unwrap_or(0),
+            remedy: self.remedy.to_owned(),
+            command: self.command.clone(),
+        }
+    }
+}
+
+/// Everything that is wrong, the worst first.
+pub(super) fn find(cluster: &Observation) -> Vec<Finding> {
+    let mut findings: Vec<_> = CHECKS.iter().flat_map(|check| check(cluster)).collect();
+    findings.sort_by_key(|finding| !finding.is_critical);
+    findings
+}
+
+/// Dates findings by those of the previous observation, which was made shortly before `now`. A finding that it lacks has just
+/// begun. One that it has keeps its beginning, even an unknown one.
+pub(super) fn add_beginnings(findings: &mut [Finding], previous: &[Finding], now: u64) {
+    for finding in findings {
+        let is_same = |old: &&Finding| (old.kind, &old.subject) == (finding.kind, &finding.subject);
+        let noticed = previous.iter().find(is_same).map_or(Some(now), |old| old.since_milliseconds);
+        finding.since_milliseconds = finding.since_milliseconds.into_iter().chain(noticed).min();
+    }
+}
+
+/// Such as `a, b and c`; `None` without names.
+fn list(names: impl IntoIterator<Item = String>) -> Option<String> {
+    let mut names: Vec<_> = names.into_iter().collect();
+    let last = match names.len() {
+        ..=NAMES_MAX => names.pop()?,
+        _ => format!("{} more", names.split_off(NAMES_MAX).len()),
+    };
+    Some(if names.is_empty() { last } else { format!("{} and {last}", names.join(", ")) })
+}

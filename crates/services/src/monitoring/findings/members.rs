@@ -1,0 +1,68 @@
+//! Members that are down, connections that fail, and clocks that differ.
+
+use super::super::observation::{Observation, ObservedMember};
+use super::groups::has_majority;
+use super::{Finding, list};
+
+/// How far a clock may differ from the others. The measurement is off by at most half of the timeout for reports, and clocks with
+/// NTP agree within milliseconds.
+const CLOCK_OFFSET_MILLISECONDS_MAX: u64 = 1000;
+
+pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
+    let can_change_members = cluster.groups.first().is_some_and(|it| has_majority(cluster, it));
+    let finding = |member: &ObservedMember| {
+        let (name, id) = (member.name(), format!("{:x}", member.id()));
+        // A command must not take the name for a flag.
+        let argument = if name.starts_with('-') { &id } else { &name };
+        if !member.known.has_joined {
+            let text = format!("Member {name} was added, but its node has never started.");
+            return Finding::new("member-not-started", id.as_str(), text)
+                .remedy("Start its node, or remove the member.", &["member", "remove", argument]);
+        }
+        let state = if member.known.is_connected { "does not respond" } else { "is down" };
+        let finding = Finding::new("member-down", id.as_str(), format!("Member {name} {state}."))
+            .since(member.disconnected_since());
+        if member.known.is_connected {
+            let remedy = "Check whether its process hangs, or its machine is overloaded.";
+            finding.remedy(remedy, &["cluster", "nodes"])
+        } else if can_change_members {
+            let remedy = "Start its node again. Only if its disk is lost, replace the member.";
+            finding.remedy(remedy, &["member", "replace", argument])
+        } else {
+            finding.remedy("Start its node again, or repair the network.", &["cluster", "events"])
+        }
+    };
+    cluster.members.iter().filter(|member| !cluster.is_up(member.id())).map(finding).collect()
+}
+
+pub(super) fn unreachable(cluster: &Observation) -> Vec<Finding> {
+    let finding = |member: &ObservedMember| {
+        let others = cluster.reports().filter(|(_, state)| !state.reached.contains(&member.id()));
+        let (name, others) = (member.name(), list(others.map(|(other, _)| other.name()))?);
+        let text = format!("Member {name} runs, but {others} cannot reach it.");
+        let remedy = "Check its peer URL, and the network and firewalls between these members.";
+        let finding = Finding::new("member-unreachable", name, text);
+        Some(finding.since(member.disconnected_since()).remedy(remedy, &["cluster", "nodes"]))
+    };
+    cluster.members.iter().filter(|member| cluster.is_up(member.id())).filter_map(finding).collect()
+}
+
+/// Compares with the median, since the observing member's clock may be the wrong one.
+pub(super) fn clocks(cluster: &Observation) -> Vec<Finding> {
+    let measured =
+        cluster.reports().filter_map(|(it, _)| Some((it.clock_offset_milliseconds()?, it)));
+    let mut offsets: Vec<_> = measured.collect();
+    offsets.sort_by_key(|(offset, _)| *offset);
+    let median = offsets.get(offsets.len() / 2).map_or(0, |(offset, _)| *offset);
+    let finding = |(offset, member): (i64, &ObservedMember)| {
+        let (name, seconds) = (member.name(), offset.abs_diff(median) as f64 / 1000.0);
+        let side = if offset > median { "ahead of" } else { "behind" };
+        let text =
+            format!("The clock of {name} is {seconds:.1} s {side} the other members' clocks.");
+        let remedy = "Synchronize the machines' clocks with NTP: certificates, S3's signatures and \
+                      the retention of deleted files depend on them.";
+        Finding::new("clock-offset", name, text).remedy(remedy, &["cluster", "health"])
+    };
+    offsets.retain(|(offset, _)| offset.abs_diff(median) > CLOCK_OFFSET_MILLISECONDS_MAX);
+    offsets.into_iter().map(finding).collect()
+}

@@ -1,0 +1,323 @@
+use super::super::observation::ObservedMember;
+use super::super::reports::{GroupReport, Received, ReplicaReport, State};
+use super::*;
+use std::time::{Duration, UNIX_EPOCH};
+use synod_backend::{AlarmKind, BackupRecord, GroupContent, KnownGroup, KnownMember, Member};
+
+const DAY: u64 = 86_400_000;
+const NOW: u64 = 100 * DAY;
+const GIB: u64 = 1 << 30;
+
+/// The index of the team's key space among the groups.
+const ORDERS: usize = 3;
+
+/// Five members that n1 observes. n2 leads every group, and the key space `orders` is on n2, n3 and n4.
+fn healthy() -> Observation {
+    let (all, orders) = (vec![1, 2, 3, 4, 5], GroupContent::KeySpace("orders".into()));
+    let group = |id, content, hosts| KnownGroup { id, content, hosts, alarms: [].into() };
+    let groups = vec![
+        group(0, GroupContent::Members, all.clone()),
+        group(1, GroupContent::Keys, all.clone()),
+        group(16, GroupContent::Files, all.clone()),
+        group(17, orders, vec![2, 3, 4]),
+    ];
+    let members = all.iter().map(|id| member(*id, &all, &groups)).collect();
+    Observation {
+        time_milliseconds: NOW,
+        members,
+        groups,
+        backups: vec![],
+        is_restore_pending: false,
+    }
+}
+
+fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
+    let part = |group: &KnownGroup| {
+        let (voters, quota_bytes) = (group.hosts.clone(), Some(1000));
+        let replica = ReplicaReport { leader: Some(2), term: 3, voters, bytes: 899, quota_bytes };
+        let replica = group.hosts.contains(&id).then_some(replica);
+        GroupReport { id: group.id, replica, port_problem: None }
+    };
+    let machine = pb::MemberReport {
+        time_milliseconds: NOW,
+        disk_size_bytes: 50 * GIB,
+        disk_free_bytes: 6 * GIB,
+        ..Default::default()
+    };
+    let groups = groups.iter().map(part).collect();
+    let report = State { machine, reached: all.into(), groups, ..State::default() };
+    let (name, release) = (format!("n{id}"), String::new());
+    let known = KnownMember {
+        member: Member {
+            id,
+            name,
+            peer_urls: vec![],
+            client_urls: vec![],
+            learner: false,
+            release,
+        },
+        zone: String::new(),
+        has_joined: true,
+        is_connected: true,
+        last_connected: Some(UNIX_EPOCH + Duration::from_millis(NOW)),
+        can_report: true,
+    };
+    ObservedMember {
+        known,
+        answers: true,
+        state: Some(Received { report, time_milliseconds: NOW }),
+    }
+}
+
+impl Observation {
+    fn state(&mut self, id: usize) -> &mut State {
+        &mut self.members[id - 1].state.as_mut().unwrap().report
+    }
+
+    fn replica(&mut self, id: usize, group: usize) -> &mut ReplicaReport {
+        self.state(id).groups[group].replica.as_mut().unwrap()
+    }
+
+    /// n1 loses its connection to a member.
+    fn disconnect(&mut self, id: usize, time: u64) {
+        let member = &mut self.members[id - 1];
+        (member.answers, member.known.is_connected) = (false, false);
+        member.known.last_connected = Some(UNIX_EPOCH + Duration::from_millis(time));
+        self.state(1).reached.retain(|it| *it != id as u64);
+    }
+
+    fn kill(&mut self, id: usize, time: u64) {
+        self.disconnect(id, time);
+        (1..=5).for_each(|other| self.state(other).reached.retain(|it| *it != id as u64));
+    }
+
+    fn back_up(&mut self, origin: &str, time_milliseconds: u64) {
+        let (origin, directory) = (origin.into(), "/mnt/b".into());
+        let record = BackupRecord { origin, time_milliseconds, directory, ..Default::default() };
+        self.backups.insert(0, record);
+    }
+
+    /// Each finding in one line; `!` marks the critical ones.
+    fn lines(&self) -> Vec<String> {
+        let line = |it: Finding| {
+            assert!(!it.remedy.is_empty(), "{it:?}");
+            let mark = if it.is_critical { "!" } else { "" };
+            format!("{mark}{}: {} [{}]", it.kind, it.text, it.command.join(" "))
+        };
+        find(self).into_iter().map(line).collect()
+    }
+
+    fn kinds(&self) -> Vec<(&'static str, Option<u64>)> {
+        find(self).iter().map(|it| (it.kind, it.since_milliseconds)).collect()
+    }
+}
+
+#[test]
+fn a_healthy_cluster_has_no_findings_even_with_members_that_cannot_report() {
+    let mut cluster = healthy();
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.members[1..].iter_mut().for_each(|member| member.state = None);
+    assert_eq!(cluster.lines(), [""; 0]);
+    assert_eq!(cluster.member_states()[1].role, "leader");
+}
+
+#[test]
+fn a_dead_leader_is_named_before_and_after_the_election() {
+    let mut cluster = healthy();
+    cluster.kill(2, 7);
+    let expected = [
+        "!no-leader: There is no leader for the members and users, the default key space, the \
+         metadata of files and key space orders, so requests wait: no response from n2. \
+         [cluster events --since 10m]",
+        "member-down: Member n2 is down. [member replace n2]",
+        "key-space-degraded: Replicas of key space orders do not work on n2. [keyspace list]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+    assert_eq!(cluster.group_states()[0].leader, "");
+    for group in 0..4 {
+        let replica = cluster.replica(3, group);
+        (replica.leader, replica.term) = (Some(3), 4);
+    }
+    assert_eq!(cluster.kinds(), [("member-down", Some(7)), ("key-space-degraded", Some(7))]);
+    assert_eq!(cluster.group_states()[ORDERS].leader, "n3");
+    let dead = &cluster.member_states()[1];
+    assert!(!dead.answers && dead.report.is_some() && dead.role == "follower", "{dead:?}");
+}
+
+#[test]
+fn a_member_that_hangs_is_down_although_all_are_connected_to_it() {
+    let mut cluster = healthy();
+    cluster.state(5).machine.disk_free_bytes = 0;
+    cluster.members[4].answers = false;
+    assert_eq!(cluster.lines(), ["member-down: Member n5 does not respond. [cluster nodes]"]);
+    assert_eq!(cluster.kinds(), [("member-down", None)]);
+}
+
+#[test]
+fn late_reports_are_not_critical_while_there_is_a_leader() {
+    let mut cluster = healthy();
+    cluster.groups.truncate(ORDERS);
+    cluster.members[1..].iter_mut().for_each(|member| member.answers = false);
+    assert_eq!(cluster.kinds(), [("member-down", None); 4]);
+    cluster.replica(1, 0).leader = None;
+    assert_eq!(cluster.kinds()[0], ("no-majority", None));
+}
+
+#[test]
+fn a_name_that_looks_like_a_flag_is_no_argument() {
+    let mut cluster = healthy();
+    cluster.members[4].known.member.name = "-x".into();
+    cluster.kill(5, 7);
+    assert_eq!(cluster.lines(), ["member-down: Member -x is down. [member replace 5]"]);
+}
+
+#[test]
+fn a_majority_is_lost_with_the_voter_that_was_needed_for_it() {
+    let mut cluster = healthy();
+    cluster.kill(4, 10);
+    cluster.kill(3, 20);
+    cluster.replica(2, ORDERS).leader = None;
+    let unavailable = "!key-space-unavailable: No majority is left for key space orders, so \
+                       requests fail: no response from n3 and n4. [recover --help]";
+    assert_eq!(cluster.lines()[0], unavailable);
+    assert_eq!(cluster.lines().len(), 3);
+    cluster.kill(5, 30);
+    cluster.kill(2, 40);
+    assert_eq!(
+        cluster.kinds()[..2],
+        [("no-majority", Some(30)), ("key-space-unavailable", Some(20))]
+    );
+    assert_eq!(cluster.lines()[2], "member-down: Member n2 is down. [cluster events]");
+}
+
+#[test]
+fn a_failed_link_is_no_failed_member() {
+    let mut cluster = healthy();
+    cluster.disconnect(2, 7);
+    cluster.state(4).reached.retain(|it| *it != 5);
+    let expected = [
+        "member-unreachable: Member n2 runs, but n1 cannot reach it. [cluster nodes]",
+        "member-unreachable: Member n5 runs, but n4 cannot reach it. [cluster nodes]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn a_member_that_never_started_is_named_by_its_id() {
+    let mut cluster = healthy();
+    let mut new = member(0xab, &[], &[]);
+    (new.answers, new.state, new.known.is_connected, new.known.has_joined) =
+        (false, None, false, false);
+    new.known.member.name.clear();
+    cluster.members.push(new);
+    let expected = "member-not-started: Member ab was added, but its node has never started. \
+                    [member remove ab]";
+    assert_eq!(cluster.lines(), [expected]);
+}
+
+#[test]
+fn a_key_space_that_moves_is_not_degraded_but_one_with_an_empty_voter_is() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].hosts = vec![2, 3, 5];
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.state(3).groups[ORDERS].replica = None;
+    assert_eq!(cluster.kinds(), [("key-space-degraded", None)]);
+}
+
+#[test]
+fn the_clock_that_differs_from_most_is_the_wrong_one() {
+    let mut cluster = healthy();
+    (2..=5).for_each(|id| cluster.state(id).machine.time_milliseconds += 1000);
+    assert_eq!(cluster.lines(), [""; 0]);
+    (2..=5).for_each(|id| cluster.state(id).machine.time_milliseconds += 1500);
+    let expected =
+        "clock-offset: The clock of n1 is 2.5 s behind the other members' clocks. [cluster health]";
+    assert_eq!(cluster.lines(), [expected]);
+}
+
+#[test]
+fn quotas_and_disks_warn_before_they_are_full() {
+    let mut cluster = healthy();
+    cluster.replica(1, 0).bytes = 5000;
+    cluster.replica(4, 1).bytes = 900;
+    cluster.replica(3, ORDERS).bytes = 1001;
+    cluster.state(2).machine.disk_free_bytes = 5 * GIB;
+    cluster.state(3).machine.disk_size_bytes = 0;
+    let large = &mut cluster.state(5).machine;
+    (large.disk_size_bytes, large.disk_free_bytes) = (1000 * GIB, 10 * GIB);
+    let expected = [
+        "!quota-exceeded: The quota of key space orders is exceeded on n3, so writes that add data \
+         are refused. [keyspace update orders --quota 1048576]",
+        "quota-nearly-full: The quota of the default key space is 90% full on n4. [status]",
+        "disk-nearly-full: The disk of n2 is 90% full, with 5120 MiB free. [files status]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn alarms_and_closed_ports_name_their_key_space() {
+    let mut cluster = healthy();
+    cluster.groups[1].alarms.insert(AlarmKind::Corrupt);
+    cluster.state(5).groups[ORDERS].port_problem = Some("cannot listen".into());
+    let expected = [
+        "!alarm: The alarm CORRUPT is raised for the default key space, so all writes are refused. \
+         [status]",
+        "port-closed: The port of key space orders is closed: n5 cannot listen. [keyspace list]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn the_reserve_for_files_matters_only_if_there_are_files() {
+    let mut cluster = healthy();
+    cluster.state(1).chunks.is_full = true;
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.state(2).chunks.stored = 1;
+    cluster.state(3).chunks.repairable = 1;
+    cluster.state(4).chunks.lost = 1;
+    cluster.is_restore_pending = true;
+    let expected = [
+        "!files-lost: Files are lost: n4 found chunks without an intact copy. [files lost]",
+        "files-degraded: Copies of files are missing or damaged on n3. [files check]",
+        "files-full: No space for files is left above the reserve on n1. [files status]",
+    ];
+    assert_eq!(cluster.lines()[..3], expected);
+    assert_eq!(cluster.kinds()[3..], [("restore-pending", None)]);
+}
+
+#[test]
+fn a_backup_of_the_cluster_counts_for_its_key_spaces() {
+    let mut cluster = healthy();
+    cluster.back_up("key space deleted", NOW - 9 * DAY);
+    cluster.back_up("key space orders", NOW - 5 * DAY);
+    let expected = "backup-old: The last backup of the key space orders is 5 days old. \
+                    [backup create --keyspace orders /mnt/b]";
+    assert_eq!(cluster.lines(), [expected]);
+    cluster.back_up("cluster", NOW - 3 * DAY);
+    cluster.back_up("key space orders", NOW);
+    let expected =
+        "backup-old: The last backup of the cluster is 3 days old. [backup create /mnt/b]";
+    assert_eq!(cluster.lines(), [expected]);
+    assert_eq!(cluster.kinds(), [("backup-old", Some(NOW - DAY))]);
+    assert!(find(&cluster)[0].is_for_root());
+    cluster.back_up("cluster", NOW - 2 * DAY);
+    assert_eq!(cluster.lines(), [""; 0]);
+}
+
+#[test]
+fn a_finding_keeps_the_earliest_beginning_that_is_known() {
+    let finding = |subject, since| Finding::new("kind", subject, String::new()).since(since);
+    let previous = [finding("a", None), finding("b", Some(5))];
+    let mut findings =
+        [finding("a", None), finding("b", Some(7)), finding("c", None), finding("d", Some(8))];
+    add_beginnings(&mut findings, &previous, 9);
+    assert_eq!(findings.map(|it| it.since_milliseconds), [None, Some(5), Some(9), Some(8)]);
+}
+
+#[test]
+fn long_lists_are_cut() {
+    let names = |count: usize| list((1..=count).map(|number| number.to_string()));
+    assert_eq!(names(0), None);
+    assert_eq!(names(5).unwrap(), "1, 2, 3, 4 and 5");
+    assert_eq!(names(7).unwrap(), "1, 2, 3, 4, 5 and 2 more");
+}

@@ -1,0 +1,246 @@
+//! Collects reports from the members, and sends them this member's.
+
+use super::findings::{self, Finding};
+use super::observation::{Observation, ObservedMember};
+use super::recent::Recent;
+use super::reports::{ChunkReport, Received, Report, Slow, State, Traffic, ask, respond};
+use super::{machine, metrics, traffic};
+use crate::limits::{OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR};
+use crate::time::now_milliseconds;
+use futures::future::join_all;
+use std::cmp::Reverse;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+use synod_api::synod::monitoring::v1 as pb;
+use synod_backend::{Access, Failure, InboundStream, KnownMember, Overview, Peers, Service};
+use synod_consensus::StoreId;
+use synod_files::{Condition, Files, Problems};
+use synod_port::{Frontend, Metrics};
+use tokio::io::AsyncReadExt;
+use tokio::time::timeout;
+
+/// A member's part in monitoring. The service finds it among the extensions of its frontend. Clones share everything.
+#[derive(Clone)]
+pub struct Monitor(Arc<Shared>);
+
+struct Shared {
+    /// Collections are shared, so they have the node's rights. The service checks those of each caller.
+    node: Access,
+    peers: Arc<dyn Peers>,
+    files: Files,
+    metrics: Metrics,
+    data_directory: PathBuf,
+    started: Instant,
+    health: Recent<Health>,
+    traffic: Recent<pb::TrafficResponse>,
+    slow_requests: Recent<pb::SlowRequestsResponse>,
+}
+
+/// The result of one collection of the members' states.
+pub(super) struct Health {
+    pub(super) observation: Observation,
+    pub(super) findings: Vec<Finding>,
+}
+
+/// What became of a question to a member.
+enum Outcome<R> {
+    Reported(Received<R>),
+    /// It is connected, but its release has no reports, or it is still starting.
+    Unsupported,
+    Silent,
+}
+
+impl fmt::Debug for Monitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Monitor").finish_non_exhaustive()
+    }
+}
+
+impl Monitor {
+    /// The monitor of the node behind `frontend`, which is that of the default key space. Adds the metrics of the disk and of
+    /// backups to its page.
+    #[must_use]
+    pub fn new(
+        frontend: &Frontend,
+        peers: Arc<dyn Peers>,
+        files: Files,
+        data_directory: PathBuf,
+    ) -> Self {
+        let (node, directory) = (frontend.as_node(), data_directory.clone());
+        frontend.metrics.add_families(move |text| {
+            metrics::write_disk(text, &directory);
+            // If group 0 cannot be read, the other metrics matter all the more.
+            let _ = metrics::write_backups(text, &node);
+        });
+        Self(Arc::new(Shared {
+            node: frontend.as_node(),
+            peers,
+            files,
+            metrics: frontend.metrics.clone(),
+            data_directory,
+            started: Instant::now(),
+            health: Recent::shared_for(REPORTS_SHARED_FOR),
+            traffic: Recent::shared_for(TRAFFIC_SHARED_FOR),
+            slow_requests: Recent::shared_for(REPORTS_SHARED_FOR),
+        }))
+    }
+
+    /// Sends reports to the members that ask, until the node stops. The transport limits the number of streams.
+    pub async fn serve_peers(self) {
+        let mut streams = self.0.peers.take_streams(Service::REPORTS);
+        while let Some((_, stream)) = streams.recv().await {
+            // The member that asked notices a failure.
+            tokio::spawn(timeout(REPORT_TIMEOUT, Arc::clone(&self.0).respond_to(stream)));
+        }
+    }
+
+    pub(super) async fn health(&self) -> Result<Arc<Health>, Failure> {
+        self.0.health.get(|last| Arc::clone(&self.0).collect_health(last)).await
+    }
+
+    /// The response without its header.
+    pub(super) async fn traffic(&self) -> Result<Arc<pb::TrafficResponse>, Failure> {
+        self.0.traffic.get(|_| Arc::clone(&self.0).collect_traffic()).await
+    }
+
+    /// The response without its header, with every request that a member has.
+    pub(super) async fn slow_requests(&self) -> Result<Arc<pb::SlowRequestsResponse>, Failure> {
+        self.0.slow_requests.get(|_| Arc::clone(&self.0).collect_slow_requests()).await
+    }
+}
+
+impl Shared {
+    async fn respond_to(self: Arc<Self>, mut stream: InboundStream) -> io::Result<()> {
+        match stream.read_u8().await? {
+            State::QUESTION => respond(stream, self.own_state().map_err(io::Error::other)?).await,
+            Traffic::QUESTION => respond(stream, traffic::report(&self.metrics)).await,
+            Slow::QUESTION => respond(stream, self.own_slow_requests()).await,
+            _ => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
+    fn own_state(&self) -> Result<State, Failure> {
+        let reached = self.node.overview()?.members.into_iter().filter(|it| it.is_connected);
+        let (disk_size_bytes, disk_free_bytes) =
+            machine::disk_bytes(&self.data_directory).unwrap_or_default();
+        let store = self.files.own_status();
+        let Problems { missing, damaged, lost, .. } = store.problems;
+        Ok(State {
+            reached: reached.map(|it| it.member.id).collect(),
+            groups: self.node.local_groups()?.into_iter().map(Into::into).collect(),
+            chunks: ChunkReport {
+                stored: store.chunks,
+                repairable: (missing + damaged).saturating_sub(lost),
+                lost,
+                is_full: store.condition == Condition::Full,
+            },
+            machine: pb::MemberReport {
+                uptime_seconds: self.started.elapsed().as_secs(),
+                disk_size_bytes,
+                disk_free_bytes,
+                memory_bytes: machine::memory_bytes(),
+                memory_limit_bytes: machine::memory_limit_bytes(),
+                time_milliseconds: now_milliseconds(),
+            },
+        })
+    }
+
+    fn own_slow_requests(&self) -> Slow {
+        Slow::default()
+    }
+
+    /// Asks all other members at once. Returns an outcome for each of `members`; this member's is `Silent`.
+    async fn ask_others<R: Report>(&self, members: &[KnownMember]) -> Vec<Outcome<R>> {
+        join_all(members.iter().map(|known| self.ask_other(known))).await
+    }
+
+    async fn ask_other<R: Report>(&self, known: &KnownMember) -> Outcome<R> {
+        let store = StoreId(known.member.id);
+        if store == self.peers.store() || !known.is_connected {
+            return Outcome::Silent;
+        }
+        if !known.can_report {
+            return Outcome::Unsupported;
+        }
+        let asked = async { ask(self.peers.open_stream(store, Service::REPORTS).await?).await };
+        match timeout(REPORT_TIMEOUT, asked).await {
+            Ok(Ok(received)) => Outcome::Reported(received),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::Unsupported => Outcome::Unsupported,
+            Ok(Err(_)) | Err(_) => Outcome::Silent,
+        }
+    }
+
+    /// The name of each member that was started, with its report if it sent one.
+    async fn collect<R: Report + Clone>(
+        &self,
+        own: R,
+    ) -> Result<Vec<(String, Option<R>)>, Failure> {
+        let mut members = self.node.overview()?.members;
+        members.retain(|known| known.has_joined);
+        let outcomes = self.ask_others(&members).await;
+        let report = |(known, outcome): (KnownMember, _)| match outcome {
+            _ if known.member.id == self.peers.store().0 => (known.member.name, Some(own.clone())),
+            Outcome::Reported(received) => (known.member.name, Some(received.report)),
+            Outcome::Unsupported | Outcome::Silent => (known.member.name, None),
+        };
+        Ok(members.into_iter().zip(outcomes).map(report).collect())
+    }
+
+    async fn collect_traffic(self: Arc<Self>) -> Result<pb::TrafficResponse, Failure> {
+        let own = traffic::report(&self.metrics);
+        let bounds = own.bounds_microseconds.clone();
+        Ok(traffic::merge(&bounds, self.collect(own).await?))
+    }
+
+    async fn collect_slow_requests(self: Arc<Self>) -> Result<pb::SlowRequestsResponse, Failure> {
+        let mut all = pb::SlowRequestsResponse::default();
+        for (name, report) in self.collect(self.own_slow_requests()).await? {
+            let named = |request| pb::SlowRequest { member: name.clone(), ..request };
+            match report {
+                Some(Slow { requests }) => all.requests.extend(requests.into_iter().map(named)),
+                None => all.silent.push(name),
+            }
+        }
+        all.requests.sort_by_key(|request| Reverse(request.total_microseconds));
+        Ok(all)
+    }
+
+    async fn collect_health(self: Arc<Self>, last: Option<Arc<Health>>) -> Result<Health, Failure> {
+        let observation = self.observe(last.as_ref().map(|last| &last.observation)).await?;
+        let (mut findings, now) = (findings::find(&observation), observation.time_milliseconds);
+        let gap = |last: &Health| now.abs_diff(last.observation.time_milliseconds);
+        if let Some(last) = last.filter(|it| Duration::from_millis(gap(it)) <= OBSERVATION_GAP_MAX)
+        {
+            findings::add_beginnings(&mut findings, &last.findings, now);
+        }
+        Ok(Health { observation, findings })
+    }
+
+    async fn observe(&self, last: Option<&Observation>) -> Result<Observation, Failure> {
+        let Overview { members, groups } = self.node.overview()?;
+        let outcomes = self.ask_others(&members).await;
+        let (own_id, own) = (self.peers.store().0, self.own_state()?);
+        let time_milliseconds = own.machine.time_milliseconds;
+        let observed = |(known, outcome): (KnownMember, _)| {
+            let id = known.member.id;
+            let (answers, state) = match outcome {
+                _ if id == own_id => {
+                    (true, Some(Received { report: own.clone(), time_milliseconds }))
+                }
+                Outcome::Reported(received) => (true, Some(received)),
+                Outcome::Unsupported => (true, None),
+                Outcome::Silent => (false, last.and_then(|it| it.member(id)?.state.clone())),
+            };
+            ObservedMember { known, answers, state }
+        };
+        Ok(Observation {
+            time_milliseconds,
+            members: members.into_iter().zip(outcomes).map(observed).collect(),
+            groups,
+            backups: self.node.backup_records()?,
+            is_restore_pending: self.files.is_restore_pending().unwrap_or(false),
+        })
+    }
+}

@@ -1,0 +1,70 @@
+//! Shares the result of a collection among the callers of a short time.
+
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The last result, and when it was complete.
+pub(super) struct Recent<T> {
+    shared_for: Duration,
+    last: Arc<Mutex<Option<(Instant, Arc<T>)>>>,
+}
+
+impl<T: Send + Sync + 'static> Recent<T> {
+    pub(super) fn shared_for(shared_for: Duration) -> Self {
+        Self { shared_for, last: Arc::default() }
+    }
+
+    /// The last result if it is recent, or else that of `collect`, which gets the last one. A collection continues without its
+    /// caller, so that those who wait for it never wait for a second one.
+    pub(super) async fn get<E: Send + 'static, F>(
+        &self,
+        collect: impl FnOnce(Option<Arc<T>>) -> F,
+    ) -> Result<Arc<T>, E>
+    where
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let mut last = Arc::clone(&self.last).lock_owned().await;
+        let collection = match last.clone() {
+            Some((completed, result)) if completed.elapsed() < self.shared_for => {
+                return Ok(result);
+            }
+            older => collect(older.map(|(_, result)| result)),
+        };
+        let task = tokio::spawn(async move {
+            let result = Arc::new(collection.await?);
+            *last = Some((Instant::now(), Arc::clone(&result)));
+            Ok(result)
+        });
+        task.await.expect("it is never aborted, and a panic must not be hidden")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::future::join_all;
+    use tokio::time::{sleep, timeout};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// The number of collections so far. Each takes two seconds.
+    async fn count(recent: &Recent<u32>) -> u32 {
+        let collect = |last: Option<Arc<u32>>| async move {
+            sleep(2 * SECOND).await;
+            Ok::<_, ()>(last.map_or(1, |last| *last + 1))
+        };
+        *recent.get(collect).await.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn callers_share_a_collection_even_if_the_first_one_leaves() {
+        let (recent, begun) = (Recent::shared_for(SECOND), Instant::now());
+        assert!(timeout(SECOND, count(&recent)).await.is_err());
+        assert_eq!(join_all((0..10).map(|_| count(&recent))).await, [1; 10]);
+        assert_eq!(begun.elapsed(), 2 * SECOND);
+        sleep(SECOND).await;
+        assert_eq!(count(&recent).await, 2);
+    }
+}

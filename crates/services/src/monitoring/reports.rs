@@ -1,0 +1,200 @@
+//! The reports that members send each other, each on a byte stream of its own. `docs/format/peer.md` has the bytes.
+
+use crate::limits::REPORT_BYTES_MAX;
+use crate::time::now_milliseconds;
+use prost::Message;
+use std::io;
+use synod_api::synod::monitoring::v1 as pb;
+use synod_backend::{LocalGroup, LocalReplica};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+/// A response, and the question that asks for it.
+pub(super) trait Report: Message + Default {
+    const QUESTION: u8;
+}
+
+/// What a member says of itself.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct State {
+    #[prost(message, required, tag = 1)]
+    pub(super) machine: pb::MemberReport,
+    /// The members to which it has a connection, and itself.
+    #[prost(uint64, repeated, tag = 2)]
+    pub(super) reached: Vec<u64>,
+    #[prost(message, repeated, tag = 3)]
+    pub(super) groups: Vec<GroupReport>,
+    #[prost(message, required, tag = 4)]
+    pub(super) chunks: ChunkReport,
+}
+
+/// See [`LocalGroup`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct GroupReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) id: u64,
+    #[prost(message, optional, tag = 2)]
+    pub(super) replica: Option<ReplicaReport>,
+    #[prost(string, optional, tag = 3)]
+    pub(super) port_problem: Option<String>,
+}
+
+/// See [`LocalReplica`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ReplicaReport {
+    #[prost(uint64, optional, tag = 1)]
+    pub(super) leader: Option<u64>,
+    #[prost(uint64, tag = 2)]
+    pub(super) term: u64,
+    #[prost(uint64, repeated, tag = 3)]
+    pub(super) voters: Vec<u64>,
+    #[prost(uint64, tag = 4)]
+    pub(super) bytes: u64,
+    #[prost(uint64, optional, tag = 5)]
+    pub(super) quota_bytes: Option<u64>,
+}
+
+/// The member's store of chunks.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct ChunkReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) stored: u64,
+    /// Missing or damaged, and another member may have them.
+    #[prost(uint64, tag = 2)]
+    pub(super) repairable: u64,
+    /// No member has them intact.
+    #[prost(uint64, tag = 3)]
+    pub(super) lost: u64,
+    /// Whether it refuses chunks for lack of space.
+    #[prost(bool, tag = 4)]
+    pub(super) is_full: bool,
+}
+
+/// The requests of a member's clients in the last hour.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Traffic {
+    /// The upper bounds of the buckets, ascending.
+    #[prost(uint64, repeated, tag = 1)]
+    pub(super) bounds_microseconds: Vec<u64>,
+    #[prost(message, repeated, tag = 2)]
+    pub(super) steps: Vec<Step>,
+}
+
+/// See [`synod_port::TrafficStep`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Step {
+    #[prost(string, tag = 1)]
+    pub(super) protocol: String,
+    #[prost(uint64, tag = 2)]
+    pub(super) time_seconds: u64,
+    #[prost(uint64, tag = 3)]
+    pub(super) failures: u64,
+    #[prost(uint64, repeated, tag = 4)]
+    pub(super) counts: Vec<u64>,
+}
+
+/// A member's slow requests.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Slow {
+    #[prost(message, repeated, tag = 1)]
+    pub(super) requests: Vec<pb::SlowRequest>,
+}
+
+impl Report for State {
+    const QUESTION: u8 = 1;
+}
+
+impl Report for Traffic {
+    const QUESTION: u8 = 2;
+}
+
+impl Report for Slow {
+    const QUESTION: u8 = 3;
+}
+
+impl From<LocalGroup> for GroupReport {
+    fn from(LocalGroup { id, replica, port_problem }: LocalGroup) -> Self {
+        let report = |LocalReplica { leadership, voters, bytes, quota_bytes }| ReplicaReport {
+            leader: leadership.leader,
+            term: leadership.term,
+            voters,
+            bytes,
+            quota_bytes,
+        };
+        Self { id, replica: replica.map(report), port_problem }
+    }
+}
+
+/// A report, and when it was made by this member's clock: halfway between question and response.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Received<R> {
+    pub(super) report: R,
+    pub(super) time_milliseconds: u64,
+}
+
+/// Asks for a report on an open stream.
+pub(super) async fn ask<R: Report>(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+) -> io::Result<Received<R>> {
+    let (asked, mut bytes) = (now_milliseconds(), Vec::new());
+    stream.write_u8(R::QUESTION).await?;
+    stream.flush().await?;
+    stream.take(REPORT_BYTES_MAX).read_to_end(&mut bytes).await?;
+    let time_milliseconds = asked.midpoint(now_milliseconds());
+    // The length exposes a report that broke off.
+    Ok(Received { report: R::decode_length_delimited(bytes.as_slice())?, time_milliseconds })
+}
+
+/// Sends a report, and ends the stream.
+pub(super) async fn respond(
+    mut stream: impl AsyncWrite + Unpin,
+    report: impl Report,
+) -> io::Result<()> {
+    stream.write_all(&report.encode_length_delimited_to_vec()).await?;
+    stream.shutdown().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn read(response: &[u8]) -> io::Result<State> {
+        let (near, mut far) = tokio::io::duplex(1024);
+        far.write_all(response).await.unwrap();
+        far.shutdown().await.unwrap();
+        let received = ask::<State>(near).await;
+        assert_eq!(far.read_u8().await.unwrap(), 1);
+        received.map(|it| it.report)
+    }
+
+    /// The bytes of the format's description.
+    #[tokio::test]
+    async fn a_report_keeps_its_format_and_counts_only_if_it_is_complete() {
+        let replica = ReplicaReport {
+            leader: Some(7),
+            term: 2,
+            voters: vec![7],
+            bytes: 9,
+            quota_bytes: Some(10),
+        };
+        let state = State {
+            machine: pb::MemberReport { time_milliseconds: 5, ..Default::default() },
+            reached: vec![7],
+            groups: vec![GroupReport {
+                id: 1,
+                replica: Some(replica),
+                port_problem: Some("x".into()),
+            }],
+            chunks: ChunkReport { stored: 3, repairable: 2, lost: 1, is_full: true },
+        };
+        let bytes = b"\x25\x0a\x02\x08\x05\x12\x01\x07\
+            \x1a\x12\x08\x01\x12\x0b\x08\x07\x10\x02\x1a\x01\x07\x20\x09\x28\x0a\x1a\x01x\
+            \x22\x08\x08\x03\x10\x02\x18\x01\x20\x01";
+        let mut sent = Vec::new();
+        respond(&mut sent, state.clone()).await.unwrap();
+        assert_eq!(sent, bytes);
+        assert_eq!(read(bytes).await.unwrap(), state);
+        for length in 0..bytes.len() {
+            assert!(read(&bytes[..length]).await.is_err(), "{length}");
+        }
+    }
+}

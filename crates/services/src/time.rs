@@ -1,0 +1,13 @@
+//! The wall clock, in the unit of the messages.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Milliseconds since 1970.
+pub(crate) fn milliseconds(time: SystemTime) -> u64 {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn now_milliseconds() -> u64 {
+    milliseconds(SystemTime::now())
+}
