@@ -125,7 +125,7 @@ pub(crate) enum Command {
     /// List, add, remove and replace the members of the cluster, or transfer leadership
     #[command(subcommand)]
     Member(member::Member),
-    /// Show the cluster's nodes and events, rebalance key spaces, or raise the cluster version
+    /// Show the cluster's health, traffic and events, rebalance key spaces, or raise the cluster version
     #[command(subcommand)]
     Cluster(cluster::Cluster),
     /// Give teams key spaces of their own, each on its port
@@ -230,7 +230,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Elect(command) => command.run(global).await,
         Command::Status(command) => command.run(&cluster).await,
         Command::Member(command) => command.run(&cluster, global).await,
-        Command::Cluster(command) => command.run(&cluster).await,
+        Command::Cluster(command) => command.run(&cluster, global.output).await,
         Command::Keyspace(command) => command.run(&cluster).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
         Command::Spark(command) => command.run(&cluster, global).await,

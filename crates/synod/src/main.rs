@@ -20,6 +20,7 @@ mod process;
 mod recover;
 mod replay;
 mod server;
+mod shell;
 mod sim;
 mod workload;
 

@@ -1,10 +1,12 @@
 //! `synod cluster`.
 
 mod events;
+mod health;
+mod monitoring;
 mod placement;
 
 use super::connection::Cluster as Endpoints;
-use super::output::Report;
+use super::output::{Format, Report};
 use super::problem::Problem;
 use crate::server::parse_duration;
 use clap::{Args, Subcommand};
@@ -66,6 +68,18 @@ const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Subcommands of `synod cluster`.
 #[derive(Subcommand, Clone, Debug)]
 pub(crate) enum Cluster {
+    /// Show what is wrong and what to do, the members' disks, memory and clocks, and all leaders
+    #[command(after_help = health::HELP)]
+    Health,
+    /// Show the request rate and latency of each protocol in the last hour
+    #[command(after_help = monitoring::TRAFFIC_HELP)]
+    Traffic,
+    /// Show the slowest requests of the last minutes, and where their time went
+    #[command(after_help = monitoring::SLOW_HELP)]
+    Slow(monitoring::Slow),
+    /// List the backups that the cluster has recorded, the newest first
+    #[command(after_help = monitoring::BACKUPS_HELP)]
+    Backups,
     /// Show the cluster's version, and whether every member is ready for the newest one
     Status,
     /// Raise the cluster's version to the newest one, after all members were upgraded
@@ -120,8 +134,16 @@ pub(crate) struct Token {
 }
 
 impl Cluster {
-    pub(super) async fn run(self, endpoints: &Endpoints) -> Result<Report, Problem> {
+    pub(super) async fn run(
+        self,
+        endpoints: &Endpoints,
+        format: Format,
+    ) -> Result<Report, Problem> {
         match self {
+            Self::Health => health::run(endpoints, format).await,
+            Self::Traffic => monitoring::traffic(endpoints).await,
+            Self::Slow(slow) => slow.run(endpoints).await,
+            Self::Backups => monitoring::backups(endpoints).await,
             Self::Status => status(endpoints).await,
             Self::Upgrade => upgrade(endpoints).await,
             Self::Plan => placement::plan(endpoints).await,
@@ -244,13 +266,37 @@ async fn call<T, F>(
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
+    let unknown = "the member that was asked is of a release without cluster versions: start every \
+                   member with the new release, and try again";
+    call_or(unknown, endpoints, kind, call).await
+}
+
+/// Sends a request, and fails with the text `unknown` if the member does not know it.
+async fn call_or<T, F>(
+    unknown: &str,
+    endpoints: &Endpoints,
+    kind: Kind,
+    call: impl Fn(UserChannel) -> F,
+) -> Result<T, Problem>
+where
+    F: Future<Output = Result<Response<T>, Status>>,
+{
     let answer = endpoints.client().try_call(kind, |attempt| call(attempt.user_channel())).await;
     answer.map_err(|error| match error {
-        Error::Refused(refusal) if refusal.code == Code::Unimplemented => Problem::Refused(
-            "the member that was asked is of a release without cluster versions: start every \
-             member with the new release, and try again"
-                .into(),
-        ),
+        Error::Refused(refusal) if refusal.code == Code::Unimplemented => {
+            Problem::Refused(unknown.into())
+        }
         other => other.into(),
     })
+}
+
+/// A table, whose plain form has tabs and no headings.
+fn report(columns: Vec<&'static str>, rows: Vec<Vec<String>>, json: Value) -> Report {
+    Report {
+        plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
+        columns,
+        json,
+        rows,
+        ..Report::default()
+    }
 }

@@ -2,6 +2,7 @@
 
 use super::directory::Directory;
 use super::nodes::NodePlan;
+use crate::shell::quote;
 use std::fmt::Write;
 use std::path::Path;
 use std::process::ExitStatus;
@@ -88,9 +89,7 @@ fn webhdfs(plans: &[&NodePlan], identity: Option<&Identity>) -> String {
 
 /// A path as a shell reads it, in any working directory.
 fn shell_word(path: &Path) -> String {
-    let text = std::path::absolute(path).as_deref().unwrap_or(path).display().to_string();
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
-    if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    quote(&std::path::absolute(path).as_deref().unwrap_or(path).display().to_string())
 }
 
 fn commands(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String {

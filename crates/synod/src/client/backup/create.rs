@@ -2,6 +2,7 @@
 
 mod cluster;
 mod files;
+mod record;
 mod running;
 mod stopped;
 
@@ -10,6 +11,7 @@ pub(super) use running::cluster_id;
 use super::export::NotStored;
 use super::{files_json, lacks, lines, missing, refused, saved};
 use crate::client::Global;
+use crate::client::connection;
 use crate::client::output::Report;
 use crate::client::problem::Problem;
 use clap::Args;
@@ -31,7 +33,8 @@ A commit over several key spaces or files is in a backup of the cluster complete
 such commits pause for some milliseconds when it begins. A backup of one key space, or of
 --data-dir, can cut a commit in half.
 
-Prints the backup's name, its revision, its size, and how many bytes were new.
+Prints the backup's name, its revision, its size, and how many bytes were new. Reports a complete
+backup to the cluster, for `synod cluster backups` and the metrics.
 
 Exit code 4: a key space, files or lost objects could not be saved, or a restore of files is pending.
 The backup has everything else, and records what it lacks.
@@ -64,9 +67,13 @@ type Written = (BackupWriter, Cluster, u32);
 impl Create {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
         let (directory, only) = (BackupDirectory::at(&self.directory), self.keyspace.as_deref());
+        let mut endpoints = None;
         let ((writer, cluster, version), read) = match &self.data_dir {
             Some(data) => (stopped::save(&directory, data, only).await?, files::Read::default()),
-            None => running::save(&directory, global, &self).await?,
+            None => {
+                let endpoints = endpoints.insert(connection::Cluster::new(global)?);
+                running::save(&directory, endpoints, global, &self).await?
+            }
         };
         let may_go_back = version < ClusterVersion::V3.number();
         let format = if may_go_back { Format::AlsoForOlderReleases } else { Format::Parts };
@@ -78,6 +85,10 @@ impl Create {
                 backup.name()
             );
             report.exit_code = Some(4);
+        }
+        // Clusters of an older version keep no records.
+        if let Some(endpoints) = endpoints.filter(|_| report.exit_code.is_none() && !may_go_back) {
+            record::record(&endpoints, &backup, &self.directory).await;
         }
         Ok(report)
     }

@@ -4,9 +4,9 @@ use super::super::connection::Cluster as Endpoints;
 use super::super::output::Report;
 use super::super::problem::Problem;
 use super::super::text::time;
-use super::call;
+use super::{call, report};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Event, EventsRequest, Node, NodesRequest};
@@ -91,16 +91,6 @@ pub(super) async fn nodes(endpoints: &Endpoints) -> Result<Report, Problem> {
     let rows: Vec<Vec<String>> = nodes.iter().map(row).collect();
     let columns = vec!["name", "state", "zone", "release", "load", "unreached", "service"];
     Ok(report(columns, rows, nodes.iter().map(object).collect()))
-}
-
-fn report(columns: Vec<&'static str>, rows: Vec<Vec<String>>, json: Value) -> Report {
-    Report {
-        plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
-        columns,
-        json,
-        rows,
-        ..Report::default()
-    }
 }
 
 #[cfg(test)]

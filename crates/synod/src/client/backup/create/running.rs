@@ -22,16 +22,17 @@ use tonic::{Code, Response, Status};
 /// Saves everything that the endpoints serve, or only one key space.
 pub(super) async fn save(
     directory: &BackupDirectory,
+    cluster: &Cluster,
     global: &Global,
     flags: &Create,
 ) -> Result<(Written, Read), Problem> {
-    let (cluster, only) = (Cluster::new(global)?, flags.keyspace.as_deref());
+    let only = flags.keyspace.as_deref();
     if only.is_none()
-        && let Some(export) = ClusterExport::open(&cluster).await?
+        && let Some(export) = ClusterExport::open(cluster).await?
     {
         return export.save(directory, flags).await;
     }
-    let (own, sender) = export_port(&cluster, global).await?;
+    let (own, sender) = export_port(cluster, global).await?;
     if let (Some(name), Some(own)) = (only, &own.key_space)
         && own.name != name
     {
@@ -45,7 +46,7 @@ pub(super) async fn save(
         Some(name) if own.key_space.is_none() => {
             // Only its first response was needed.
             drop(own);
-            let export = export_key_space(&cluster, global, name).await.map_err(without_origin)?;
+            let export = export_key_space(cluster, global, name).await.map_err(without_origin)?;
             (export.ok_or_else(|| Problem::Refused(format!("there is no key space {name}")))?, true)
         }
         _ => (own, false),
@@ -57,14 +58,14 @@ pub(super) async fn save(
         // The id is that of the port, which is the cluster's own unless the first part came from it.
         Sender { cluster_id, .. } => {
             describe_older(
-                &cluster,
+                cluster,
                 Origin { cluster: cluster_id, group: if only { 1 } else { group } },
             )
             .await?
         }
     };
     for name in source.key_spaces.iter().filter(|_| !only) {
-        if let Err(error) = store_key_space(&mut writer, &cluster, global, name).await {
+        if let Err(error) = store_key_space(&mut writer, cluster, global, name).await {
             go_on_without(&mut writer, name, error)?;
         }
     }

@@ -1,0 +1,134 @@
+//! `synod cluster health`.
+
+use super::super::connection::Cluster as Endpoints;
+use super::super::output::{Format, Report, print_best_effort, table};
+use super::super::problem::Problem;
+use super::super::text::{readable, time};
+use super::monitoring::{ask, client};
+use crate::shell::quote;
+use indicatif::HumanBytes;
+use serde_json::{Value, json};
+use synod_api::synod::monitoring::v1::{
+    Finding, GroupState, HealthRequest, HealthResponse, MemberReport, MemberState,
+};
+
+/// Notes for the help.
+pub(super) const HELP: &str = "\
+The contacted member collects a report from each of the others. That needs no majority, and waits at
+most half a second. Each finding says what is wrong, what to do, and which command helps. A silent
+member is shown with its last report, and one of an older release without any.
+
+Exit code 1: there are findings.";
+
+const MEMBER_COLUMNS: [&str; 8] =
+    ["member", "state", "role", "zone", "release", "disk free", "memory", "clock"];
+
+const GROUP_COLUMNS: [&str; 5] = ["group", "stores", "leader", "term", "replicas"];
+
+pub(super) async fn run(endpoints: &Endpoints, format: Format) -> Result<Report, Problem> {
+    let call = |channel| async move { client(channel).health(HealthRequest {}).await };
+    let health = ask(endpoints, call).await?;
+    let findings: String = match health.findings.as_slice() {
+        [] => "The cluster is healthy.\n".to_owned(),
+        findings => findings.iter().map(finding_text).collect(),
+    };
+    let members: Vec<_> = health.members.iter().map(member_row).collect();
+    let beginning = format!("{findings}\n{}\n", table(&MEMBER_COLUMNS, &members));
+    if format == Format::Table {
+        print_best_effort(&beginning);
+    }
+    let rows: Vec<_> = health.groups.iter().map(group_row).collect();
+    Ok(Report {
+        plain: (beginning + &table(&GROUP_COLUMNS, &rows)).into_bytes(),
+        columns: GROUP_COLUMNS.to_vec(),
+        rows,
+        json: document(&health),
+        negative: !health.findings.is_empty(),
+        exit_code: None,
+    })
+}
+
+fn since(finding: &Finding) -> Option<String> {
+    (finding.since_milliseconds > 0).then(|| time(finding.since_milliseconds))
+}
+
+fn finding_text(finding: &Finding) -> String {
+    let severity = if finding.is_critical { "CRITICAL" } else { "WARNING" };
+    let since = since(finding).map(|time| format!(" Since {time}.")).unwrap_or_default();
+    let [text, remedy] = [&finding.text, &finding.remedy].map(|it| readable(it.as_bytes()));
+    // Quotes do not keep a terminal from obeying control characters.
+    let word = |word: &String| quote(&word.replace(char::is_control, "?"));
+    let command: Vec<_> = finding.command.iter().map(word).collect();
+    format!("{severity}: {text}{since}\n  {remedy}\n    synod {}\n", command.join(" "))
+}
+
+fn member_row(member: &MemberState) -> Vec<String> {
+    let state = match (member.answers, member.report) {
+        (true, _) => "up".to_owned(),
+        (false, None) => "silent".to_owned(),
+        (false, Some(_)) => format!("silent, as of {}", time(member.reported_milliseconds)),
+    };
+    let of = |part, whole| format!("{} of {}", HumanBytes(part), HumanBytes(whole));
+    let reported = member.report.map(|report| {
+        [
+            of(report.disk_free_bytes, report.disk_size_bytes),
+            of(report.memory_bytes, report.memory_limit_bytes),
+            format!("{:+} ms", member.clock_offset_milliseconds),
+        ]
+    });
+    let name =
+        if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
+    let known = [name, state, member.role.clone(), member.zone.clone(), member.release.clone()];
+    known.into_iter().chain(reported.unwrap_or_default()).map(cell).collect()
+}
+
+fn group_row(group: &GroupState) -> Vec<String> {
+    let GroupState { id, name, leader, term, replicas } = group.clone();
+    [id.to_string(), name, leader, term.to_string(), replicas.join(",")].map(cell).into()
+}
+
+fn cell(text: String) -> String {
+    if text.is_empty() { "-".to_owned() } else { readable(text.as_bytes()) }
+}
+
+fn document(health: &HealthResponse) -> Value {
+    let finding = |finding: &Finding| {
+        json!({
+            "kind": finding.kind, "critical": finding.is_critical, "text": finding.text,
+            "since": since(finding), "remedy": finding.remedy, "command": finding.command,
+        })
+    };
+    let group = |group: &GroupState| {
+        json!({
+            "group": group.id, "name": group.name, "term": group.term, "replicas": group.replicas,
+            "leader": Some(&group.leader).filter(|name| !name.is_empty()),
+        })
+    };
+    json!({
+        "healthy": health.findings.is_empty(),
+        "version": health.cluster_version,
+        "consensus": health.consensus,
+        "findings": health.findings.iter().map(finding).collect::<Value>(),
+        "members": health.members.iter().map(member_object).collect::<Value>(),
+        "groups": health.groups.iter().map(group).collect::<Value>(),
+    })
+}
+
+fn member_object(member: &MemberState) -> Value {
+    let report = |report: MemberReport| {
+        json!({
+            "time": time(member.reported_milliseconds),
+            "clock_offset_milliseconds": member.clock_offset_milliseconds,
+            "uptime_seconds": report.uptime_seconds,
+            "disk_size_bytes": report.disk_size_bytes,
+            "disk_free_bytes": report.disk_free_bytes,
+            "memory_bytes": report.memory_bytes,
+            "memory_limit_bytes": report.memory_limit_bytes,
+        })
+    };
+    json!({
+        "member": format!("{:x}", member.id), "name": member.name, "answers": member.answers,
+        "role": member.role, "client_urls": member.client_urls, "zone": member.zone,
+        "release": member.release, "report": member.report.map(report),
+    })
+}
