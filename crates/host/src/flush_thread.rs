@@ -4,7 +4,7 @@
 //! # Invariants
 //! - What is reported as flushed was applied before the flush began.
 //! - A large flush, which may pause or wait for merges, does not hold up those of other engines.
-//! - A withdrawal of rights is flushed at the next check that finds no flush of its engine running, and before the node stops. A node that starts without a majority
+//! - A withdrawal of rights is flushed at the next check, without pauses, and before the node stops. A node that starts without a majority
 //!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
 use crate::engines::{BOOTSTRAP_GROUPS, Engines};
@@ -99,7 +99,6 @@ impl FlushThread {
         let mut is_last = false;
         while !is_last {
             is_last = self.signal.wait();
-            // The last check must not pass over new rights.
             let has_ended =
                 |_: &_, flush: &mut ScopedJoinHandle<'_, _>| is_last || flush.is_finished();
             for (_, flush) in running.extract_if(.., has_ended) {
@@ -109,7 +108,10 @@ impl FlushThread {
                 .pacer()
                 .set_urgent(self.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_URGENT);
             let mut engines: Vec<_> = self.engines.all();
-            engines.retain(|(group, _)| !running.contains_key(group));
+            let flushed = |group: &_| flushed_rights.get(group).copied().unwrap_or(0);
+            engines.retain(|(group, _)| {
+                !running.contains_key(group) || flushed(group) < self.required_rights(*group)
+            });
             engines.sort_by_key(|(_, engine)| Reverse(engine.unflushed_bytes()));
             let mut total: u64 = engines.iter().map(|(_, engine)| engine.unflushed_bytes()).sum();
             for (group, engine) in engines {
@@ -122,7 +124,8 @@ impl FlushThread {
                 if !has_new_rights && (is_last || !is_due) {
                     continue;
                 }
-                let is_large = bytes >= LARGE_FLUSH_BYTES && !is_last;
+                // A flush on this thread also ends the pauses of one that is running.
+                let is_large = bytes >= LARGE_FLUSH_BYTES && !is_last && !has_new_rights;
                 match is_large.then(|| self.begin_flush(scope, group, Arc::clone(&engine))) {
                     Some(Ok(flush)) => drop(running.insert(group, flush)),
                     // Also if the operating system has no thread for it.
