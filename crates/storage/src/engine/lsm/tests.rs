@@ -1,0 +1,236 @@
+//! Tests of the engine that need its insides.
+
+use super::*;
+use lsm_tree::file::TABLES_FOLDER;
+
+fn engine() -> (tempfile::TempDir, LsmEngine) {
+    let directory = tempfile::tempdir().unwrap();
+    let engine = LsmEngine::open(directory.path(), &LsmOptions::default()).unwrap();
+    (directory, engine)
+}
+
+fn put(engine: &LsmEngine, key: &'static str) {
+    let mut batch = WriteBatch::default();
+    batch.put(key, "value");
+    engine.write(batch).unwrap();
+}
+
+fn rewrite(engine: &LsmEngine) -> Result<(), EngineError> {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    engine.rewrite(Box::new(move |result| sender.send(result).unwrap()));
+    receiver.recv().unwrap()
+}
+
+/// The error of every way to read a table names it: whether its data is damaged, or its end is missing.
+#[test]
+fn an_error_names_the_damaged_table() {
+    let (directory, engine) = engine();
+    for keys in [["a", "c"], ["b", "d"]] {
+        keys.into_iter().for_each(|key| put(&engine, key));
+        engine.flush().unwrap();
+    }
+    let version = engine.shared.tree.current_version();
+    let has_b = |table: &&lsm_tree::Table| table.iter().any(|it| it.unwrap().key.user_key == b"b");
+    let path = version.iter_tables().find(has_b).unwrap().path.to_path_buf();
+    drop((version, engine));
+    let mut bytes = std::fs::read(&path).unwrap();
+    let value = bytes.windows(5).position(|found| found == b"value").unwrap();
+    bytes[value] ^= 1;
+    std::fs::write(&path, &bytes).unwrap();
+    let open = || LsmEngine::open(directory.path(), &LsmOptions::default());
+    let assert_named = |EngineError(text)| {
+        assert!(text.contains(&format!("{} is damaged", path.display())), "{text}");
+    };
+
+    let everything = || (Bound::Unbounded, Bound::Unbounded);
+    assert_named(open().unwrap().view().get(b"b").unwrap_err());
+    assert_named(open().unwrap().view().scan(everything()).find_map(Result::err).unwrap());
+    assert_named(open().unwrap().view().scan_back(everything()).find_map(Result::err).unwrap());
+    let engine = open().unwrap();
+    let mut batch = WriteBatch::default();
+    batch.remove("a");
+    engine.write(batch).unwrap();
+    assert_named(rewrite(&engine).unwrap_err());
+    drop(engine);
+    std::fs::write(&path, &bytes[..bytes.len() / 2]).unwrap();
+    assert_named(open().unwrap_err());
+}
+
+/// Fills the engine with `count` values of 100 KiB, and removes all but the last one.
+fn fill_and_remove(engine: &LsmEngine, count: u32) {
+    for number in 0..count {
+        let mut batch = WriteBatch::default();
+        batch.put(number.to_be_bytes().to_vec(), vec![7; 100 << 10]);
+        engine.write(batch).unwrap();
+    }
+    engine.flush().unwrap();
+    let mut batch = WriteBatch::default();
+    (0..count - 1).for_each(|number| batch.remove(number.to_be_bytes().to_vec()));
+    engine.write(batch).unwrap();
+}
+
+#[test]
+fn a_rewrite_frees_what_was_removed() {
+    let (directory, engine) = engine();
+    fill_and_remove(&engine, 50);
+    engine.flush().unwrap();
+    assert!(engine.disk_bytes() > 3 << 20, "{}", engine.disk_bytes());
+    rewrite(&engine).unwrap();
+    assert!(engine.disk_bytes() < 200 << 10, "{}", engine.disk_bytes());
+    let files = std::fs::read_dir(directory.path().join(TABLES_FOLDER)).unwrap();
+    let sizes = files.map(|file| file.unwrap().metadata().unwrap().len());
+    assert!(sizes.sum::<u64>() < 200 << 10, "old files remain");
+    assert_eq!(engine.view().scan((Bound::Unbounded, Bound::Unbounded)).count(), 1);
+    let tables = engine.shared.tree.current_version().id();
+    rewrite(&engine).unwrap();
+    assert_eq!(engine.shared.tree.current_version().id(), tables, "nothing to do");
+}
+
+#[test]
+fn a_deleted_engine_leaves_nothing_once_it_is_closed() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("engine");
+    let engine = LsmEngine::open(&path, &LsmOptions::default()).unwrap();
+    put(&engine, "a");
+    engine.delete();
+    engine.flush().unwrap();
+    assert!(path.exists());
+    drop(engine);
+    assert!(!path.exists());
+}
+
+#[test]
+fn closing_interrupts_a_rewrite() {
+    let (directory, engine) = engine();
+    fill_and_remove(&engine, 20);
+    engine.flush().unwrap();
+    engine.shared.interrupt.set();
+    let (sender, receiver) = std::sync::mpsc::channel();
+    engine.rewrite(Box::new(move |result| sender.send(result).unwrap()));
+    drop(engine);
+    assert!(receiver.recv().is_err(), "it did not end");
+    let engine = LsmEngine::open(directory.path(), &LsmOptions::default()).unwrap();
+    assert_eq!(engine.view().scan((Bound::Unbounded, Bound::Unbounded)).count(), 1);
+}
+
+/// The tree holds this lock while it syncs a change of its files.
+#[test]
+fn neither_writes_nor_reads_wait_for_a_change_of_files() {
+    let (_directory, engine) = engine();
+    put(&engine, "a");
+    engine.flush().unwrap();
+    let _changing = engine.shared.tree.get_version_history_lock();
+    put(&engine, "b");
+    let view = engine.view();
+    let everything = (Bound::Unbounded, Bound::Unbounded);
+    let keys = view.scan(everything).map(|found| found.unwrap().0);
+    assert_eq!(keys.collect::<Vec<_>>(), ["a", "b"]);
+    assert_eq!(view.get(b"a").unwrap(), Some(Bytes::from("value")));
+}
+
+/// A view may stay open for minutes, until a follower has received the state. Data written and
+/// merged meanwhile must not be kept for it, in memory or on disk.
+#[test]
+fn an_open_view_holds_back_only_what_it_reads() {
+    let (_directory, engine) = engine();
+    put(&engine, "a");
+    let view = engine.view();
+    for key in ["b", "c", "d"] {
+        put(&engine, key);
+        engine.flush().unwrap();
+    }
+    assert_eq!(engine.shared.tree.get_version_history_lock().len(), 1);
+    assert_eq!(view.scan((Bound::Unbounded, Bound::Unbounded)).count(), 1);
+}
+
+#[test]
+fn no_flush_follows_one_that_has_failed() {
+    let (directory, engine) = engine();
+    let tables = directory.path().join(TABLES_FOLDER);
+    put(&engine, "a");
+    std::fs::remove_dir(&tables).unwrap();
+    assert!(engine.shared.flush().is_err());
+    std::fs::create_dir(&tables).unwrap();
+    assert!(engine.shared.flush().is_err());
+    assert!(engine.view().get(b"a").unwrap().is_some());
+    assert!(engine.write(WriteBatch::default()).is_err());
+}
+
+#[test]
+fn newer_tables_hide_older_ones_during_a_flush() {
+    let (_directory, engine) = engine();
+    let write = |puts: &[&'static str], value: &'static str, removed: &'static str| {
+        let mut batch = WriteBatch::default();
+        puts.iter().for_each(|key| batch.put(*key, value));
+        batch.remove(removed);
+        engine.write(batch).unwrap();
+    };
+    write(&["a", "b", "c", "d", "e"], "file", "z");
+    engine.flush().unwrap();
+    write(&["b", "c", "f"], "sealed", "d");
+    engine.shared.rotate_memtable();
+    write(&["c", "g"], "active", "f");
+    let expected =
+        [("a", "file"), ("b", "sealed"), ("c", "active"), ("e", "file"), ("g", "active")];
+    let expected = expected.map(|(key, value)| (Bytes::from(key), Bytes::from(value)));
+    let (view, everything) = (engine.view(), (Bound::Unbounded, Bound::Unbounded));
+    assert!(view.scan(everything.clone()).map(Result::unwrap).eq(expected.clone()));
+    assert!(view.scan_back(everything).map(Result::unwrap).eq(expected.iter().rev().cloned()));
+    for (key, value) in expected {
+        assert_eq!(view.get(&key).unwrap(), Some(value));
+    }
+    assert_eq!([b"d", b"f"].map(|key| view.get(key).unwrap()), [None, None]);
+}
+
+/// The compaction thread, which also does this, may be busy for minutes.
+#[test]
+fn a_flush_frees_the_memory_of_what_it_replaced() {
+    let (_directory, engine) = engine();
+    for key in ["a", "b", "c"] {
+        put(&engine, key);
+        engine.shared.flush().unwrap();
+        assert!(engine.shared.replaced().is_empty());
+    }
+}
+
+#[test]
+fn the_last_view_of_a_table_does_not_delete_its_file() {
+    let (directory, engine) = engine();
+    let files = || std::fs::read_dir(directory.path().join(TABLES_FOLDER)).unwrap().count();
+    put(&engine, "a");
+    engine.shared.flush().unwrap();
+    let view = engine.view();
+    let mut batch = WriteBatch::default();
+    batch.remove("a");
+    engine.write(batch).unwrap();
+    engine.shared.rewrite().unwrap();
+    assert!(engine.shared.drop_replaced(), "a view reads it");
+    drop(view);
+    assert_eq!(files(), 1);
+    assert!(!engine.shared.drop_replaced());
+    assert_eq!(files(), 0);
+}
+
+/// Compaction refreshes the tables at any time, also right when the memtable is rotated.
+#[test]
+fn a_view_has_the_newest_write_while_tables_are_refreshed() {
+    let (_directory, engine) = engine();
+    let done = AtomicBool::new(false);
+    let missed = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !done.load(Ordering::Relaxed) {
+                engine.shared.refresh_tables();
+            }
+        });
+        let missed = (0..500u64).find(|number| {
+            engine.shared.rotate_memtable();
+            let mut batch = WriteBatch::default();
+            batch.put("key", number.to_be_bytes().to_vec());
+            engine.write(batch).unwrap();
+            engine.view().get(b"key").unwrap().as_deref() != Some(&number.to_be_bytes()[..])
+        });
+        done.store(true, Ordering::Relaxed);
+        missed
+    });
+    assert_eq!(missed, None, "a view lacks the write before it");
+}
