@@ -46,7 +46,7 @@ impl Schedule {
     /// Until when the bulk work of a group is paced, if it is now.
     pub(crate) fn paced_until(&self, group: GroupId, now: Instant) -> Option<Instant> {
         let (_, written) = self.small.iter().flatten().find(|(other, _)| *other != owner(group))?;
-        Some(*written + PACED_FOR).filter(|until| now < *until)
+        Some(*written + PACED_FOR).filter(|until| now < *until && self.share() < 1.0)
     }
 
     /// Reports small writes of these groups, the slowest of which `took` so long from the queue to the end of the sync.

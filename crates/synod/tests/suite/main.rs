@@ -17,6 +17,7 @@ mod kill;
 mod lock_command;
 mod members;
 mod operate;
+mod pacing;
 mod services;
 mod spark;
 mod start;
