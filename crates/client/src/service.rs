@@ -35,6 +35,15 @@ impl Instance {
         Self { address: address.into(), weight: 1 }
     }
 
+    /// The service and the server that a key describes; `None` if it is another kind of key.
+    #[must_use]
+    pub fn of_key(key: &[u8], value: &[u8]) -> Option<(String, Self)> {
+        let (instance, key) = (Self::decode(value)?, std::str::from_utf8(key).ok()?);
+        let named = key.strip_suffix(&instance.address).and_then(|it| it.strip_suffix('/'));
+        let service = named.or_else(|| Some(key.rsplit_once('/')?.0))?;
+        Some((service.to_owned(), instance))
+    }
+
     fn encode(&self) -> String {
         let metadata =
             if self.weight == 1 { Value::Null } else { json!({ "weight": self.weight }) };

@@ -21,6 +21,15 @@ impl LockName {
         Self { prefix: [name, b"/"].concat().into() }
     }
 
+    /// The lock of which `key` is the claim that the session with this lease makes; `None` for any other key.
+    #[must_use]
+    pub fn of_claim(key: &[u8], lease: LeaseId) -> Option<Self> {
+        let slashes = (0..key.len()).rev().filter(|at| key[*at] == b'/');
+        // The end of a claim's key has at most three segments.
+        let mut locks = slashes.take(3).map(|at| Self::new(&key[..at]));
+        locks.find(|lock| lock.mode_of(key).is_some_and(|mode| lock.claim_key(lease, mode) == key))
+    }
+
     /// The name.
     #[must_use]
     pub fn name(&self) -> &[u8] {
@@ -58,5 +67,23 @@ impl LockName {
     pub fn claim_of(&self, key: &Bytes, created_at: Revision, lease: LeaseId) -> Option<Claim> {
         let mode = self.mode_of(key)?;
         Some(Claim { key: key.clone(), mode, generation: created_at, lease })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_names_its_lock() {
+        let lease = LeaseId(0x2a);
+        for mode in [Mode::Exclusive, Mode::Shared, Mode::permits(3).unwrap()] {
+            for name in ["", "a", "a/b/2b"].map(|name| LockName::new(name.as_bytes())) {
+                assert_eq!(LockName::of_claim(&name.claim_key(lease, mode), lease), Some(name));
+            }
+        }
+        for key in ["2a", "a/2b", "a/2a/other", "web/10.0.0.1:80"] {
+            assert_eq!(LockName::of_claim(key.as_bytes(), lease), None);
+        }
     }
 }

@@ -226,7 +226,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Txn(command) => command.run(&cluster).await,
         Command::Watch(command) => command.run(&cluster, global).await,
         Command::Lease(command) => command.run(&cluster, global).await,
-        Command::Lock(command) => command.run(global).await,
+        Command::Lock(command) => command.run(&cluster, global).await,
         Command::Elect(command) => command.run(global).await,
         Command::Status(command) => command.run(&cluster).await,
         Command::Member(command) => command.run(&cluster, global).await,

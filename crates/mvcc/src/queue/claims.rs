@@ -28,6 +28,13 @@ pub enum SequencerStanding {
 }
 
 impl ClaimQueue {
+    /// The queue of all claims of a lock, given in any order.
+    pub fn of(claims: impl IntoIterator<Item = Claim>) -> Self {
+        let mut claims: Vec<Claim> = claims.into_iter().collect();
+        claims.sort_by(|one, other| one.place().cmp(&other.place()));
+        Self { claims }
+    }
+
     /// The standing of the claim with this sequencer.
     #[must_use]
     pub fn standing(&self, sequencer: &Sequencer) -> Standing {

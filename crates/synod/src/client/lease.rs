@@ -4,12 +4,14 @@ use super::connection::Cluster;
 use super::output::{Format, Report, write};
 use super::problem::Problem;
 use super::{Global, text};
+use bytes::Bytes;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
 use synod_api::etcdserverpb::lease_client::LeaseClient;
 use synod_api::etcdserverpb::{
     LeaseGrantRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
 };
 use synod_client::Kind;
 
@@ -144,14 +146,18 @@ async fn keep_alive(cluster: &Cluster, id: i64, format: Format) -> Result<Report
     }
 }
 
-async fn time_to_live(cluster: &Cluster, id: i64, keys: bool) -> Result<Report, Problem> {
+async fn read(cluster: &Cluster, id: i64, keys: bool) -> Result<LeaseTimeToLiveResponse, Problem> {
     let call = |channel| async move {
         LeaseClient::new(channel)
             .max_decoding_message_size(usize::MAX)
             .lease_time_to_live(LeaseTimeToLiveRequest { id, keys })
             .await
     };
-    let response = cluster.call(Kind::Read, call).await?;
+    cluster.call(Kind::Read, call).await
+}
+
+async fn time_to_live(cluster: &Cluster, id: i64, keys: bool) -> Result<Report, Problem> {
+    let response = read(cluster, id, keys).await?;
     let gone = response.ttl < 0;
     let keys: Vec<String> = response.keys.iter().map(|key| text::readable(key)).collect();
     let id = format!("{id:x}");
@@ -173,15 +179,18 @@ async fn time_to_live(cluster: &Cluster, id: i64, keys: bool) -> Result<Report, 
     })
 }
 
-async fn list(cluster: &Cluster) -> Result<Report, Problem> {
+async fn ids(cluster: &Cluster) -> Result<Vec<i64>, Problem> {
     let call = |channel| async move {
         LeaseClient::new(channel)
             .max_decoding_message_size(usize::MAX)
             .lease_leases(LeaseLeasesRequest {})
             .await
     };
-    let response = cluster.call(Kind::Read, call).await?;
-    let ids: Vec<String> = response.leases.iter().map(|lease| format!("{:x}", lease.id)).collect();
+    Ok(cluster.call(Kind::Read, call).await?.leases.iter().map(|lease| lease.id).collect())
+}
+
+async fn list(cluster: &Cluster) -> Result<Report, Problem> {
+    let ids: Vec<String> = ids(cluster).await?.iter().map(|id| format!("{id:x}")).collect();
     Ok(Report {
         plain: ids.iter().map(|id| format!("{id}\n")).collect::<String>().into_bytes(),
         columns: vec!["lease"],
@@ -189,4 +198,13 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
         json: json!({ "leases": ids.into_iter().map(Value::from).collect::<Vec<_>>() }),
         ..Report::default()
     })
+}
+
+/// Every key that is attached to a lease, with that lease. Locks and services are found by them.
+pub(super) async fn leased_keys(cluster: &Cluster) -> Result<Vec<(i64, Bytes)>, Problem> {
+    let mut keys = Vec::new();
+    for id in ids(cluster).await? {
+        keys.extend(read(cluster, id, true).await?.keys.into_iter().map(|key| (id, key)));
+    }
+    Ok(keys)
 }

@@ -1,6 +1,8 @@
 //! `synod lock`.
 
-use super::connection::connect;
+mod list;
+
+use super::connection::{Cluster, connect};
 use super::lock_session::{self, HoldRequest, SessionFlags};
 use super::output::Report;
 use super::problem::Problem;
@@ -19,6 +21,7 @@ Examples:
   synod lock pool --permits 3 -- ./job        at most three holders at a time
   synod lock nightly                          print the sequencer and hold the lock until Ctrl-C
   synod lock --check \"$SYNOD_SEQUENCER\"       check whether this grant is still valid
+  synod lock --list                           the holders and waiters of all locks
 
 The command's environment has SYNOD_SEQUENCER, SYNOD_LOCK_NAME, SYNOD_LOCK_KEY and
 SYNOD_LOCK_GENERATION. Pass the sequencer, a fencing token, to the resource that the lock guards,
@@ -40,7 +43,7 @@ Exit codes with a command:
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Lock {
     /// Name of the lock
-    #[arg(required_unless_present = "check")]
+    #[arg(required_unless_present_any = ["check", "list"])]
     name: Option<String>,
     /// Share the lock with other holders that also use --shared
     #[arg(long)]
@@ -56,17 +59,23 @@ pub(crate) struct Lock {
     /// Print the state of the grant with this sequencer; exit code 1 unless it is valid
     #[arg(long, value_name = "SEQUENCER", conflicts_with_all = ["name", "wait", "command"])]
     check: Option<Sequencer>,
+    /// Print the holders and waiters of the lock, or of all locks; exit code 1 if there are none
+    #[arg(long, conflicts_with_all = ["check", "shared", "permits", "wait", "command"])]
+    list: bool,
     /// Command to run while the lock is held
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
 
 impl Lock {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         if let Some(sequencer) = &self.check {
             return check(global, sequencer).await;
         }
         let name = text::bytes(self.name.as_deref().unwrap_or_default(), global.hex)?;
+        if self.list {
+            return list::list(cluster, self.name.map(|_| name)).await;
+        }
         let mode = self.permits.unwrap_or(if self.shared { Mode::Shared } else { Mode::Exclusive });
         let (wait, wanted) = (self.wait, name.clone());
         let claim = async move |session: Session| -> Result<Option<Guard>, synod_client::Error> {

@@ -4,10 +4,12 @@ mod signals;
 
 use super::Global;
 use super::connection::{Cluster, connect};
+use super::lease::leased_keys;
 use super::lock::seconds_or_zero;
 use super::lock_session::{Group, Watchdog, code_of, report_unstarted};
 use super::output::Report;
 use super::problem::Problem;
+use super::text;
 use clap::{Args, Subcommand};
 use rustix::process::Signal;
 use serde_json::json;
@@ -15,7 +17,7 @@ use signals::{Request, ServerSignals};
 use std::ffi::OsString;
 use std::io::Write;
 use std::time::Duration;
-use synod_client::{Client, Error, Instance, Registration, SessionOptions};
+use synod_client::{Client, Error, Get, Instance, Registration, SessionOptions};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
@@ -53,8 +55,8 @@ pub(crate) enum Service {
     Register(Register),
     /// List the servers of a service
     List {
-        /// Name of the service
-        service: String,
+        /// Name of the service [default: all services whose servers have leases]
+        service: Option<String>,
     },
 }
 
@@ -99,7 +101,8 @@ impl Service {
     pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Register(register) => register.run(global).await,
-            Self::List { service } => list(cluster, &service).await,
+            Self::List { service: Some(service) } => list(cluster, &service).await,
+            Self::List { service: None } => list_all(cluster).await,
         }
     }
 }
@@ -113,6 +116,31 @@ async fn list(cluster: &Cluster, service: &str) -> Result<Report, Problem> {
         plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
         columns: vec!["address", "weight"],
         json: servers.iter().map(object).collect(),
+        negative: rows.is_empty(),
+        rows,
+        ..Report::default()
+    })
+}
+
+async fn list_all(cluster: &Cluster) -> Result<Report, Problem> {
+    let mut servers = Vec::new();
+    for (_, key) in leased_keys(cluster).await?.into_iter().filter(|it| it.1.contains(&b'/')) {
+        let found = cluster.client().get(Get::new(key)).await?.kvs;
+        servers.extend(found.iter().filter_map(|it| Instance::of_key(&it.key, &it.value)));
+    }
+    servers.sort();
+    let readable = |text: &String| text::readable(text.as_bytes());
+    let rows = servers
+        .iter()
+        .map(|(service, it)| vec![readable(service), readable(&it.address), it.weight.to_string()]);
+    let rows: Vec<Vec<String>> = rows.collect();
+    let objects = servers.iter().map(
+        |(service, it)| json!({ "service": service, "address": it.address, "weight": it.weight }),
+    );
+    Ok(Report {
+        plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
+        columns: vec!["service", "address", "weight"],
+        json: objects.collect(),
         negative: rows.is_empty(),
         rows,
         ..Report::default()
