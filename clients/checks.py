@@ -125,6 +125,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--bins", "--example", "transfers"),
         (sys.executable, "clients/transactions.py"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/console.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("kills", "200 nodes killed under load, on each protocol", (
         suites("kill::"),
     ), (("SYNOD_KILLS", "200"),)),
@@ -204,6 +208,7 @@ CHECKS = (
         ("bench/compute/sort.py", "--rounds=1", "--mib=16", f"--directory={BENCH_DIRECTORY}"),
         ("bench/isolation.py", "--rounds=1", "--seconds=1", "--factor=0.01", f"--synod={ENGINE}",
          f"--directory={BENCH_DIRECTORY}", "values", "upload", "query"),
+        ("bench/console.py", "--rounds=1", "--seconds=1", f"--directory={BENCH_DIRECTORY}"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),

@@ -31,13 +31,19 @@ def use_python_packages(environment: pathlib.Path, requirements: pathlib.Path) -
     site.addsitedir(str(next(environment.glob("lib/python*/site-packages"))))
 
 
+def npm_packages(place: pathlib.Path, source: pathlib.Path) -> pathlib.Path:
+    """Installs the packages that the files in `source` name. Returns the directory that has them."""
+    place.mkdir(parents=True, exist_ok=True)
+    for name in ("package.json", "package-lock.json"):
+        shutil.copy(source / name, place)
+    run(["npm", "ci", "--silent", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=place)
+    return place / "node_modules"
+
+
 def npm_program(place: pathlib.Path, program: pathlib.Path) -> Command:
     """Installs a program in JavaScript with the packages that the files beside it name. Returns its command."""
-    place.mkdir(parents=True, exist_ok=True)
-    for name in ("package.json", "package-lock.json", program.name):
-        shutil.copy(program.parent / name, place)
-    run(["npm", "ci", "--silent", "--no-audit", "--no-fund", "--ignore-scripts"], cwd=place)
-    return ["node", place / program.name]
+    npm_packages(place, program.parent)
+    return ["node", shutil.copy(program, place)]
 
 
 def maven_libraries(place: pathlib.Path, project: pathlib.Path) -> str:

@@ -3,10 +3,12 @@
 import abc
 import contextlib
 import dataclasses
+import http.client
 import importlib
 import logging
 import socket
 import ssl
+import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
@@ -430,6 +432,38 @@ class Commits(Kind):
                    f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
 
 
+class Console(Kind):
+    """The web console stores nothing. It shows the data of `Keys` to those who may read it."""
+
+    def request(self, node: str, method: str, headers: dict[str, str], form: str = "") -> tuple[int, str, str]:
+        """Returns the status, the cookie and the page."""
+        files, host = self.cluster.directory, self.cluster.host(node)
+        tls = ssl.create_default_context(cafile=files / "ca.pem")
+        tls.load_cert_chain(files / "me.pem", files / "me.key")
+        with contextlib.closing(http.client.HTTPSConnection(host, CLIENT_PORT, context=tls, timeout=60)) as connection:
+            connection.request(method, "/console/keys", form, {"Origin": f"https://{host}:{CLIENT_PORT}", **headers})
+            response = connection.getresponse()
+            return response.status, response.getheader("Set-Cookie", "").split(";")[0], response.read().decode()
+
+    def page(self, node: str, user: tuple[str, str]) -> str:
+        _, cookie, _ = self.request(node, "POST", {}, urllib.parse.urlencode({"name": user[0], "password": user[1]}))
+        status, _, page = self.request(node, "GET", {"Cookie": cookie})
+        expect(status == 200, f"the console of {node} answers {status} to {user[0]}")
+        return page
+
+    def write(self, step: int) -> None:
+        pass
+
+    def compare(self, node: str) -> None:
+        if self.cluster.is_current(node):
+            expect(">app/<" in eventually(lambda: self.page(node, APP)), f"the console of {node} lacks the keys")
+
+    def check_refusals(self, node: str) -> None:
+        if self.cluster.is_current(node):
+            expect(self.request(node, "GET", {})[0] == 401, f"the console of {node} asks for no login")
+            expect("app/" not in eventually(lambda: self.page(node, GUEST)), f"{node} shows keys to a guest")
+
+
 class Definitions(Kind):
     """The views of SQL and their owners, from cluster version 3 on. Only a binary with the engine has any."""
 
@@ -457,4 +491,4 @@ class Definitions(Kind):
 
 
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Definitions)
+                                 Console, Definitions)

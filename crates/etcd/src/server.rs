@@ -24,7 +24,7 @@ use std::sync::Arc;
 use synod_backend::AccessControl;
 use synod_port::grpc::{self, FastPath};
 use synod_port::http::{self, Handlers};
-use synod_port::{ClientPort, Dialect, Frontend, Pages, ShutdownSignal};
+use synod_port::{ClientPort, Dialect, Frontend, Pages, ShutdownSignal, Site};
 use tonic::service::Routes;
 
 const DIALECT: Dialect =
@@ -101,8 +101,12 @@ pub fn serve_with(
     let base = ServiceBase::new(&frontend, limits);
     let locks = LockPort::new(base.clone());
     let routes = extend(routes(&base, &locks), &base, &locks);
-    let grpc = grpc::services(routes, &frontend, DIALECT, message_bytes_max);
-    let services = pages.before(grpc.clone(), Gateway::new(message_bytes_max).before(grpc));
+    let grpc = grpc::services(routes.clone(), &frontend, DIALECT, message_bytes_max);
+    let mut services = pages.before(grpc.clone(), Gateway::new(message_bytes_max).before(grpc));
+    if let Some(Site(before)) = frontend.extensions.get() {
+        let calls = grpc::uncounted_services(routes, &frontend, DIALECT);
+        services = before(frontend.clone(), calls, services);
+    }
     let closing = frontend.closing.clone();
     let fast_path = FastPath { calls: Box::new(KvCalls(base)), frontend, message_bytes_max };
     http::serve(port, Handlers { fast_path: Some(Arc::new(fast_path)), services }, closing)

@@ -14,6 +14,7 @@
 
 mod backup;
 mod chunks;
+mod console;
 mod etcd_api;
 mod etcd_files;
 mod gossip;
@@ -52,6 +53,7 @@ pub const TARGETS: &[Target] = &[
     etcd_files::LOG,
     backup::BACKUP,
     backup::ACCOUNTS,
+    console::CONSOLE,
     etcd_api::GATEWAY,
     etcd_api::GRPC,
     s3::HEAD,

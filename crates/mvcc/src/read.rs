@@ -121,6 +121,12 @@ impl Reader {
         self.shown.as_ref().is_none_or(|keys| keys.contains(range))
     }
 
+    /// The parts of a range that it shows, in order.
+    #[must_use]
+    pub fn shown_within(&self, range: &KeyRange) -> Vec<KeyRange> {
+        self.shown.as_ref().map_or_else(|| vec![range.clone()], |keys| keys.within(range))
+    }
+
     /// Refuses ranges with keys that may not be read.
     pub(crate) fn check_shown(&self, range: &KeyRange) -> Result<(), Refusal> {
         if self.shows(range) { Ok(()) } else { Err(Refusal::NotPermitted) }

@@ -53,6 +53,19 @@ impl KeySet {
             (Some(_), None) => false,
         }
     }
+
+    /// The parts of `range` that are in the set, in order.
+    pub(crate) fn within(&self, range: &KeyRange) -> Vec<KeyRange> {
+        let (start, end) = bounds(range);
+        let parts = self.ranges.iter().filter_map(|(first, last)| {
+            let start = first.max(&start).clone();
+            match last.iter().chain(&end).min() {
+                None => Some(KeyRange { start, end: RangeEnd::Unbounded }),
+                Some(end) => (start < end).then(|| KeyRange::from(start..end.clone())),
+            }
+        });
+        parts.collect()
+    }
 }
 
 impl<'a> FromIterator<&'a KeyRange> for KeySet {
@@ -97,6 +110,16 @@ mod tests {
 
     fn single(key: &str) -> KeyRange {
         KeyRange::single(Bytes::from(key.to_owned()))
+    }
+
+    #[test]
+    fn a_range_is_cut_to_the_set() {
+        let set: KeySet =
+            [&before("a", "c"), &single("e"), &before("m", "p")].into_iter().collect();
+        let parts = [before("b", "c"), before("e", "e\0"), before("m", "n")];
+        assert_eq!(set.within(&before("b", "n")), parts);
+        assert_eq!(set.within(&KeyRange::all()).len(), 3);
+        assert_eq!(set.within(&before("c", "e")), []);
     }
 
     #[test]

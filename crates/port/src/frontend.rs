@@ -21,7 +21,7 @@ pub struct Frontend {
     pub origins: Origins,
     /// Tells the ports to stop.
     pub closing: ShutdownSignal,
-    /// The services beside the key space, such as files, which protocols find by type. Empty on the ports of teams.
+    /// The services beside the key space, such as files, which protocols find by type. The ports of teams have only their [`Site`](crate::Site).
     pub extensions: Extensions,
 }
 

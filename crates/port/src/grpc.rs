@@ -57,6 +57,13 @@ pub fn services(
     Services::new(AdmissionLayer { frontend, dialect }.layer(counted))
 }
 
+/// The same for calls from within the process, which have a user, but are no traffic of clients.
+#[must_use]
+pub fn uncounted_services(routes: Routes, frontend: &Frontend, dialect: Dialect) -> Services {
+    let frontend = Arc::new(frontend.clone());
+    Services::new(AdmissionLayer { frontend, dialect }.layer(routes.prepare()))
+}
+
 /// Answers every call with `Unimplemented`.
 pub(crate) fn no_services() -> Services {
     Services::new(Routes::default().prepare())

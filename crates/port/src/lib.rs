@@ -40,6 +40,7 @@ mod protocol;
 mod relay;
 pub mod reply;
 mod shutdown;
+mod site;
 
 pub use accept::Accepted;
 pub use client::{Client, Requests};
@@ -56,3 +57,4 @@ pub use peer::Peer;
 pub use protocol::{Opened, PerConnection, Protocol};
 pub use relay::relay;
 pub use shutdown::ShutdownSignal;
+pub use site::Site;

@@ -29,6 +29,12 @@ impl Origins {
         Self { any: list.iter().any(|origin| origin == "*"), listed }
     }
 
+    /// The origins that the operator has named.
+    #[must_use]
+    pub fn listed(&self) -> &[String] {
+        &self.listed
+    }
+
     /// Returns the headers that let a browser show the answer to the page; none if the request
     /// names no origin.
     ///

@@ -80,6 +80,20 @@ impl Reader {
         Ok(keys)
     }
 
+    /// Looks at no more than `count_max` keys of a lease. Returns those that the reader shows, and how many it has looked at.
+    pub fn first_lease_keys(
+        &self,
+        lease: LeaseId,
+        count_max: usize,
+    ) -> Result<(Vec<Bytes>, usize), Fatal> {
+        let scan = self.view().scan(self.layout().attachments(lease)).take(count_max);
+        let keys = scan.map(|found| Ok(Layout::split_lease(&found?.0)?.1));
+        let mut keys = keys.collect::<Result<Vec<Bytes>, Fatal>>()?;
+        let count = keys.len();
+        keys.retain(|key| self.shows(&KeyRange::single(key.clone())));
+        Ok((keys, count))
+    }
+
     /// Whether the reader shows every key that is attached to a lease.
     pub fn shows_all_attached(&self) -> Result<bool, Fatal> {
         if self.check_all_shown().is_ok() {

@@ -38,6 +38,9 @@ pub(super) fn welcome(
         let (client, peer) = (shown(plan.client_url()), shown(plan.peer_url()));
         line(&mut out, &plan.name, &client, &peer, &data);
     }
+    if let Some(first) = plans.first() {
+        out.push_str(&format!("\nThe console is at {}/\n", shown(first.client_url())));
+    }
     out.push_str(&zookeeper(plans));
     out.push_str(&s3(plans, identity, program));
     out.push_str(&webhdfs(plans, identity));

@@ -88,6 +88,7 @@ pub(super) async fn serve_clients(
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(files);
     frontend.extensions.insert(ports.advertised);
+    frontend.extensions.insert(synod_console::SITE);
     for port in ports.metrics {
         servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
     }

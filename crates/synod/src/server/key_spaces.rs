@@ -238,11 +238,12 @@ impl Ports {
         let (group, logins) = (port.group(), options.logins.for_key_space());
         let audit = options.audit.of_key_space(port.name());
         let access_control = AccessControl::new(Arc::new(port), logins, audit);
-        let frontend = Frontend {
+        let mut frontend = Frontend {
             context: Context::new(group),
             origins: options.origins.clone(),
             ..Frontend::new(access_control, closing.clone().into())
         };
+        frontend.extensions.insert(synod_console::SITE);
         let mut clients = Some(clients);
         for (listener, tls) in listeners {
             let port = ClientPort::new(listener, tls).with_descriptors(options.descriptors);

@@ -4,6 +4,7 @@ mod common;
 
 mod backup;
 mod broadcast;
+mod console;
 mod demo;
 mod dev;
 mod etcdctl_cluster;

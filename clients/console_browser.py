@@ -1,0 +1,138 @@
+"""Chromium, driven by Playwright, and what every page of the console must satisfy in it."""
+
+import contextlib
+import functools
+import importlib
+import os
+import pathlib
+import shutil
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+from cluster import TIMEOUT_SECONDS
+from files_cluster import FilesCluster
+from files_tools import HERE, TARGET
+from installs import npm_packages, use_python_packages
+from secure_cluster import CLIENT_PORT, expect
+
+BUILD = TARGET / "clients" / "console"
+PHONE, DESKTOP = {"width": 360, "height": 740}, {"width": 1440, "height": 900}
+# Chromium must not call its makers, or look up any name.
+FLAGS = ["--disable-background-networking", "--disable-component-update", "--disable-quic",
+         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*"]
+
+
+@functools.cache
+def library(name: str) -> Any:
+    use_python_packages(BUILD / "python", HERE / "console" / "requirements.txt")
+    return importlib.import_module(name)
+
+
+@functools.cache
+def axe() -> str:
+    return (npm_packages(BUILD / "javascript", HERE / "console") / "axe-core" / "axe.min.js").read_text()
+
+
+class Tab:
+    """A page of the browser, which notes errors of scripts, dialogs, and requests to other servers."""
+
+    def __init__(self, page: Any, cluster: FilesCluster) -> None:
+        self.page, self.cluster = page, cluster
+        self.faults: list[str] = []
+        self.requests: list[str] = []
+        page.set_default_timeout(TIMEOUT_SECONDS / 3 * 1000)
+        page.on("pageerror", lambda error: self.faults.append(f"script: {error}"))
+        page.on("dialog", lambda dialog: self.faults.append(f"dialog: {dialog.message}"))
+        page.on("console", lambda line: "Content Security Policy" in line.text and self.faults.append(line.text))
+        page.on("request", lambda request: self.requests.append(request.url))
+
+    def origin(self, node: str, port: int = CLIENT_PORT) -> str:
+        return f"{'https' if self.cluster.tls else 'http'}://{self.cluster.host(node)}:{port}"
+
+    def open(self, path: str, node: str = "n1", status: int = 200, port: int = CLIENT_PORT) -> None:
+        response = self.page.goto(self.origin(node, port) + path)
+        expect(response.status == status, f"{path[:200]} has the status {response.status}: {self.text()[:500]}")
+
+    def follow(self, name: str) -> None:
+        """Follows the first link of the content that has this text."""
+        with self.page.expect_navigation():
+            self.page.locator("main").get_by_role("link", name=name, exact=True).first.click()
+
+    def text(self, selector: str = "body") -> str:
+        return str(self.page.locator(selector).first.inner_text())
+
+    def shows(self, *texts: str) -> None:
+        shown = self.text()
+        for text in texts:
+            expect(text in shown, f"{self.page.url[:200]} lacks {text[:200]!r}: {shown[:2000]}")
+
+    def column(self, section: str, number: int = 1) -> list[str]:
+        return list(self.page.locator(f"#{section} tbody tr:visible td:nth-child({number})").all_inner_texts())
+
+    def log_in(self, user: tuple[str, str]) -> None:
+        self.page.get_by_label("Name").fill(user[0])
+        self.page.get_by_label("Password").fill(user[1])
+        with self.page.expect_navigation():
+            self.page.keyboard.press("Enter")
+
+    def commands(self, within: str = "main") -> list[str]:
+        return list(self.page.locator(f"{within} .command code").all_text_contents())
+
+    def run(self, line: str, password: str = "") -> subprocess.CompletedProcess[bytes]:
+        """Runs a copied line in a shell, in an empty directory."""
+        programs, empty = self.cluster.directory / "programs", self.cluster.directory / "empty"
+        if not programs.exists():
+            programs.mkdir()
+            (programs / "synod").symlink_to(self.cluster.synod)
+        shutil.rmtree(empty, ignore_errors=True)
+        empty.mkdir()
+        variables = {"PATH": f"{programs}:{os.environ['PATH']}"}
+        if self.cluster.tls:
+            variables["SYNOD_CACERT"] = str(self.cluster.directory / "ca.pem")
+        if password:
+            (programs / "password").write_text(password)
+            variables["SYNOD_PASSWORD_FILE"] = str(programs / "password")
+        # A watch does not end by itself.
+        limit = ["timeout", "3"] if " watch " in line else []
+        return subprocess.run([*limit, "bash", "-c", line], cwd=empty, env=variables, stdin=subprocess.DEVNULL,
+                              capture_output=True, timeout=TIMEOUT_SECONDS)
+
+    def check_commands(self, password: str = "") -> None:
+        for line in set(self.commands()):
+            ended = self.run(line, password)
+            is_done = ended.returncode in (0, 1) or (ended.returncode == 124 and ended.stdout != b"")
+            expect(is_done or b"synod-compute" in ended.stderr, f"`{line[:300]}`: {ended.returncode}, {ended.stderr!r}")
+
+    def check(self, picture: pathlib.Path | None = None) -> None:
+        """Checks the page on a desktop and a phone, in light and dark."""
+        self.page.evaluate(axe())
+        for device, size in (("desktop", DESKTOP), ("phone", PHONE)):
+            self.page.set_viewport_size(size)
+            width = self.page.evaluate("document.documentElement.scrollWidth")
+            expect(width <= size["width"], f"{self.page.url[:200]} is {width} pixels wide on a {device}")
+            for scheme in ("light", "dark"):
+                self.page.emulate_media(color_scheme=scheme)
+                violations = self.page.evaluate("axe.run({rules: {'target-size': {enabled: true}}})")["violations"]
+                found = [(it["id"], it["nodes"][0]["html"][:200]) for it in violations]
+                expect(not found, f"axe-core finds on {self.page.url[:200]}, {device}, {scheme}: {found}")
+                if picture:
+                    self.page.screenshot(path=f"{picture}-{device}-{scheme}.png", full_page=True)
+        self.page.set_viewport_size(DESKTOP)
+        self.page.emulate_media(color_scheme="light")
+        origin = "/".join(self.page.url.split("/")[:2]) + "/127."
+        self.faults += [f"request: {url}" for url in self.requests if not url.startswith(origin)]
+        expect(not self.faults, f"{self.page.url[:200]}: {self.faults}")
+
+
+@contextlib.contextmanager
+def browser(cluster: FilesCluster) -> Iterator[Tab]:
+    program = shutil.which("chromium")
+    if program is None:
+        raise SystemExit("chromium is missing: install Debian's package of that name")
+    with library("playwright.sync_api").sync_playwright() as playwright:
+        with playwright.chromium.launch(executable_path=program, args=FLAGS) as chromium:
+            # The browser does not know the cluster's CA.
+            context = chromium.new_context(viewport=DESKTOP, ignore_https_errors=True,
+                                           permissions=["clipboard-read", "clipboard-write"])
+            yield Tab(context.new_page(), cluster)

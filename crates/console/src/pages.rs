@@ -1,0 +1,17 @@
+//! The pages, each in a file of its own. `key_space.rs` reads the keys for those that show them.
+
+pub(crate) mod accounts;
+pub(crate) mod backups;
+pub(crate) mod files;
+pub(crate) mod jobs;
+pub(crate) mod key;
+pub(crate) mod key_space;
+pub(crate) mod key_spaces;
+pub(crate) mod keys;
+pub(crate) mod leases;
+pub(crate) mod locks;
+pub(crate) mod overview;
+pub(crate) mod services;
+pub(crate) mod slow;
+mod traffic;
+mod trail;

@@ -1,0 +1,195 @@
+//! The first page: whether the cluster is well, and what to do if it is not.
+
+use super::{keys, traffic};
+use crate::limits::PAGE_ROWS_MAX;
+use crate::problem::Problem;
+use crate::text;
+use crate::view::{Cell, Page, Section, Tone, Verdict};
+use crate::visitor::{Visitor, answer};
+use synod_api::synod::cluster::v1::EventsRequest;
+use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
+use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
+use synod_api::synod::monitoring::v1::{
+    Finding, GroupState, HealthRequest, HealthResponse, MemberState, TrafficRequest,
+};
+
+pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
+    if visitor.is_at_team() {
+        return keys::keys(visitor).await;
+    }
+    let health =
+        async { answer(MonitoringClient::new(visitor.channel()).health(HealthRequest {})).await };
+    let others = async {
+        if visitor.is_quick {
+            None
+        } else {
+            Some(tokio::join!(requests(&visitor), events(&visitor)))
+        }
+    };
+    let (health, others) = tokio::join!(health, others);
+    let health = health?;
+    let (requests, events) = others.unzip();
+    let command = visitor.command(&["cluster", "health"], Vec::new());
+    let members = Section::new("members", "Members").table(
+        &["Member", "State", "Role", "Version", "Disk", "Memory", "Clock", "Up for", "Address"],
+        health.members.iter().map(member),
+        "",
+    );
+    let groups = Section::new("groups", "Groups").table(
+        &["Group", "Leader", "Term", "Replicas"],
+        health.groups.iter().map(group),
+        "",
+    );
+    let sections = [
+        Some(findings(&visitor, &health)),
+        Some(members.command(command.clone())),
+        requests,
+        Some(groups.command(command)),
+        events,
+    ];
+    Ok(Page {
+        verdict: Some(verdict(&visitor, &health)),
+        sections: sections.into_iter().flatten().collect(),
+        has_quick_parts: true,
+        ..Page::new("", "Overview").refreshed_every(10)
+    })
+}
+
+fn tone(finding: &Finding) -> Tone {
+    if finding.is_critical { Tone::Bad } else { Tone::Warning }
+}
+
+fn command(visitor: &Visitor, finding: &Finding) -> Option<String> {
+    (!finding.command.is_empty()).then(|| visitor.command(&[], finding.command.clone()))
+}
+
+fn verdict(visitor: &Visitor, health: &HealthResponse) -> Verdict {
+    let Some(worst) = health.findings.first() else {
+        let members = match health.members.len() {
+            1 => "Its one member answers".to_owned(),
+            count => format!("All {count} members answer"),
+        };
+        let consensus = if health.consensus == "paxos" { "Multi-Paxos" } else { "Raft" };
+        let remedy = format!(
+            "{members}. It runs {consensus}, at cluster version {}.",
+            health.cluster_version
+        );
+        return Verdict {
+            tone: Tone::Good,
+            text: "The cluster is well.".into(),
+            remedy,
+            command: None,
+        };
+    };
+    let since = match worst.since_milliseconds {
+        0 => String::new(),
+        since => format!(" Since {}.", text::time(since)),
+    };
+    Verdict {
+        tone: tone(worst),
+        text: format!("{}{since}", worst.text),
+        remedy: worst.remedy.clone(),
+        command: command(visitor, worst),
+    }
+}
+
+/// The findings after the worst one. Without any the section is empty, so that an open page has a place for them.
+fn findings(visitor: &Visitor, health: &HealthResponse) -> Section {
+    if health.findings.len() < 2 {
+        return Section::new("findings", "");
+    }
+    let rows = health.findings[1..].iter().take(PAGE_ROWS_MAX).map(|finding| {
+        vec![
+            Cell::sentence(&finding.text).tone(tone(finding)),
+            Cell::time(finding.since_milliseconds),
+            Cell::sentence(&finding.remedy),
+            command(visitor, finding).map(Cell::command).unwrap_or_default(),
+        ]
+    });
+    Section::new("findings", "Other findings").table(
+        &["Finding", "Since", "What to do", "Command"],
+        rows,
+        "",
+    )
+}
+
+fn member(member: &MemberState) -> Vec<Cell> {
+    let state = match (member.answers, &member.report) {
+        (true, _) => Cell::plain("up").tone(Tone::Good),
+        (false, None) => Cell::plain("does not answer").tone(Tone::Bad),
+        (false, Some(_)) => {
+            let time = text::time(member.reported_milliseconds);
+            Cell::sentence(&format!("does not answer; last known state, of {time}")).tone(Tone::Bad)
+        }
+    };
+    let mut row = vec![
+        Cell::data(&member.name),
+        state,
+        Cell::plain(&member.role),
+        Cell::plain(&member.release),
+    ];
+    if let Some(report) = &member.report {
+        let offset = member.clock_offset_milliseconds;
+        row.extend([
+            Cell::usage(
+                report.disk_size_bytes.saturating_sub(report.disk_free_bytes),
+                report.disk_size_bytes,
+            ),
+            Cell::usage(report.memory_bytes, report.memory_limit_bytes),
+            Cell::plain(format!("{offset:+} ms")).ordered(offset),
+            Cell::duration(report.uptime_seconds),
+        ]);
+    }
+    row.resize(8, Cell::default());
+    row.push(Cell::names(&member.client_urls));
+    row
+}
+
+fn group(group: &GroupState) -> Vec<Cell> {
+    let leader = if group.leader.is_empty() {
+        Cell::plain("none").tone(Tone::Bad)
+    } else {
+        Cell::data(&group.leader)
+    };
+    vec![
+        Cell::sentence(&group.name),
+        leader,
+        Cell::number(group.term),
+        Cell::names(&group.replicas),
+    ]
+}
+
+async fn requests(visitor: &Visitor) -> Section {
+    let traffic = answer(MonitoringClient::new(visitor.channel()).traffic(TrafficRequest {})).await;
+    Section::new("traffic", "Requests")
+        .of(traffic, |section, traffic| traffic::fill(section, &traffic, text::now() / 1_000))
+        .command(visitor.command(&["cluster", "traffic"], Vec::new()))
+}
+
+async fn events(visitor: &Visitor) -> Section {
+    /// The page should fit on a screen or two.
+    const SHOWN_MAX: usize = 20;
+    let events = answer(ClusterClient::new(visitor.channel()).events(EventsRequest {})).await;
+    let section =
+        Section::new("events", "What the cluster has noticed").of(events, |section, it| {
+            let rows = it.events.iter().rev().take(SHOWN_MAX).map(|event| {
+                vec![
+                    Cell::time(event.time_milliseconds),
+                    Cell::data(&event.node),
+                    Cell::plain(&event.kind),
+                    Cell::sentence(&event.text),
+                ]
+            });
+            section
+                .note_if(
+                    it.events.len() > SHOWN_MAX,
+                    "These are the newest events; the command prints all.",
+                )
+                .table(
+                    &["Time", "Noticed by", "Kind", "Event"],
+                    rows,
+                    "Nothing since the members started.",
+                )
+        });
+    section.command(visitor.command(&["cluster", "events"], Vec::new()))
+}
