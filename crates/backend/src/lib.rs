@@ -74,10 +74,11 @@ pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use status::{
-    ClusterVersions, Histogram, Identity, Leadership, MemberVersion, NodeMetrics, Status,
+    ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,
+    StateMetrics, Status,
 };
 pub use synod_catalog::BackupRecord;
-pub use synod_transport::{InboundStream, Service, Stream};
+pub use synod_transport::{InboundStream, LinkMetrics, Service, Stream};
 pub use tokens::TokenKind;
 pub use transactions::Transactions;
 pub use tree::NoTree;

@@ -1,5 +1,8 @@
 //! What a node reports about itself, its groups and its cluster.
 
+use synod_metrics::Histogram;
+use synod_transport::LinkMetrics;
+
 /// The cluster and the node that answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Identity {
@@ -89,19 +92,38 @@ pub struct NodeMetrics {
     pub bulk_wait_seconds: f64,
     /// The duration of the log's syncs, in seconds.
     pub log_syncs: Histogram,
+    /// The time to apply each batch of entries, in seconds.
+    pub applies: Histogram,
+    /// The stages of the node's requests, in all groups.
+    pub stages: Vec<StageDurations>,
+    /// The links to the other members.
+    pub peers: Vec<LinkMetrics>,
+    /// The group's key space, if the node hosts it.
+    pub state: Option<StateMetrics>,
     /// The keys of the group that open transactions hold.
     pub intents: u64,
     /// The decisions and votes on transactions that the group keeps.
     pub decisions: u64,
 }
 
-/// A histogram of measurements.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct Histogram {
-    /// Upper bounds of the buckets, ascending.
-    pub bounds: Vec<f64>,
-    /// Measurements in each bucket, and one more count for those above the last bound.
-    pub counts: Vec<u64>,
-    /// The sum of all measurements.
-    pub sum: f64,
+/// The time that one kind of request spends in one stage.
+#[derive(Clone, PartialEq, Debug)]
+pub struct StageDurations {
+    /// `write` or `read`.
+    pub kind: &'static str,
+    /// One of [`Stages::NAMES`](synod_metrics::Stages::NAMES).
+    pub stage: &'static str,
+    /// In seconds.
+    pub durations: Histogram,
+}
+
+/// The size and age of a key space.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct StateMetrics {
+    /// Its revision.
+    pub revision: i64,
+    /// That of its last compaction; 0 without one.
+    pub compact_revision: i64,
+    /// Its keys; `None` while they are being counted.
+    pub keys: Option<u64>,
 }

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use prost::Message;
 use synod_backend::Access;
+use synod_metrics::stages::{Stages, charge, measure};
 use synod_port::grpc::{UnaryCalls, framed};
 use tokio::task::JoinSet;
 use tonic::Status;
@@ -97,8 +98,15 @@ fn spawn_if_large(is_large: bool, answer: Answer) -> Answer {
     }
     Box::pin(async {
         let mut task = JoinSet::new();
-        task.spawn(answer);
+        task.spawn(async {
+            let mut stages = Stages::ZERO;
+            (measure(&mut stages, answer).await, stages)
+        });
         let ended = task.join_next().await.expect("the task was just spawned");
+        let ended = ended.map(|(answer, stages)| {
+            charge(stages);
+            answer
+        });
         ended.unwrap_or_else(|ended| match ended.try_into_panic() {
             // The call ends here in the same way as one without a task.
             Ok(panic) => std::panic::resume_unwind(panic),

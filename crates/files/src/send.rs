@@ -11,8 +11,10 @@ use crate::writers::LeasedKey;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 use synod_chunks::{Blocks, Chunk};
 use synod_consensus::StoreId;
+use synod_metrics::stages::{Stages, charge};
 use synod_objects::{ChunkId, Digests, Piece};
 use synod_objects::{PieceId, Placement};
 use tokio::sync::oneshot;
@@ -130,9 +132,21 @@ impl ChunkSender {
         while self.quorums.len() > chunks
             && let Some(quorum) = self.quorums.pop_front()
         {
-            quorum.await.map_err(|_| STOPPING)??;
+            let since = Instant::now();
+            let reached = quorum.await;
+            self.charge_wait(since.elapsed());
+            reached.map_err(|_| STOPPING)??;
         }
         Ok(())
+    }
+
+    /// Charges the request with a wait for a quorum: one for the network, unless only one store has the chunk.
+    fn charge_wait(&self, waited: Duration) {
+        let placement = self.shared.cluster.placement();
+        charge(match placement.is_ok_and(|it| it.holders(self.slot).len() == 1) {
+            true => Stages { log: waited, ..Stages::ZERO },
+            false => Stages { network: waited, ..Stages::ZERO },
+        });
     }
 }
 

@@ -181,6 +181,13 @@ impl<C: Consensus> Group<C> {
         }
     }
 
+    /// For a host that measures reads: how many the leader has confirmed so far, and those that still wait for the state
+    /// machine, the newest first.
+    pub fn confirmed_reads(&self) -> (u64, impl Iterator<Item = RequestId>) {
+        let (confirmed, waiting) = self.read_waits.newest();
+        (confirmed, waiting.copied())
+    }
+
     fn round_confirmed(&mut self, round: u64, index: Option<LogIndex>) {
         match index {
             Some(index) => {

@@ -154,15 +154,25 @@ impl<T: Clone> Requests<T> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppliedWaits<T> {
     by_index: BTreeMap<LogIndex, Vec<T>>,
+    /// How many have ever waited.
+    added: u64,
 }
 
 impl<T> AppliedWaits<T> {
     pub(crate) fn new() -> Self {
-        Self { by_index: BTreeMap::new() }
+        Self { by_index: BTreeMap::new(), added: 0 }
     }
 
     pub(crate) fn wait(&mut self, index: LogIndex, waiters: impl IntoIterator<Item = T>) {
-        self.by_index.entry(index).or_default().extend(waiters);
+        let waiting = self.by_index.entry(index).or_default();
+        let before = waiting.len();
+        waiting.extend(waiters);
+        self.added += (waiting.len() - before) as u64;
+    }
+
+    /// How many have ever waited, and those that still do, the latest index first.
+    pub(crate) fn newest(&self) -> (u64, impl Iterator<Item = &T>) {
+        (self.added, self.by_index.values().flatten().rev())
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -31,6 +31,7 @@ use crate::queue::Queue;
 use crate::requests::Requests;
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
+use crate::timings::Timings;
 use crate::trace_point;
 use keeper::SharedKeeper;
 use pool::{Next, Pool};
@@ -115,6 +116,7 @@ pub(crate) struct ApplyThreads {
     pub(crate) queues: Arc<ApplyQueues>,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) requests: Arc<Requests>,
+    pub(crate) timings: Arc<Timings>,
     pub(crate) flush: Arc<FlushSignal>,
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
     pub(crate) stop_signal: StopSignal,

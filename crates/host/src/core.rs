@@ -7,11 +7,13 @@
 mod proposal_turns;
 mod route;
 mod thread;
+mod timing;
 
 use proposal_turns::ProposalTurns;
 pub(crate) use route::EffectRouter;
 use route::committed_bytes;
 pub use thread::CoreThread;
+use timing::note_taken;
 
 use crate::clock::Clock;
 use crate::core_group::CoreGroup;
@@ -104,6 +106,9 @@ impl Core {
             let ids: Vec<GroupId> = self.groups.keys().copied().collect();
             ids.into_iter().for_each(|group| self.handle(group, Input::PersistFailed));
         }
+        for (group, write, at) in batch.synced {
+            self.groups.get_mut(&group).into_iter().for_each(|group| group.times.synced(write, at));
+        }
         for (group, write) in batch.persisted {
             self.handle(group, Input::Persisted(write));
         }
@@ -123,8 +128,10 @@ impl Core {
         }
         for (group, proposals) in self.proposals.take(batch.proposals) {
             trace_point::record("core takes proposals");
+            note_taken(&self.router.requests, proposals.iter().map(|it| it.request));
             self.handle(group, Input::Propose(proposals));
         }
+        note_taken(&self.router.requests, batch.reads.iter().map(|(_, request, _)| *request));
         for (group, request, deadline) in batch.reads {
             self.handle(group, Input::Read { request, deadline });
         }
@@ -213,10 +220,12 @@ impl CoreGroup {
     ) -> Progress {
         let progress = loop {
             self.recorded.take_effects(effects);
+            effects.writes.iter().for_each(|write| self.times.queued(write));
             router.route(id, effects);
             let own = self.shared.bytes_to_apply();
             let is_crowded = own > 0 && router.apply.bytes() >= APPLY_QUEUE_BYTES_MAX;
             if own >= APPLY_GROUP_BYTES_MAX || is_crowded {
+                self.note_blocked();
                 break Progress::Blocked;
             }
             let committed = self.recorded.take_committed(APPLY_BATCH_BYTES);
@@ -224,10 +233,12 @@ impl CoreGroup {
                 break Progress::Done;
             }
             trace_point::record("core hands out what is committed");
+            self.note_committed(&router.requests, &committed);
             let bytes = committed_bytes(&committed);
             self.shared.to_apply(bytes);
             router.apply_committed(id, committed, bytes);
         };
+        self.note_confirmed(&router.requests);
         self.shared.update_status(self.recorded.group());
         progress
     }

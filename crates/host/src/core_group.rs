@@ -1,5 +1,6 @@
 //! A group as the core owns it. It reaches the core through the inbox.
 
+use crate::entry_times::EntryTimes;
 use crate::recording::Recording;
 use crate::shared_status::SharedGroup;
 use std::sync::Arc;
@@ -11,9 +12,20 @@ pub(crate) struct CoreGroup {
     pub(crate) recorded: RecordedGroup,
     pub(crate) recording: Option<Recording>,
     pub(crate) shared: Arc<SharedGroup>,
+    pub(crate) times: EntryTimes,
+    /// How many reads the group had confirmed at the end of its last turn.
+    pub(crate) confirmed_reads: u64,
 }
 
 impl CoreGroup {
+    pub(crate) fn new(
+        recorded: RecordedGroup,
+        recording: Option<Recording>,
+        shared: Arc<SharedGroup>,
+    ) -> Self {
+        Self { recorded, recording, shared, times: EntryTimes::default(), confirmed_reads: 0 }
+    }
+
     pub(crate) fn record(&mut self) {
         if let Some(recording) = &mut self.recording {
             recording.write(self.recorded.take_recording());

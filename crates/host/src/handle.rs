@@ -3,7 +3,6 @@
 use crate::apply::{ApplyQueues, RemovedHistory};
 use crate::clock::Clock;
 use crate::config::HostConfig;
-use crate::durations::{DurationCounter, histogram};
 use crate::engines::Engines;
 use crate::inbox::{Inbox, PeerMessage};
 use crate::log_thread::LogTask;
@@ -12,9 +11,10 @@ use crate::requests::Requests;
 use crate::shared_status::{CoreStatus, SharedGroup, SharedStatus};
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
+use crate::timings::Timings;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use synod_backend::{Failure, Leadership, NodeMetrics, Refused};
+use synod_backend::{Failure, Leadership, NodeMetrics, Refused, StateMetrics};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{GroupMessage, GroupStatus};
 use synod_mvcc::Reader;
@@ -36,7 +36,7 @@ pub(crate) struct HostShared {
     pub(crate) status: Arc<SharedStatus>,
     pub(crate) log: Arc<Queue<LogTask>>,
     pub(crate) pacer: Pacer,
-    pub(crate) log_syncs: Arc<DurationCounter>,
+    pub(crate) timings: Arc<Timings>,
     pub(crate) apply: Arc<ApplyQueues>,
     pub(crate) snapshots: Arc<Queue<SnapshotTask>>,
     /// The history whose space is free, as far as that is known. Locked while space is being freed.
@@ -178,7 +178,7 @@ impl HostHandle {
         })
     }
 
-    /// The counters of the log and the requests, with the leader changes of `group`.
+    /// The counters of the log and the requests, with the leader changes and the state of `group`. The host knows no peers.
     #[must_use]
     pub fn metrics(&self, group: GroupId) -> NodeMetrics {
         let group = self.hosted(group);
@@ -191,7 +191,15 @@ impl HostHandle {
             log_queue_bytes: self.shared.log.bytes() as u64,
             bulk_share: self.shared.pacer.share(),
             bulk_wait_seconds: self.shared.pacer.waited().as_secs_f64(),
-            log_syncs: histogram(&self.shared.log_syncs),
+            log_syncs: self.shared.timings.log_syncs.histogram(),
+            applies: self.shared.timings.applies.histogram(),
+            stages: self.shared.timings.stages(),
+            peers: Vec::new(),
+            state: reader.as_ref().map(|reader| StateMetrics {
+                revision: reader.revision().0,
+                compact_revision: reader.compact_revision().0.max(0),
+                keys: reader.key_count(),
+            }),
             intents: reader.as_ref().map_or(0, Reader::intents),
             decisions: reader.and_then(|it| it.ledger().ok()).map_or(0, |it| it.decisions),
         }

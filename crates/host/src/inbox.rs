@@ -13,7 +13,7 @@ use crate::limits::{INBOX_BYTES_MAX, INBOX_MESSAGES_MAX};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant as Monotonic};
 use synod_consensus::{GroupId, Instant, LogIndex, StoreId, WriteId};
 use synod_group::{Awaited, GroupMessage, Input, Proposal, RequestId};
 use tokio::sync::{Notify, oneshot};
@@ -38,6 +38,8 @@ pub(crate) struct InboxBatch {
     pub(crate) left: Vec<(GroupId, Departure)>,
     /// The last durable write of each group.
     pub(crate) persisted: BTreeMap<GroupId, WriteId>,
+    /// The same for each sync, with its time. There are at most as many as the core has queued writes.
+    pub(crate) synced: Vec<(GroupId, WriteId, Monotonic)>,
     /// The last applied entry of each group.
     pub(crate) applied: BTreeMap<GroupId, LogIndex>,
     /// The last entry of each group whose effect is durable in the engine.
@@ -151,6 +153,7 @@ impl Inbox {
     pub(crate) fn host(&self, group: GroupId, hosted: Box<CoreGroup>) {
         self.add(|batch| {
             batch.persisted.remove(&group);
+            batch.synced.retain(|(other, ..)| *other != group);
             batch.applied.remove(&group);
             batch.flushed.remove(&group);
             batch.hosted.push((group, hosted));
@@ -175,8 +178,11 @@ impl Inbox {
     }
 
     /// Reports the last durable write of each group.
-    pub(crate) fn persisted(&self, writes: &BTreeMap<GroupId, WriteId>) {
-        self.add(|batch| raise(&mut batch.persisted, writes));
+    pub(crate) fn persisted(&self, writes: &BTreeMap<GroupId, WriteId>, at: Monotonic) {
+        self.add(|batch| {
+            raise(&mut batch.persisted, writes);
+            batch.synced.extend(writes.iter().map(|(group, write)| (*group, *write, at)));
+        });
     }
 
     pub(crate) fn applied(&self, group: GroupId, index: LogIndex) {
@@ -247,7 +253,7 @@ mod tests {
     #[tokio::test]
     async fn progress_that_no_group_awaits_does_not_wake_the_core_and_is_not_lost() {
         let (inbox, applied) = (Inbox::default(), Awaited { persisted: false, applied: true });
-        inbox.persisted(&BTreeMap::from([(GroupId::META, WriteId(1))]));
+        inbox.persisted(&BTreeMap::from([(GroupId::META, WriteId(1))]), Monotonic::now());
         assert!(!inbox.has_work(applied));
         assert!(inbox.has_work(ALL));
         let taken = inbox.take(Some(Duration::ZERO), applied).await;

@@ -21,7 +21,7 @@
 //!
 //! # Tests
 //! Each module has its own, and `module_cycles.rs` checks that the modules import each other in no
-//! cycle. `crates/node/tests/` runs hosts in whole nodes.
+//! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/node/tests/` runs hosts in whole nodes.
 
 mod apply;
 mod auto_compaction;
@@ -31,8 +31,8 @@ mod core;
 mod core_group;
 mod defragment;
 mod departure;
-mod durations;
 mod engines;
+mod entry_times;
 mod error;
 mod failure;
 mod flush_thread;
@@ -47,6 +47,7 @@ mod module_cycles;
 mod open_group;
 pub mod paths;
 mod peer_sender;
+mod pending;
 mod publish;
 mod queue;
 pub mod random;
@@ -55,9 +56,13 @@ mod recording;
 mod requests;
 mod shared_status;
 mod snapshot_thread;
+#[cfg(test)]
+mod stage_tests;
 mod start;
 mod stop_signal;
 mod submit;
+mod timeline;
+mod timings;
 mod trace_point;
 mod transactions;
 mod turns;

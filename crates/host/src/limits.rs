@@ -133,3 +133,7 @@ pub const GROUP_REQUESTS_IN_PROGRESS_MAX: usize = 1 << 10;
 /// The maximum number of transactions in progress, reads of several groups included. Each makes a
 /// few requests at a time, so this leaves most of [`REQUESTS_IN_FLIGHT_MAX`] to others.
 pub const TRANSACTIONS_IN_FLIGHT_MAX: usize = 2 << 10;
+
+/// The writes of a group whose times are kept until their entries are applied: some seconds of a busy group's. The requests in older
+/// ones get the times of a later write.
+pub const TIMED_WRITES_MAX: usize = 4096;

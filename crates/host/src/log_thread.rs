@@ -7,13 +7,13 @@
 //! - After a failure nothing more is written, sent or reported. A log that cannot be read has
 //!   failed.
 
-use crate::durations::DurationCounter;
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::{LOG_APPEND_BYTES, LOG_PACED_TURN_BYTES, LOG_TURN_BYTES, RECLAIM_PAUSE_FACTOR};
 use crate::peer_sender::PeerSender;
 use crate::queue::{Queue, TakeResult};
 use crate::stop_signal::StopSignal;
+use crate::timings::Timings;
 use crate::trace_point;
 use crate::turns::Turns;
 use std::collections::BTreeMap;
@@ -101,7 +101,7 @@ pub(crate) struct LogThread {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) sender: PeerSender,
     pub(crate) stop_signal: StopSignal,
-    pub(crate) syncs: Arc<DurationCounter>,
+    pub(crate) timings: Arc<Timings>,
     pub(crate) pacer: Pacer,
 }
 
@@ -191,15 +191,18 @@ impl LogThread {
         let is_read = |task: &LogTask| matches!(task, LogTask::Read { .. });
         let (reads, writes): (Vec<_>, Vec<_>) = tasks.into_iter().partition(is_read);
         trace_point::record("log takes writes");
+        *self.timings.log_busy_since() = writes.iter().filter_map(LogTask::awaited_since).min();
         self.append(writes, unsynced)?;
         trace_point::record("log has appended");
         if unsynced.must_sync {
             let begun = Instant::now();
             self.log.sync()?;
-            self.syncs.count(begun.elapsed());
+            let synced = Instant::now();
+            self.timings.log_syncs.add(synced - begun);
             trace_point::record("log has synced");
-            self.report(unsynced);
+            self.report(unsynced, synced);
         }
+        *self.timings.log_busy_since() = None;
         self.queue.release(bytes);
         self.read(reads)
     }
@@ -245,8 +248,8 @@ impl LogThread {
         Ok(())
     }
 
-    fn report(&self, unsynced: &mut Unsynced) {
-        self.inbox.persisted(&unsynced.persisted);
+    fn report(&self, unsynced: &mut Unsynced, synced: Instant) {
+        self.inbox.persisted(&unsynced.persisted, synced);
         for (group, response) in unsynced.responses.drain(..) {
             self.sender.send(group, &response);
         }

@@ -51,7 +51,7 @@ impl OpenGroup {
         let recorded = RecordedGroup::begin(&opening, recording.is_some());
         let status = CoreStatus::of(recorded.group());
         let machine = StateMachine::new(group, (engine, generation), key_space, keeper, status);
-        let core = CoreGroup { recorded, recording, shared: machine.shared() };
+        let core = CoreGroup::new(recorded, recording, machine.shared());
         Ok(Self { generation, machine, core })
     }
 }

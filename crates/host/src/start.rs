@@ -122,7 +122,7 @@ fn new_handle(
         status: Arc::new(status),
         log: Arc::default(),
         pacer: engines.pacer().clone(),
-        log_syncs: Arc::default(),
+        timings: Arc::default(),
         apply: Arc::default(),
         snapshots: Arc::default(),
         freed_history: Mutex::default(),
@@ -151,7 +151,7 @@ fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
         inbox: Arc::clone(&shared.inbox),
         sender,
         stop_signal: shared.stop_signal.clone(),
-        syncs: Arc::clone(&shared.log_syncs),
+        timings: Arc::clone(&shared.timings),
         pacer: shared.pacer.clone(),
     }
 }
@@ -165,6 +165,7 @@ fn apply_threads(host: &Host, engines: &Arc<Engines>) -> ApplyThreads {
         queues: Arc::clone(&shared.apply),
         inbox: Arc::clone(&shared.inbox),
         requests: Arc::clone(&shared.requests),
+        timings: Arc::clone(&shared.timings),
         flush: Arc::clone(&host.flush),
         snapshots: Arc::clone(&shared.snapshots),
         stop_signal: shared.stop_signal.clone(),

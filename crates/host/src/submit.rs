@@ -4,8 +4,11 @@
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
 use crate::limits::{LOG_QUEUE_BULK_BYTES_MAX, LOG_QUEUE_BYTES_MAX};
+use crate::pending::Pending;
 use crate::requests::{Waiter, proposal_result, read_only_result};
 use crate::shared_status::SharedGroup;
+use crate::timeline::Timeline;
+use crate::timings::Kind;
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_backend::{Answer, Context, Failure, Refused, Unknown, adds_data};
@@ -23,6 +26,7 @@ impl HostHandle {
     /// writes of other groups, and is dropped with the future meanwhile.
     pub fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
         let (group, deadline) = (context.group(), self.deadline());
+        let timeline = Timeline::begin();
         match self.admit_command(context, command) {
             Ok((payload, permit))
                 if is_bulk(group, command, &payload) && self.pacer().paces(group) =>
@@ -30,14 +34,12 @@ impl HostHandle {
                 let host = self.clone();
                 self.explained(async move {
                     host.pacer().turn(group, payload.len()).await;
-                    proposal_result(host.submit(group, payload, permit, deadline)?).await
+                    host.submit(group, payload, permit, deadline, timeline)?.await
                 })
             }
-            admitted => {
-                let begun = admitted
-                    .and_then(|(payload, permit)| self.submit(group, payload, permit, deadline));
-                self.explained(async move { proposal_result(begun?).await })
-            }
+            admitted => self.answer(admitted.and_then(|(payload, permit)| {
+                self.submit(group, payload, permit, deadline, timeline)
+            })),
         }
     }
 
@@ -69,28 +71,32 @@ impl HostHandle {
         payload: Bytes,
         permit: OwnedSemaphorePermit,
         deadline: Instant,
-    ) -> Result<oneshot::Receiver<Result<Applied, Failure>>, Failure> {
+        timeline: Timeline,
+    ) -> Result<Pending<Applied>, Failure> {
         let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Propose(sender, permit))?;
+        let request = self.add_request(Waiter::Propose(sender, permit), timeline)?;
         self.shared.inbox.propose(group, Proposal { request, payload, deadline });
-        Ok(receiver)
+        Ok(Pending { host: self.clone(), kind: Kind::Write, request, receiver })
+    }
+
+    fn answer<T: Send + 'static>(&self, begun: Result<Pending<T>, Failure>) -> Answer<T> {
+        match begun {
+            Ok(pending) => Box::pin(pending),
+            Err(failure) => self.explained(std::future::ready(Err(failure))),
+        }
     }
 
     /// Waits until the group's reader reflects every write that any node acknowledged before this call.
     pub fn linearize(&self, group: GroupId) -> Answer<()> {
-        let begun = self.begin_read(group);
-        self.explained(async move { read_only_result(begun?).await })
+        self.answer(self.begin_read(group))
     }
 
-    fn begin_read(
-        &self,
-        group: GroupId,
-    ) -> Result<oneshot::Receiver<Result<(), Failure>>, Failure> {
+    fn begin_read(&self, group: GroupId) -> Result<Pending<()>, Failure> {
         let permit = self.admit(group)?;
         let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Read(sender, permit))?;
+        let request = self.add_request(Waiter::Read(sender, permit), Timeline::begin())?;
         self.shared.inbox.read(group, request, self.deadline());
-        Ok(receiver)
+        Ok(Pending { host: self.clone(), kind: Kind::Read, request, receiver })
     }
 
     /// Asks the leader of `group` about a lease; the response is `None` if it does not exist.
@@ -130,7 +136,7 @@ impl HostHandle {
     ) -> Result<oneshot::Receiver<Result<Bytes, Failure>>, Failure> {
         let permit = self.admit(group)?;
         let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Ask(sender, permit))?;
+        let request = self.add_request(Waiter::Ask(sender, permit), Timeline::begin())?;
         self.shared.inbox.ask(group, request, question, self.deadline());
         Ok(receiver)
     }
@@ -145,7 +151,7 @@ impl HostHandle {
     pub async fn transfer(&self, group: GroupId, to: StoreId) -> Result<(), Failure> {
         let permit = self.admit(group)?;
         let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Control(sender, permit))?;
+        let request = self.add_request(Waiter::Control(sender, permit), Timeline::begin())?;
         let deadline = self.deadline();
         self.shared.inbox.control(group, Input::Transfer { request, to, deadline });
         proposal_result(receiver).await
@@ -158,14 +164,14 @@ impl HostHandle {
     pub async fn change_membership(&self, group: GroupId, change: Change) -> Result<(), Failure> {
         let permit = self.admit(group)?;
         let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Control(sender, permit))?;
+        let request = self.add_request(Waiter::Control(sender, permit), Timeline::begin())?;
         let deadline = self.deadline();
         self.shared.inbox.control(group, Input::ChangeMembership { request, change, deadline });
         proposal_result(receiver).await
     }
 
-    fn add_request(&self, waiter: Waiter) -> Result<RequestId, Failure> {
-        self.shared.requests.add(waiter).ok_or(Failure::Refused(Refused::Stopped))
+    fn add_request(&self, waiter: Waiter, timeline: Timeline) -> Result<RequestId, Failure> {
+        self.shared.requests.add(waiter, timeline).ok_or(Failure::Refused(Refused::Stopped))
     }
 
     /// A permit for one more request to a hosted group.
@@ -193,7 +199,7 @@ impl HostHandle {
         Box::pin(async move { answer.await.map_err(|failure| host.explain(failure)) })
     }
 
-    fn explain(&self, failure: Failure) -> Failure {
+    pub(crate) fn explain(&self, failure: Failure) -> Failure {
         let stopped = matches!(
             failure,
             Failure::Refused(Refused::Stopped) | Failure::Unknown(Unknown::ConnectionLost)

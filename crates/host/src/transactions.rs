@@ -22,9 +22,11 @@ use effects::begin_anywhere;
 use remote::Remotes;
 use resolutions::IntentResolutions;
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use synod_backend::{Failure, Refused, Unknown};
 use synod_consensus::{GroupId, Instant};
+use synod_metrics::stages::{Stages, charge, measure};
 use synod_mvcc::RightsCheck;
 use synod_transaction::{
     Answer, CommitId, Config, Effect, IntentResolution, Machine, Outcome, Page, Pause, Reason,
@@ -154,23 +156,27 @@ impl Transactions {
         permit: Option<OwnedSemaphorePermit>,
         start: impl FnOnce(Config, u64, Instant) -> Task<T>,
     ) -> Option<T> {
-        self.spawn(permit, start(Config::default(), seed(), self.host().clock().now())).await.ok()
+        let task = start(Config::default(), seed(), self.host().clock().now());
+        let (outcome, stages) = self.spawn(permit, task).await.ok()?;
+        charge(stages);
+        Some(outcome)
     }
 
-    /// Drives a task to its end, and reports its outcome as soon as it has one.
+    /// Drives a task to its end, and reports its outcome, and where the time went, as soon as it has one.
     fn spawn<T: Clone + Send + Sync + 'static>(
         &self,
         permit: Option<OwnedSemaphorePermit>,
         task: Task<T>,
-    ) -> oneshot::Receiver<T> {
+    ) -> oneshot::Receiver<(T, Stages)> {
         let (sender, receiver) = oneshot::channel();
         let mut driver = Driver::new(self.clone(), task);
         tokio::spawn(async move {
             let _permit = permit;
-            driver.run_until(|task| task.outcome().is_some()).await;
+            let mut stages = Stages::ZERO;
+            measure(&mut stages, pin!(driver.run_until(|task| task.outcome().is_some()))).await;
             if let Some(outcome) = driver.machine().outcome().cloned() {
                 // The client may be gone. The task continues all the same.
-                let _ = sender.send(outcome);
+                let _ = sender.send((outcome, stages));
                 driver.run_until(Machine::is_done).await;
             }
         });

@@ -54,6 +54,11 @@ impl KeyCounts {
         Self { chunks: vec![Arc::new(everything)], block_keys, spare_blocks }
     }
 
+    /// The number of all keys; `None` until every block is counted.
+    pub(crate) fn total(&self) -> Option<u64> {
+        self.chunks.iter().map(|chunk| chunk.total.keys).sum()
+    }
+
     /// The block that starts at `start`, and the start of the next one.
     pub(crate) fn block(&self, start: &[u8]) -> Option<(Block, Option<&Bytes>)> {
         let (chunk, at) = self.find(start);

@@ -176,6 +176,12 @@ impl Reader {
         self.inner.state.compact_revision
     }
 
+    /// The number of keys, shown or not, without reading any; `None` while the state machine is still counting them.
+    #[must_use]
+    pub fn key_count(&self) -> Option<u64> {
+        self.inner.remembered.counts.total()
+    }
+
     /// Reads keys, at the newest revision or at an older one that is not compacted.
     ///
     /// At the newest revision the read is refused with [`Refusal::BlockedByIntent`] if a key has an

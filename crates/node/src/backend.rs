@@ -198,7 +198,10 @@ impl Backend for NodeHandle {
     }
 
     fn metrics(&self, context: &Context) -> NodeMetrics {
-        self.host().metrics(context.group())
+        let others = self.members(context).into_iter().map(|member| StoreId(member.id));
+        let others = others.filter(|store| *store != self.store());
+        let peers = others.map(|store| self.shared.transport.link_to(store)).collect();
+        NodeMetrics { peers, ..self.host().metrics(context.group()) }
     }
 
     fn identity(&self) -> Identity {

@@ -3,7 +3,9 @@
 use crate::accept::Accepted;
 use crate::administration::Administration;
 use crate::frontend::Frontend;
-use crate::metrics::protocols::{OpenConnection, Outcome, ProtocolCounters};
+use crate::metrics::outcome::Outcome;
+use crate::metrics::protocols::{OpenConnection, ProtocolCounters};
+use crate::metrics::request_id::RequestId;
 use crate::shutdown::ShutdownSignal;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -64,8 +66,8 @@ impl Requests {
         let access =
             self.access.clone().for_request(AuditedRequest::new(self.address, request, resource));
         let administration = Administration::begin(&access, &self.audit);
-        let running = self.connection.begin(name);
-        let result = work(access).await;
+        let mut running = self.connection.begin(name).named(RequestId::None, self.address);
+        let result = running.measure(Box::pin(work(access))).await;
         running.end(result.as_ref().err().map_or(Outcome::Done, Outcome::from));
         let error = result.as_ref().err().map(Failure::to_string);
         administration.answered(error.as_deref()).await;

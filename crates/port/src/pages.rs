@@ -24,7 +24,7 @@ use tower::{ServiceExt, service_fn};
 pub const PAGES: [&str; 5] = ["/health", "/livez", "/metrics", "/readyz", "/version"];
 
 /// The content type of Prometheus' text format.
-const METRICS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+const METRICS: HeaderValue = HeaderValue::from_static(synod_metrics::CONTENT_TYPE);
 
 /// The state of a member, for monitors. No page shows or changes stored data.
 #[derive(Clone, Debug)]

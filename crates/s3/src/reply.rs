@@ -102,7 +102,11 @@ impl Reply {
         } else {
             debug!(request_id, path, code, reason, "an S3 request was refused");
         }
-        running.end(if error.is_outcome_unknown() { Outcome::Unknown } else { Outcome::Refused });
+        running.end(match error.code {
+            _ if error.is_outcome_unknown() => Outcome::Unknown,
+            Code::InternalError | Code::ServiceUnavailable | Code::SlowDown => Outcome::Failed,
+            _ => Outcome::Refused,
+        });
     }
 }
 

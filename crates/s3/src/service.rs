@@ -18,8 +18,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use synod_files::Files;
+use synod_port::grpc::address_of;
 use synod_port::http::Services;
-use synod_port::{Frontend, ProtocolCounters};
+use synod_port::{Frontend, ProtocolCounters, RequestId};
 use tonic::body::Body;
 
 /// The name in metrics of requests that select no supported operation.
@@ -50,16 +51,22 @@ impl Service {
 
     async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
-        let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
         let routed = Head::parse(&parts).and_then(|head| Ok((Operation::of(&head)?, head)));
-        let reply = self
+        let mut reply = self
             .reply(&parts, routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()));
+        let body = reply.running.receive(body);
+        let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
         let mut cors = HeaderMap::new();
-        let result = match routed {
-            Ok((Operation::Preflight, head)) => preflight(&self.files, &head).await,
-            Ok((operation, head)) => self.run(operation, &parts, head, &mut body, &mut cors).await,
-            Err(error) => Err(error),
-        };
+        let work = Box::pin(async {
+            match routed {
+                Ok((Operation::Preflight, head)) => preflight(&self.files, &head).await,
+                Ok((operation, head)) => {
+                    self.run(operation, &parts, head, &mut body, &mut cors).await
+                }
+                Err(error) => Err(error),
+            }
+        });
+        let result = reply.running.measure(work).await;
         let mut response = reply.send(result);
         response.headers_mut().extend(cors);
         response.headers_mut().insert(header::VARY, VARY);
@@ -70,10 +77,11 @@ impl Service {
     }
 
     fn reply(&self, parts: &Parts, operation: &'static str) -> Reply {
+        let id = RequestId::Number(self.next_request_id.fetch_add(1, Ordering::Relaxed));
         Reply {
-            request_id: format!("{:016X}", self.next_request_id.fetch_add(1, Ordering::Relaxed)),
+            request_id: id.text(),
             path: parts.uri.path().into(),
-            running: self.counters.begin(operation),
+            running: self.counters.begin(operation).named(id, address_of(&parts.extensions)),
         }
     }
 

@@ -127,6 +127,12 @@ impl ClientTls {
         self.watched.watch_files(port).await;
     }
 
+    /// Returns when the certificate in use expires, in seconds since 1970.
+    #[must_use]
+    pub fn expiry_seconds(&self) -> Option<i64> {
+        self.watched.expiry_seconds()
+    }
+
     /// Checks the files once, as [`ClientTls::watch_files`] does. Blocks on file I/O.
     #[must_use]
     pub fn check_files(&self) -> FileCheck {

@@ -107,6 +107,12 @@ impl PeerTls {
         tokio::join!(self.server.watch_files("peers"), self.client.watch_files("peers, dialling"));
     }
 
+    /// Returns when the first of this node's certificates expires, in seconds since 1970.
+    #[must_use]
+    pub fn expiry_seconds(&self) -> Option<i64> {
+        self.server.expiry_seconds().into_iter().chain(self.client.expiry_seconds()).min()
+    }
+
     /// Performs a server handshake; see [`ServerTls::accept`].
     ///
     /// # Errors

@@ -88,6 +88,11 @@ impl<F: ConfigFiles> WatchedConfig<F> {
         Arc::clone(&self.lock().config)
     }
 
+    /// Returns when the certificate in use expires, in seconds since 1970.
+    pub(crate) fn expiry_seconds(&self) -> Option<i64> {
+        self.lock().dates.as_ref().map(|dates| dates.not_after)
+    }
+
     /// Checks the files once.
     pub(crate) fn check_files(&self) -> FileCheck {
         let read = self.files.prepare().and_then(|()| contents(&self.files));

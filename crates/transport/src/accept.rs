@@ -201,8 +201,11 @@ async fn receive_messages<L: LocalPeer>(
     first: Frame,
 ) -> Disconnect {
     let Connection { store, version, joining, mut incoming, mut write_half, .. } = connection;
+    // A node that wants to join has not proved its id.
+    let link = if joining { Arc::default() } else { shared.links.to(store) };
     let mut frame = first;
     loop {
+        link.received_bytes.add(frame.wire_bytes());
         match frame.kind {
             FrameKind::Group if !joining => shared.local.deliver(store, frame.group, frame.body),
             FrameKind::Ping => {

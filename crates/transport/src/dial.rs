@@ -6,6 +6,7 @@ use crate::limits::{
     CONNECT_TIMEOUT, FRAME_BODY_BYTES_MAX, HANDSHAKE_TIMEOUT, HELLO_BODY_BYTES_MAX, PING_INTERVAL,
     REFUSED_DELAY, WRITE_BYTES_TARGET,
 };
+use crate::links::{Link, Pings};
 use crate::secure;
 use crate::stream::{
     Disconnect, FrameReceiver, read_hello, send_refusal, write_frame, write_with_timeout,
@@ -76,13 +77,15 @@ async fn run<L: LocalPeer>(
     );
     peer.outbox.open();
     shared.add_route(hello.store, &peer.outbox);
+    let (link, pings) = (shared.links.to(hello.store), Pings::default());
     let ended = tokio::select! {
-        ended = write_frames(peer, write_half) => ended,
-        ended = read_pongs(shared, incoming, hello.version) => ended,
+        ended = write_frames(peer, write_half, &link, &pings) => ended,
+        ended = read_pongs(shared, incoming, hello.version, || pings.answered(&link)) => ended,
         _ = hello_changes.changed() => Disconnect::HelloChanged,
     };
     shared.remove_route(hello.store, &peer.outbox);
     peer.outbox.close();
+    link.disconnections.add(1);
     ended
 }
 
@@ -187,19 +190,28 @@ fn check_hello<L: LocalPeer>(
 }
 
 /// Writes queued frames in batches, and pings the peer every [`PING_INTERVAL`].
-async fn write_frames(peer: &Peer, mut socket: WriteHalf) -> Disconnect {
+async fn write_frames(
+    peer: &Peer,
+    mut socket: WriteHalf,
+    link: &Link,
+    pings: &Pings,
+) -> Disconnect {
     let mut raw = Vec::with_capacity(WRITE_BYTES_TARGET);
     let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = peer.outbox.ready() => {}
-            _ = ping.tick() => Frame::without_group(FrameKind::Ping, Bytes::new()).encode_into(&mut raw),
+            _ = ping.tick() => {
+                Frame::without_group(FrameKind::Ping, Bytes::new()).encode_into(&mut raw);
+                pings.sent();
+            }
         }
         while peer.outbox.drain_into(&mut raw) || !raw.is_empty() {
             if let Err(ended) = write_with_timeout(&mut socket, &raw).await {
                 return ended;
             }
+            link.sent_bytes.add(raw.len());
             raw.clear();
         }
         raw.shrink_to(WRITE_BYTES_TARGET);
@@ -212,11 +224,13 @@ async fn read_pongs<L: LocalPeer>(
     shared: &Shared<L>,
     mut incoming: FrameReceiver,
     version: u32,
+    on_pong: impl Fn(),
 ) -> Disconnect {
     loop {
         match incoming.next().await {
             Ok(frame) => match frame.kind {
                 FrameKind::Pong => {
+                    on_pong();
                     if let Err(refusal) = shared.check_version(version) {
                         return Disconnect::Refused(refusal);
                     }

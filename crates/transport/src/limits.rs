@@ -91,3 +91,10 @@ pub const REFUSED_DELAY: Duration = Duration::from_secs(3);
 
 /// The maximum number of subjects whose last log message is remembered to suppress repetitions.
 pub const REPORTS_REMEMBERED_MAX: usize = 256;
+
+/// The maximum number of peers whose counters are kept: more than the connections of a node. Beyond it, those
+/// of the peers without a connection are dropped.
+pub const LINKS_MAX: usize = 1024;
+
+/// The maximum number of unanswered pings that are timed. [`IDLE_TIMEOUT`] ends a connection long before.
+pub const PINGS_MAX: usize = 64;

@@ -3,6 +3,7 @@
 use crate::accept::accept_all;
 use crate::dial::keep_connected;
 use crate::limits::{FRAME_BODY_BYTES_MAX, INBOUND_STREAMS_MAX};
+use crate::links::{LinkMetrics, Links};
 use crate::open::open_stream;
 use crate::outbox::{Outbox, PushResult};
 use crate::report::Reports;
@@ -95,6 +96,7 @@ pub(crate) struct Shared<L> {
     /// If set, every connection is encrypted.
     pub(crate) tls: Option<PeerTls>,
     pub(crate) reports: Reports,
+    pub(crate) links: Links,
     pub(crate) hello_changes: watch::Sender<u64>,
     routes: RwLock<BTreeMap<StoreId, Arc<Outbox>>>,
     peers: Mutex<BTreeMap<String, (Arc<Peer>, AbortHandle)>>,
@@ -208,6 +210,7 @@ impl<L: LocalPeer> Transport<L> {
             local,
             tls,
             reports: Reports::default(),
+            links: Links::default(),
             hello_changes: watch::Sender::new(0),
             routes: RwLock::default(),
             peers: Mutex::default(),
@@ -285,6 +288,7 @@ impl<L: LocalPeer> Transport<L> {
             PushResult::Closed => &self.shared.dropped_unconnected,
         };
         counter.fetch_add(1, Ordering::Relaxed);
+        self.shared.links.to(store).dropped.add(1);
     }
 
     /// Opens a byte stream to a service of `store`, over a new connection. The stream stays open
@@ -335,6 +339,12 @@ impl<L: LocalPeer> Transport<L> {
             dropped_unconnected: self.shared.dropped_unconnected.load(Ordering::Relaxed),
             malformed: self.shared.malformed.load(Ordering::Relaxed),
         }
+    }
+
+    /// Returns the counters of the connections to and from `store`.
+    #[must_use]
+    pub fn link_to(&self, store: StoreId) -> LinkMetrics {
+        self.shared.links.to(store).metrics(store, self.is_connected(store))
     }
 
     /// Closes every connection and stops accepting. Queued frames are dropped.

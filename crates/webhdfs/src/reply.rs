@@ -106,5 +106,9 @@ fn end(running: RunningRequest, error: Option<&Error>) {
     } else {
         debug!(?exception, reason, "a WebHDFS request was refused");
     }
-    running.end(if error.is_outcome_unknown() { Outcome::Unknown } else { Outcome::Refused });
+    running.end(match exception {
+        _ if error.is_outcome_unknown() => Outcome::Unknown,
+        Exception::Standby | Exception::Retriable => Outcome::Failed,
+        _ => Outcome::Refused,
+    });
 }

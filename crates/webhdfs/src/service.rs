@@ -15,8 +15,9 @@ use serde_json::json;
 use std::sync::Arc;
 use synod_backend::Access;
 use synod_files::Files;
+use synod_port::grpc::address_of;
 use synod_port::http::Services;
-use synod_port::{Frontend, Peer, ProtocolCounters};
+use synod_port::{Frontend, Peer, ProtocolCounters, RequestId};
 use tonic::body::Body;
 
 /// The name in metrics of requests that select no supported operation.
@@ -55,12 +56,16 @@ impl Service {
     }
 
     async fn serve(&self, request: Request<Body>) -> Response<Body> {
-        let (parts, mut body) = request.into_parts();
+        let (parts, body) = request.into_parts();
         let head = Head::parse(&parts);
         let running = self.counters.begin(head.as_ref().map_or(UNSUPPORTED, |head| head.name));
+        let (id, client) = (RequestId::of(&parts.headers), address_of(&parts.extensions));
+        let mut running = running.named(id, client);
+        let mut body = running.receive(body);
         let result = match head {
             Ok(head) => {
-                self.run(&parts, &head, &mut body).await.map_err(|error| error.about(&head))
+                let work = Box::pin(self.run(&parts, &head, &mut body));
+                running.measure(work).await.map_err(|error| error.about(&head))
             }
             Err(error) => Err(error),
         };

@@ -2,16 +2,19 @@
 
 use crate::history::ADVICE;
 use crate::line::Line;
+use crate::meter::Wait;
 use crate::node::{Node, go_on_after, pause_after, unix_ms, unreadable};
 use crate::server::{FIRST_FRAME_TIMEOUT, Shared};
 use crate::user::Login;
 use bytes::{Bytes, BytesMut};
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_auth::Denied;
 use synod_backend::{Credentials, Failure, Refused, draw};
+use synod_metrics::stages::{Stages, measure};
 use synod_tls::ReadHalf;
 use synod_tree::Identity;
 use synod_zookeeper::wire::{ErrorCode, Operation};
@@ -64,7 +67,8 @@ pub(crate) async fn serve(
     let credentials = Credentials { token: None, certificate: peer.certified_name.as_ref() };
     let access = node.access_control.admit(node.context.clone(), credentials);
     let bytes_max = node.options.request_bytes_max;
-    let (line, outgoing) = Line::new(access, &peer, bytes_max);
+    let meter = node.counters.connect(peer.address.ip());
+    let (line, outgoing) = Line::new(access, &peer, bytes_max, meter);
     let peer = peer.address;
     let id = node.hub().connect(line.clone(), peer);
     let conversation = Conversation::new(id, Arc::clone(&node.options), identities, drawn);
@@ -175,6 +179,12 @@ struct Connection {
     has_warned: bool,
 }
 
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.conversation.abandon(&self.node.hub);
+    }
+}
+
 impl Connection {
     async fn run(mut self) -> Result<(), Failure> {
         found_tree(&self.node).await?;
@@ -202,7 +212,10 @@ impl Connection {
                     return Ok(());
                 }
                 Step::Propose(by) => self.propose(by).await,
-                Step::Confirm => self.node.access.linearize().await.map(|()| Answer::Confirmed),
+                Step::Confirm => {
+                    let confirmed = self.measure(self.node.access.linearize()).await;
+                    confirmed.map(|()| Answer::Confirmed)
+                }
                 Step::Wait | Step::Renew => {
                     let Node { waiting_pings, waiting_requests, .. } = &*self.node;
                     if step == Step::Renew { waiting_requests } else { waiting_pings }.notify_one();
@@ -222,6 +235,7 @@ impl Connection {
                     let Self { node, conversation, .. } = &mut self;
                     let taken = conversation.answered(&node.hub, &reader, node.moment(), found);
                     taken.map_err(unreadable)?;
+                    *self.line.meter().wait() = None;
                 }
                 Err(_) if self.has_gone() => return Ok(()),
                 Err(failure) => {
@@ -230,6 +244,16 @@ impl Connection {
                 }
             }
         }
+    }
+
+    /// Waits for the cluster, and notes where the time goes for the requests that end next.
+    async fn measure<T>(&self, work: impl Future<Output = T>) -> T {
+        let earlier = *self.line.meter().wait();
+        let mut wait =
+            earlier.unwrap_or_else(|| Wait { since: Instant::now(), stages: Stages::ZERO });
+        let output = measure(&mut wait.stages, pin!(work)).await;
+        *self.line.meter().wait() = Some(wait);
+        output
     }
 
     /// Whether the client has closed the connection, and everything that it sent is here.
@@ -255,8 +279,8 @@ impl Connection {
             return Err(Failure::Fatal("a conversation proposes nothing".into()));
         };
         let proposed = match by {
-            By::Node => self.node.access.propose(command).await,
-            By::Client => self.line.access().propose(command).await,
+            By::Node => self.measure(self.node.access.propose(command)).await,
+            By::Client => self.measure(self.line.access().propose(command)).await,
         };
         match proposed {
             Ok(applied) => Ok(Answer::Applied(applied)),

@@ -13,6 +13,7 @@ mod connection;
 mod history;
 mod host;
 mod line;
+mod meter;
 mod node;
 mod renewals;
 mod server;

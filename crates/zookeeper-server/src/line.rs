@@ -1,6 +1,7 @@
 //! The way to one client.
 
 use crate::connection::Peer;
+use crate::meter::Meter;
 use crate::user::{Login, User};
 use bytes::{Bytes, BytesMut};
 use std::net::IpAddr;
@@ -8,8 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_backend::{Access, AuditedRequest};
-use synod_zookeeper::Outlet;
+use synod_mvcc::LeaseId;
 use synod_zookeeper::wire::Operation;
+use synod_zookeeper::{Asked, Outlet};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
@@ -44,13 +46,19 @@ struct Shared {
     is_encrypted: bool,
     /// The longest response that the client is expected to accept.
     response_bytes_max: usize,
+    meter: Meter,
 }
 
 /// What a [`Line`] has to send.
 pub(crate) type Outgoing = mpsc::UnboundedReceiver<Option<Bytes>>;
 
 impl Line {
-    pub(crate) fn new(access: Access, peer: &Peer, request_bytes_max: usize) -> (Self, Outgoing) {
+    pub(crate) fn new(
+        access: Access,
+        peer: &Peer,
+        request_bytes_max: usize,
+        meter: Meter,
+    ) -> (Self, Outgoing) {
         let (frames, outgoing) = mpsc::unbounded_channel();
         let shared = Shared {
             frames,
@@ -63,6 +71,7 @@ impl Line {
             is_encrypted: peer.is_encrypted,
             // Servers and clients usually have the same `jute.maxbuffer`.
             response_bytes_max: request_bytes_max.max(ANSWER_BYTES_ACCEPTED),
+            meter,
         };
         (Self(Arc::new(shared)), outgoing)
     }
@@ -70,6 +79,10 @@ impl Line {
     /// The cluster as the client may use it.
     pub(crate) fn access(&self) -> Access {
         self.user().access.clone()
+    }
+
+    pub(crate) fn meter(&self) -> &Meter {
+        &self.0.meter
     }
 
     fn user(&self) -> MutexGuard<'_, User> {
@@ -187,6 +200,10 @@ impl Outlet for Line {
     fn refused(&self, operation: Operation, resource: &str) {
         self.audited(operation, resource).refuse();
         self.close_if_outdated();
+    }
+
+    fn ended(&self, request: Asked, session: Option<LeaseId>, error: Option<i32>) {
+        self.0.meter.count(request, session, error);
     }
 
     fn is_encrypted(&self) -> bool {

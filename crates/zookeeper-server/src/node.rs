@@ -1,11 +1,13 @@
 //! What all connections of a node share.
 
 use crate::line::Line;
+use crate::meter::Counters;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_backend::{Access, AccessControl, Context, Failure, Refused, Unknown};
 use synod_consensus::Instant;
 use synod_mvcc::{ReadError, Reader};
+use synod_port::Metrics;
 use synod_zookeeper::{ConnectionId, Hub, Moment, Options, SharedHub};
 use tokio::sync::Notify;
 use tracing::debug;
@@ -26,13 +28,20 @@ pub(crate) struct Node {
     /// Tells that a session should be renewed at once.
     pub(crate) waiting_requests: Notify,
     pub(crate) hub: Mutex<Hub<Line>>,
+    pub(crate) counters: std::sync::Arc<Counters>,
     started: tokio::time::Instant,
     /// The newest term, and when this node saw it first.
     term: Mutex<(u64, Instant)>,
 }
 
 impl Node {
-    pub(crate) fn new(access_control: AccessControl, context: Context, options: Options) -> Self {
+    pub(crate) fn new(
+        access_control: AccessControl,
+        context: Context,
+        options: Options,
+        metrics: &Metrics,
+    ) -> Self {
+        let started = tokio::time::Instant::now();
         Self {
             access: access_control.as_node(context.clone()),
             access_control,
@@ -42,7 +51,8 @@ impl Node {
             waiting_requests: Notify::new(),
             term: Mutex::default(),
             hub: Mutex::default(),
-            started: tokio::time::Instant::now(),
+            counters: Counters::new(metrics, started.into_std()),
+            started,
         }
     }
 

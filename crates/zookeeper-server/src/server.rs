@@ -10,7 +10,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_backend::{AccessControl, Context, Failure};
-use synod_port::{Accepted, ClientPort, Frontend, Opened, Protocol};
+use synod_port::{Accepted, ClientPort, Frontend, Metrics, Opened, Protocol};
 use synod_zookeeper::Options;
 use synod_zookeeper::monitor::Process;
 use tokio::io::AsyncReadExt;
@@ -86,8 +86,8 @@ impl Zookeeper {
 impl Protocol for Zookeeper {
     fn open(&self, ports: Vec<ClientPort>) -> Opened {
         let ports = self.open_ports(ports);
-        Box::new(|Frontend { access_control, context, closing, .. }| {
-            Box::pin(ports.serve(access_control, context, closing.signal()))
+        Box::new(|Frontend { access_control, context, metrics, closing, .. }| {
+            Box::pin(ports.serve(access_control, context, metrics, closing.signal()))
         })
     }
 }
@@ -101,10 +101,11 @@ impl OpenPorts {
         self,
         access_control: AccessControl,
         context: Context,
+        metrics: Metrics,
         closing: C,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
         let Self { shared, options, compacts, mut tasks } = self;
-        let node = Arc::new(Node::new(access_control, context, options));
+        let node = Arc::new(Node::new(access_control, context, options, &metrics));
         shared.node.set(Arc::clone(&node)).expect("this call has taken the ports");
         tasks.spawn(renew_all(Arc::clone(&node)));
         tasks.spawn(close_overdue(Arc::clone(&node)));

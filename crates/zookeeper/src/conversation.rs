@@ -118,10 +118,13 @@ enum State {
 
 /// A request: its number, its operation, and when it arrived.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
-    xid: i32,
-    operation: Option<Operation>,
-    at: Instant,
+pub struct Asked {
+    /// The number that the client gave it.
+    pub xid: i32,
+    /// `None` if it opens a session, or is not understood.
+    pub operation: Option<Operation>,
+    /// When it arrived.
+    pub at: Instant,
 }
 
 /// The node as one connection sees it.
@@ -253,6 +256,19 @@ impl Conversation {
             || self.options.injected_fault == Some(SessionFault::RespondBeforeRenewal)
     }
 
+    /// Reports the requests that were begun and get no response, because the connection ends.
+    pub fn abandon<S: SharedHub>(&self, hub: &S) {
+        let end = |asked| hub.lock().end_request(self.connection, asked, None);
+        match &self.state {
+            State::Attaching(attaching) => end(attaching.asked),
+            State::Writing(batch) => batch.asked().for_each(end),
+            State::Confirming(asked, _) | State::LoggingIn(asked, _) | State::Closing(asked, _) => {
+                end(*asked);
+            }
+            State::Ready | State::Ended => {}
+        }
+    }
+
     /// The command to propose.
     #[must_use]
     pub fn command(&self) -> Option<&Command> {
@@ -348,7 +364,8 @@ impl Conversation {
                 // The only error that has a body.
                 let error = ErrorCode::AuthFailed.number();
                 let head = ResponseHead { xid: asked.xid, zxid: node.reader.revision().0, error };
-                self.send(node, asked, head.zxid, response(&head, |out| Buffer::None.write(out)));
+                let frame = response(&head, |out| Buffer::None.write(out));
+                self.send(node, asked, (head.zxid, error), frame);
             }
             Request::Sync(_) => self.state = State::Confirming(asked, request),
             request => match batch::asked(&request) {
@@ -427,13 +444,21 @@ impl Conversation {
         let error = body.as_ref().err().map_or(0, |error| error.number());
         let head = ResponseHead { xid: asked.xid, zxid, error };
         let frame = response(&head, |out| out.extend_from_slice(&body.unwrap_or_default()));
-        self.send(node, asked, zxid, frame);
+        self.send(node, asked, (zxid, error), frame);
     }
 
-    fn send<S: SharedHub>(&self, node: &Node<'_, S>, asked: Asked, zxid: i64, frame: Bytes) {
+    fn send<S: SharedHub>(
+        &self,
+        node: &Node<'_, S>,
+        asked: Asked,
+        (zxid, error): (i64, i32),
+        frame: Bytes,
+    ) {
         let Asked { xid, operation, at: arrived } = asked;
         let exchange = Exchange { operation, xid, zxid, arrived, answered: node.moment.now };
-        node.hub.lock().answer(self.connection, frame, exchange);
+        let mut hub = node.hub.lock();
+        hub.end_request(self.connection, asked, Some(error));
+        hub.answer(self.connection, frame, exchange);
     }
 }
 

@@ -6,6 +6,7 @@
 //!   that began it. If a batch is on its way, events come between its answers, where they belong.
 //! - Nobody reads the engine while the hub is locked.
 
+use crate::Asked;
 use crate::Options;
 use crate::leader::Leader;
 use crate::pulse::Pulse;
@@ -41,6 +42,9 @@ pub trait Outlet {
 
     /// Reports a request that was refused for lack of a right or of a login, once, before its response is sent.
     fn refused(&self, _operation: Operation, _resource: &str) {}
+
+    /// Reports the end of a request in a session, with the error number of its response; `None` if it gets no response.
+    fn ended(&self, _request: Asked, _session: Option<LeaseId>, _error: Option<i32>) {}
 
     /// Whether the connection uses TLS.
     fn is_encrypted(&self) -> bool {
@@ -433,6 +437,13 @@ impl<O: Outlet> Hub<O> {
     /// Whether the user of a connection may read a znode.
     pub(crate) fn may_read(&self, connection: ConnectionId, path: &str) -> bool {
         self.connections.get(&connection).is_some_and(|it| it.outlet.may_read(path))
+    }
+
+    /// See [`Outlet::ended`].
+    pub(crate) fn end_request(&self, connection: ConnectionId, asked: Asked, error: Option<i32>) {
+        if let Some(Connection { outlet, session, .. }) = self.connections.get(&connection) {
+            outlet.ended(asked, session.as_ref().map(|it| it.id), error);
+        }
     }
 
     /// Sends a response.

@@ -29,7 +29,7 @@ pub mod wire;
 pub mod words;
 
 pub use answer::digest;
-pub use conversation::{Answer, By, Conversation, Moment, Step};
+pub use conversation::{Answer, Asked, By, Conversation, Moment, Step};
 pub use hub::{Hub, Outlet, SharedHub};
 pub use options::{Options, REQUEST_BYTES_ALLOWED_MAX, SessionFault};
 pub use sweeper::Sweeper;

@@ -7,6 +7,7 @@
 use super::{ApplyThreads, KeeperTask};
 use crate::limits::REQUEST_TIMEOUT_DEFAULT;
 use crate::requests::Waiter;
+use crate::timeline::Timeline;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::{GroupId, Instant, LogIndex, Role, SoftState};
 use synod_group::{Evaluate, Input, Proposal, RequestId};
@@ -114,7 +115,7 @@ impl SharedKeeper {
     fn propose(&self, threads: &ApplyThreads, state: &mut State, now: Instant) {
         let Some(command) = state.keeper.poll(now) else { return };
         // The keeper has one command in progress at a time, and a stopping node proposes nothing.
-        state.own_request = threads.requests.add(Waiter::Keeper);
+        state.own_request = threads.requests.add(Waiter::Keeper, Timeline::begin());
         if let Some(request) = state.own_request {
             let (payload, deadline) = (command.encode(), now.after(REQUEST_TIMEOUT_DEFAULT));
             threads.inbox.propose(self.group, Proposal { request, payload, deadline });

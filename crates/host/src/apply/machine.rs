@@ -8,12 +8,12 @@ use crate::limits::{
     APPLY_BATCH_BYTES, BACKGROUND_STEPS, ENGINE_MEMORY_BYTES_MAX, FLUSH_BYTES, FULL_ENGINE_DELAY,
     READER_REFRESH_INTERVAL,
 };
-use crate::requests::Waiter;
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
 use crate::trace_point;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Instant as Monotonic;
 use synod_consensus::{GroupId, Instant, LogIndex};
 use synod_group::{Committed, Outcome, UnknownReason};
 use synod_mvcc::{Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
@@ -141,7 +141,9 @@ impl StateMachine {
     fn carry_out(&mut self, threads: &ApplyThreads, task: ApplyTask) -> Result<(), Fatal> {
         match task {
             ApplyTask::Committed(committed, bytes) => {
+                let begun = Monotonic::now();
                 self.apply(threads, committed)?;
+                threads.timings.applies.add(begun.elapsed());
                 // The core may wait for this room, and looks when it gets the report.
                 self.shared.applied(bytes);
                 threads.queues.release(bytes);
@@ -189,10 +191,10 @@ impl StateMachine {
         self.shared.set_reader(self.key_space.reader());
         trace_point::record("apply has published");
         self.keeper.applied(threads.clock.now(), results, &self.key_space)?;
+        let now = Monotonic::now();
         for (applied, request) in results.drain(..) {
-            let waiter = request.and_then(|request| threads.requests.take(request));
-            if let Some(Waiter::Propose(sender, _permit)) = waiter {
-                let _ = sender.send(Ok(applied));
+            if let Some(request) = request {
+                threads.requests.applied(request, applied, now);
             }
         }
         Ok(())

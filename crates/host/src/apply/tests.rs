@@ -1,13 +1,13 @@
 //! The apply threads with real key spaces, whose engines block on request. The test plays the core.
 
 use super::*;
-use crate::requests::Waiter;
+use crate::requests::{Timed, Waiter};
 use crate::shared_status::{CoreStatus, SharedGroup};
+use crate::timeline::Timeline;
 use bytes::Bytes;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
-use synod_backend::Failure;
 use synod_catalog::new_log;
 use synod_consensus::{
     Ballot, Config, Entry, EntryKind, LogIndex, Membership, Origin, Protocol, Role, SnapshotMeta,
@@ -74,7 +74,7 @@ struct TestGroup {
     log: Vec<Entry>,
 }
 
-type Response = oneshot::Receiver<Result<Applied, Failure>>;
+type Response = oneshot::Receiver<Timed<Applied>>;
 
 impl Host {
     fn start() -> (tempfile::TempDir, Self) {
@@ -87,6 +87,7 @@ impl Host {
             queues,
             inbox,
             requests,
+            timings: Arc::default(),
             flush: Arc::default(),
             snapshots: Arc::default(),
             stop_signal: StopSignal::new(),
@@ -133,7 +134,7 @@ impl TestGroup {
     fn commit_payload(&mut self, payload: Bytes) -> Response {
         let (sender, response) = oneshot::channel();
         let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
-        let request = self.host.requests.add(Waiter::Propose(sender, permit));
+        let request = self.host.requests.add(Waiter::Propose(sender, permit), Timeline::begin());
         let index = LogIndex(self.log.len() as u64 + 1);
         let (origin, kind) = (Origin::default(), EntryKind::Command);
         let entry = Entry { index, ballot: BALLOT, origin, kind, payload };
@@ -188,7 +189,7 @@ async fn within_timeout<T>(future: impl Future<Output = T>) -> T {
 }
 
 async fn applied(response: Response) -> Applied {
-    within_timeout(response).await.unwrap().unwrap()
+    within_timeout(response).await.unwrap().0.unwrap()
 }
 
 fn put() -> Command {

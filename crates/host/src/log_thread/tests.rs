@@ -65,8 +65,8 @@ impl World {
         let sender = PeerSender::to_test(move |_, _| sent.lock().unwrap().push(durable(&crashing)));
         let queue = Arc::new(Queue::default());
         let (inbox, stop_signal) = (Arc::new(Inbox::default()), StopSignal::new());
-        let (syncs, pacer) = (Arc::default(), Pacer::default());
-        let thread = LogThread { log, queue, inbox, sender, stop_signal, syncs, pacer };
+        let (timings, pacer) = (Arc::default(), Pacer::default());
+        let thread = LogThread { log, queue, inbox, sender, stop_signal, timings, pacer };
         Self { thread, disk, unsynced: Unsynced::default(), durable_when_sent }
     }
 

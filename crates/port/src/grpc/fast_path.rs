@@ -69,23 +69,25 @@ impl FastPath {
         mut respond: SendResponse<Bytes>,
     ) {
         let metrics = &self.frontend.metrics;
-        let mut running = metrics.begin(request.uri().path());
+        let mut running = metrics.begin(&request, peer.address).expect("the API has this call");
         let time_limit = time_limit(request.headers());
         let (Parts { uri, headers, .. }, mut body) = request.into_parts();
-        // What awaits it holds a reference: each layer would otherwise store all of it twice, and move it.
-        let answer = pin!(async {
-            let message = receive(&mut body, self.message_bytes_max);
-            let message = within(Some(BODY_TIMEOUT), message).await?;
-            metrics.count_received(FRAME_HEADER_BYTES + message.len());
-            let audited = GrpcCall::new(uri.clone(), peer.address, message.clone());
-            let access = self.frontend.admit(&headers, Some(&peer)).for_request(audited);
-            let metadata = MetadataMap::from_headers(headers);
-            let answer = self.calls.answer(uri.path(), access, &metadata, message)?;
-            drop(metadata);
-            answer.await
-        });
-        let answer = contain(uri.path(), within(time_limit, answer));
-        let Some(answer) = unless_cancelled(&mut respond, answer).await else { return };
+        let answer = {
+            // What awaits it holds a reference: each layer would otherwise store all of it twice, and move it.
+            let answer = pin!(async {
+                let message = receive(&mut body, self.message_bytes_max);
+                let message = within(Some(BODY_TIMEOUT), message).await?;
+                metrics.count_received(FRAME_HEADER_BYTES + message.len());
+                let audited = GrpcCall::new(uri.clone(), peer.address, message.clone());
+                let access = self.frontend.admit(&headers, Some(&peer)).for_request(audited);
+                let metadata = MetadataMap::from_headers(headers);
+                let answer = self.calls.answer(uri.path(), access, &metadata, message)?;
+                drop(metadata);
+                running.measure(answer).await
+            });
+            unless_cancelled(&mut respond, contain(uri.path(), within(time_limit, answer))).await
+        };
+        let Some(answer) = answer else { return };
         let answer = answer.unwrap_or_else(|Panicked| Err(panicked()));
         let code = answer.as_ref().map_or_else(Status::code, |_| Code::Ok);
         running.end(code);

@@ -1,8 +1,8 @@
 //! The results of the checks behind `/livez` and `/readyz`, each of which may be asked for alone.
 
-use super::text::Text;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use synod_metrics::Text;
 
 /// The results of every check that has run. Only probes and the page lock them, never a call.
 #[derive(Debug, Default)]

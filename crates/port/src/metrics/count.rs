@@ -1,16 +1,21 @@
 //! Counts gRPC calls: their begins, their outcomes, and their bytes.
 
 use super::Metrics;
+use super::activity::RequestDetails;
 use super::bodies::{CountedBody, Direction};
 use super::calls::Call;
+use super::request_id::RequestId;
+use crate::grpc::address_of;
 use std::convert::Infallible;
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
+use synod_metrics::stages::{Measured, Stages, measure};
 use tonic::body::Body;
-use tonic::codegen::http::{Request, Response};
+use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::{Code, Status};
 use tower::{Layer, Service};
 
@@ -39,17 +44,24 @@ pub(crate) struct RunningCall {
     call: Arc<Call>,
     since: Instant,
     ended: bool,
+    details: RequestDetails,
 }
 
 impl RunningCall {
-    pub(super) fn begin(call: Arc<Call>) -> Self {
+    pub(super) fn begin(call: Arc<Call>, headers: &HeaderMap, client: Option<IpAddr>) -> Self {
         call.start();
-        Self { call, since: Instant::now(), ended: false }
+        let details = RequestDetails { id: RequestId::of(headers), client, stages: Stages::ZERO };
+        Self { call, since: Instant::now(), ended: false, details }
+    }
+
+    /// Runs the work of the call, and notes where its time goes.
+    pub(crate) fn measure<F: Future + Unpin>(&mut self, work: F) -> Measured<'_, F> {
+        measure(&mut self.details.stages, work)
     }
 
     pub(crate) fn end(&mut self, code: Code) {
         if !std::mem::replace(&mut self.ended, true) {
-            self.call.handle(code, self.since.elapsed());
+            self.call.handle(code, self.since, &self.details);
         }
     }
 }
@@ -63,7 +75,7 @@ impl Drop for RunningCall {
 impl<S> Service<Request<Body>> for CountService<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
-    S::Future: Send + 'static,
+    S::Future: Send + Unpin + 'static,
 {
     type Response = Response<Body>;
     type Error = Infallible;
@@ -74,14 +86,13 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let call = self.metrics.shared.calls.at(request.uri().path()).cloned();
-        let Some(call) = call else { return Box::pin(self.inner.call(request)) };
-        let running = RunningCall::begin(call);
+        let running = self.metrics.begin(&request, address_of(request.extensions()));
+        let Some(mut running) = running else { return Box::pin(self.inner.call(request)) };
         let metrics = self.metrics.clone();
         let request = request.map(|body| counted(body, Direction::In, &metrics, None));
         let response = self.inner.call(request);
         Box::pin(async move {
-            let Ok(response) = response.await;
+            let Ok(response) = running.measure(response).await;
             Ok(answered(response, running, &metrics))
         })
     }
@@ -130,12 +141,12 @@ mod tests {
         path: &'static str,
         status: Option<&'static str>,
     ) -> Response<Body> {
-        let answer = tower::service_fn(move |_: Request<Body>| async move {
+        let answer = tower::service_fn(move |_: Request<Body>| {
             let mut response = Response::new(Body::empty());
             if let Some(status) = status {
                 response.headers_mut().insert("grpc-status", status.parse().unwrap());
             }
-            Ok::<_, Infallible>(response)
+            std::future::ready(Ok::<_, Infallible>(response))
         });
         let mut counting = CountLayer(metrics.clone()).layer(answer);
         let request = Request::builder().uri(path).body(Body::empty()).unwrap();
@@ -163,11 +174,11 @@ mod tests {
     fn a_running_call_ends_once() {
         let metrics = Metrics::default();
         let call = || Arc::clone(metrics.shared.calls.at(WATCH).unwrap());
-        let mut running = RunningCall::begin(call());
+        let mut running = RunningCall::begin(call(), &HeaderMap::new(), None);
         running.end(Code::Ok);
         running.end(Code::Unknown);
         drop(running);
-        drop(RunningCall::begin(call()));
+        drop(RunningCall::begin(call(), &HeaderMap::new(), None));
         assert_eq!(count(&metrics, WATCH, Code::Ok), (2, 1));
         assert_eq!(count(&metrics, WATCH, Code::Cancelled), (2, 1));
         assert_eq!(count(&metrics, WATCH, Code::Unknown), (2, 0));

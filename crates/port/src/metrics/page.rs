@@ -1,9 +1,9 @@
 //! The `/metrics` page.
 
 use super::calls::{self, CODE_NAMES};
-use super::text::Text;
-use super::{Metrics, process, read};
-use synod_backend::{Access, KeySpace};
+use super::{Metrics, peers, read};
+use synod_backend::{Access, KeySpace, NodeMetrics, StageDurations};
+use synod_metrics::{Text, process};
 
 /// The member whose state the page reports.
 #[derive(Clone, Copy)]
@@ -18,29 +18,53 @@ pub(crate) struct Member<'a> {
 /// Writes all counters and the state of the member.
 pub(crate) fn write(metrics: &Metrics, member: Member<'_>, key_spaces: &[KeySpace]) -> String {
     let mut text = Text::default();
-    write_member(&mut text, member);
-    write_log(&mut text, member.node);
+    let counters = member.node.metrics();
+    write_member(&mut text, member, &counters);
+    write_log(&mut text, member.node, &counters);
+    write_stages(&mut text, &counters);
+    peers::write(&mut text, member.node.identity().member_id, &counters.peers);
+    write_keys(&mut text, &counters);
     write_size(&mut text, member);
     write_alarms(&mut text, member.node);
-    write_transactions(&mut text, member.node);
+    write_transactions(&mut text, &counters);
     write_key_spaces(&mut text, key_spaces);
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
+    metrics.shared.node.write(&mut text, |key_space| metrics.covers(key_space));
     metrics.shared.protocols.write(&mut text);
     metrics.shared.services.write(&mut text);
     process::write(&mut text);
     text.finish()
 }
 
-fn write_transactions(text: &mut Text, node: &Access) {
-    let metrics = node.metrics();
+fn write_stages(text: &mut Text, counters: &NodeMetrics) {
+    let name = "synod_request_stage_seconds";
+    let help = "Time of this member's writes and linearizable reads in each stage, in seconds.";
+    text.family(name, "histogram", help);
+    for StageDurations { kind, stage, durations } in &counters.stages {
+        text.histogram(name, &[("kind", kind), ("stage", stage)], durations);
+    }
+}
+
+fn write_keys(text: &mut Text, counters: &NodeMetrics) {
+    let Some(state) = counters.state else { return };
+    let help = "The revision of the key space.";
+    text.single("etcd_debugging_mvcc_current_revision", "gauge", help, state.revision);
+    let help = "The revision of the last compaction.";
+    text.single("etcd_debugging_mvcc_compact_revision", "gauge", help, state.compact_revision);
+    if let Some(keys) = state.keys {
+        text.single("etcd_debugging_mvcc_keys_total", "gauge", "The number of keys.", keys);
+    }
+}
+
+fn write_transactions(text: &mut Text, metrics: &NodeMetrics) {
     let help = "Keys of this key space that open commits over several groups hold.";
     text.single("synod_transaction_intents", "gauge", help, metrics.intents);
     let help = "Decisions and votes on commits that this key space keeps for their participants.";
     text.single("synod_transaction_decisions", "gauge", help, metrics.decisions);
 }
 
-fn write_member(text: &mut Text, Member { node, version, .. }: Member<'_>) {
+fn write_member(text: &mut Text, Member { node, version, .. }: Member<'_>, counters: &NodeMetrics) {
     let (leadership, status) = (node.leadership(), node.status());
     let member = node.identity().member_id;
     let flag = |value: bool| u8::from(value);
@@ -51,7 +75,7 @@ fn write_member(text: &mut Text, Member { node, version, .. }: Member<'_>) {
     let help = "Whether or not this member is a learner. 1 if is, 0 otherwise.";
     text.single("etcd_server_is_learner", "gauge", help, flag(status.learner));
     let help = "The number of leader changes seen.";
-    let changes = node.metrics().leader_changes;
+    let changes = counters.leader_changes;
     text.single("etcd_server_leader_changes_seen_total", "counter", help, changes);
     let help =
         "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.";
@@ -80,8 +104,8 @@ fn write_alarms(text: &mut Text, node: &Access) {
     }
 }
 
-fn write_log(text: &mut Text, node: &Access) {
-    let (status, node_metrics) = (node.status(), node.metrics());
+fn write_log(text: &mut Text, node: &Access, node_metrics: &NodeMetrics) {
+    let status = node.status();
     let help = "The total number of consensus proposals committed.";
     text.single("etcd_server_proposals_committed_total", "gauge", help, status.committed_index);
     let help = "The total number of consensus proposals applied.";
@@ -98,6 +122,9 @@ fn write_log(text: &mut Text, node: &Access) {
     let name = "etcd_disk_wal_fsync_duration_seconds";
     text.family(name, "histogram", "Duration of log syncs in seconds.");
     text.histogram(name, &[], &node_metrics.log_syncs);
+    let name = "etcd_disk_backend_commit_duration_seconds";
+    text.family(name, "histogram", "Time to apply a batch of entries to the engine, in seconds.");
+    text.histogram(name, &[], &node_metrics.applies);
     let help = "Bytes that wait to be written to the log.";
     text.single("synod_log_queue_bytes", "gauge", help, node_metrics.log_queue_bytes);
     let help = "Share of the time that bulk work gets beside small writes of other groups.";

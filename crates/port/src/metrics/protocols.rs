@@ -1,71 +1,47 @@
 //! Counters of the connections and requests of protocols that have ports of their own.
 
-use super::durations::Durations;
-use super::text::Text;
-use super::{add, read};
+use super::activity::{Activity, RequestDetails};
+use super::calls::CALL_BOUNDS;
+use super::outcome::Outcome;
+use super::running::RunningRequest;
+use super::{add, lock, read};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
-use synod_backend::Failure;
-
-/// How a request ended.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Outcome {
-    /// It was carried out.
-    Done,
-    /// It was certainly not carried out.
-    Refused,
-    /// It may have been carried out.
-    Unknown,
-}
-
-impl From<&Failure> for Outcome {
-    fn from(failure: &Failure) -> Self {
-        match failure {
-            Failure::Refused(_) => Self::Refused,
-            Failure::Unknown(_) | Failure::Fatal(_) => Self::Unknown,
-        }
-    }
-}
-
-/// The values of the label `outcome`, in the order of [`Outcome`].
-const OUTCOMES: [&str; 3] = ["done", "refused", "unknown"];
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use synod_metrics::{Durations, Text};
 
 /// The counters of all such protocols that a member serves.
 #[derive(Debug, Default)]
 pub(super) struct Protocols(Mutex<Vec<Arc<ProtocolCounters>>>);
 
 /// The counters of one protocol.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ProtocolCounters {
     name: &'static str,
     connections: AtomicU64,
     /// The names are in the protocol's code, so clients cannot add any.
     requests: Mutex<BTreeMap<&'static str, Arc<RequestCounters>>>,
+    activity: Arc<Activity>,
 }
 
-#[derive(Debug, Default)]
-struct RequestCounters {
-    outcomes: [AtomicU64; OUTCOMES.len()],
+/// The counters of one kind of request.
+#[derive(Debug)]
+pub struct RequestCounters {
+    name: &'static str,
+    outcomes: [AtomicU64; Outcome::LABELS.len()],
     durations: Durations,
+    activity: Arc<Activity>,
 }
 
 /// Counts as a connection until it is dropped.
 #[derive(Debug)]
-pub(crate) struct OpenConnection(Arc<ProtocolCounters>);
-
-/// A request that is counted when it is dropped: as unknown, unless it has ended.
-#[derive(Debug)]
-pub struct RunningRequest {
-    counters: Arc<RequestCounters>,
-    since: Instant,
-    outcome: Outcome,
-}
+pub struct OpenConnection(Arc<ProtocolCounters>);
 
 impl Protocols {
-    pub(super) fn add(&self, name: &'static str) -> Arc<ProtocolCounters> {
-        let counters = Arc::new(ProtocolCounters { name, ..ProtocolCounters::default() });
+    pub(super) fn add(&self, name: &'static str, activity: Arc<Activity>) -> Arc<ProtocolCounters> {
+        let (connections, requests) = (AtomicU64::new(0), Mutex::default());
+        let counters = Arc::new(ProtocolCounters { name, connections, requests, activity });
         lock(&self.0).push(Arc::clone(&counters));
         counters
     }
@@ -88,7 +64,7 @@ impl Protocols {
         let name = "synod_protocol_requests_total";
         text.family(name, "counter", "Requests of clients that have ended.");
         for ([protocol, request], counters) in &requests {
-            for (outcome, count) in OUTCOMES.iter().zip(&counters.outcomes) {
+            for (outcome, count) in Outcome::LABELS.iter().zip(&counters.outcomes) {
                 text.sample(name, &[("outcome", outcome), *protocol, *request], read(count));
             }
         }
@@ -103,17 +79,53 @@ impl Protocols {
 impl ProtocolCounters {
     /// Begins to count a request under its name.
     pub fn begin(&self, request: &'static str) -> RunningRequest {
-        let counters = Arc::clone(lock(&self.requests).entry(request).or_default());
-        RunningRequest { counters, since: Instant::now(), outcome: Outcome::Unknown }
+        RunningRequest::begin(self.of(request))
+    }
+
+    /// The counters of the requests with this name. It takes a lock, so a protocol with tiny requests keeps them.
+    pub fn of(&self, name: &'static str) -> Arc<RequestCounters> {
+        let new = || {
+            let (durations, activity) = (Durations::new(&CALL_BOUNDS), Arc::clone(&self.activity));
+            Arc::new(RequestCounters { name, outcomes: Default::default(), durations, activity })
+        };
+        Arc::clone(lock(&self.requests).entry(name).or_insert_with(new))
     }
 
     pub(crate) fn name(&self) -> &'static str {
         self.name
     }
 
-    pub(crate) fn connect(self: &Arc<Self>) -> OpenConnection {
+    /// Counts a connection.
+    pub fn connect(self: &Arc<Self>) -> OpenConnection {
         add(&self.connections, 1);
         OpenConnection(Arc::clone(self))
+    }
+}
+
+impl RequestCounters {
+    /// Counts a request that arrived at `since` and has just ended. `details` runs only if the request is among the slowest.
+    pub fn count(
+        &self,
+        since: Instant,
+        outcome: Outcome,
+        details: impl FnOnce() -> RequestDetails,
+    ) {
+        self.count_transfer(since, None, outcome, details);
+    }
+
+    /// The same for a request whose `latency`, if it is given, is only a part of its duration.
+    pub(super) fn count_transfer(
+        &self,
+        since: Instant,
+        latency: Option<Duration>,
+        outcome: Outcome,
+        details: impl FnOnce() -> RequestDetails,
+    ) {
+        let now = Instant::now();
+        let took = now.saturating_duration_since(since);
+        add(&self.outcomes[outcome.label()], 1);
+        self.durations.add(took);
+        self.activity.count(self.name, (now, latency.unwrap_or(took)), outcome, details);
     }
 }
 
@@ -131,23 +143,4 @@ impl Drop for OpenConnection {
     fn drop(&mut self) {
         self.0.connections.fetch_sub(1, Ordering::Relaxed);
     }
-}
-
-impl RunningRequest {
-    /// Counts the request with its outcome.
-    pub fn end(mut self, outcome: Outcome) {
-        self.outcome = outcome;
-    }
-}
-
-impl Drop for RunningRequest {
-    fn drop(&mut self) {
-        add(&self.counters.outcomes[self.outcome as usize], 1);
-        self.counters.durations.add(self.since.elapsed());
-    }
-}
-
-fn lock<T>(counters: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Counters are valid after every step.
-    counters.lock().unwrap_or_else(PoisonError::into_inner)
 }

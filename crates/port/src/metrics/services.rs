@@ -1,8 +1,8 @@
 //! The metrics that services write themselves.
 
-use super::text::Text;
 use std::fmt;
 use std::sync::{PoisonError, RwLock};
+use synod_metrics::Text;
 
 type Writer = Box<dyn Fn(&mut Text) + Send + Sync>;
 

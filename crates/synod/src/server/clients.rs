@@ -15,7 +15,7 @@ use synod_backend::{AccessControl, Backend, Context};
 use synod_consensus::GroupId;
 use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
-use synod_port::{ClientPort, DescriptorLimit, Frontend, Opened, Origins};
+use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
 use synod_services::{Monitor, ProtocolPorts};
 use synod_tls::ServerTls;
 use tokio::sync::watch;
@@ -42,6 +42,8 @@ pub(super) struct ClientPorts {
     /// The same for ports that ask for no client certificate.
     pub(super) anonymous_tls: Option<ServerTls>,
     pub(super) descriptors: DescriptorLimit,
+    /// The counters of all of them.
+    pub(super) counters: Metrics,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     pub(super) root_password: Option<RootPassword>,
     /// For the line that tells that the node is ready.
@@ -75,11 +77,14 @@ pub(super) async fn serve_clients(
         tasks.spawn(tls.watch_files("clients without certificates"));
     }
     let audit = access_control.audit().clone();
-    let key_spaces = KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors);
+    let metrics = ports.counters;
+    let key_spaces =
+        KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors, metrics.clone());
     servers.spawn(serve_key_spaces(node.clone(), key_spaces, closing.clone()));
     tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit));
     let origins = Origins::of(&plan.cors);
-    let mut frontend = Frontend { origins, ..Frontend::new(access_control, closing.into()) };
+    let mut frontend =
+        Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     synod_services::add_file_metrics(&frontend.metrics, files.clone());
     compute.add_metrics(&frontend.metrics);
     let (peers, data_directory) = (Arc::new(node.clone()), plan.data_directory.clone());

@@ -12,7 +12,7 @@ use synod_backend::{AccessControl, Audit, Context, LoginOptions};
 use synod_consensus::{GroupId, StoreId};
 use synod_etcd::Limits;
 use synod_node::{Introduction, KeySpacePort, KeySpaceRelay, NodeHandle};
-use synod_port::{ClientPort, DescriptorLimit, Frontend, Origins, RelayedClient};
+use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Origins, RelayedClient};
 use synod_tls::{ServerTls, Stream};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -37,6 +37,8 @@ pub(super) struct KeySpaceOptions {
     origins: Origins,
     audit: Audit,
     descriptors: DescriptorLimit,
+    /// Those of the default key space.
+    metrics: Metrics,
 }
 
 impl KeySpaceOptions {
@@ -45,6 +47,7 @@ impl KeySpaceOptions {
         tls: Option<ServerTls>,
         audit: Audit,
         descriptors: DescriptorLimit,
+        metrics: Metrics,
     ) -> Self {
         Self {
             addresses: plan.listen_key_spaces.clone(),
@@ -54,6 +57,7 @@ impl KeySpaceOptions {
             origins: Origins::of(&plan.cors),
             audit,
             descriptors,
+            metrics,
         }
     }
 }
@@ -237,9 +241,11 @@ impl Ports {
         let options = &self.options;
         let (group, logins) = (port.group(), options.logins.for_key_space());
         let audit = options.audit.of_key_space(port.name());
+        let metrics = options.metrics.for_key_space(port.name());
         let access_control = AccessControl::new(Arc::new(port), logins, audit);
         let mut frontend = Frontend {
             context: Context::new(group),
+            metrics,
             origins: options.origins.clone(),
             ..Frontend::new(access_control, closing.clone().into())
         };

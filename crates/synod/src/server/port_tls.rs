@@ -5,6 +5,7 @@ use super::serve::Failed;
 use super::url::HostPort;
 use crate::exit::Exit;
 use synod_node::PeerTls;
+use synod_port::Metrics;
 use synod_tls::{FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};
 use tracing::warn;
 
@@ -35,6 +36,21 @@ impl PortTls {
             anonymous: anonymous.map_err(|error| failed("", &error))?,
             peer: peer.map_err(|error| failed(peer_prefix(plan, &error), &error))?,
         })
+    }
+
+    /// The metrics of a new node, with the expiry of the certificates that are in use at each request.
+    pub(super) fn metrics(&self) -> Metrics {
+        let (metrics, client, peer) = (Metrics::default(), self.client.clone(), self.peer.clone());
+        metrics.add_families(move |text| {
+            let name = "synod_certificate_expiry_timestamp_seconds";
+            text.family(name, "gauge", "When this member's certificate expires, since 1970.");
+            let clients = client.as_ref().and_then(ServerTls::expiry_seconds);
+            let peers = peer.as_ref().and_then(PeerTls::expiry_seconds);
+            for (port, expiry) in [("clients", clients), ("peers", peers)] {
+                expiry.into_iter().for_each(|at| text.sample(name, &[("port", port)], at));
+            }
+        });
+        metrics
     }
 }
 

@@ -130,7 +130,7 @@ fn open_ports(
     let mut config = node_config(plan, &client.urls, &peer.urls)?;
     config.peer_tls = tls.peer.clone();
     config.engine_open_files = files.of_engine();
-    let client_urls = client.urls.clone();
+    let (client_urls, counters) = (client.urls.clone(), tls.metrics());
     let mut api = client.into_ports(tls.client.as_ref(), descriptors)?;
     api.extend(http.into_ports(tls.client.as_ref(), descriptors)?);
     let ports = ClientPorts {
@@ -138,6 +138,7 @@ fn open_ports(
         metrics: metrics.into_ports(tls.client.as_ref(), descriptors.for_monitoring())?,
         protocols,
         advertised,
+        counters,
         tls: tls.client,
         anonymous_tls: tls.anonymous,
         descriptors,

@@ -39,6 +39,29 @@ async fn peers_set_from_another_thread_are_dialled_on_the_transports_runtime() {
 }
 
 #[tokio::test]
+async fn a_link_counts_bytes_round_trips_and_what_is_lost() {
+    let (a, mut b) = (start("a", 1).await, start("b", 2).await);
+    let link = || a.transport.link_to(StoreId(2));
+    let until = async |holds: &dyn Fn() -> bool| {
+        let waiting = async {
+            while !holds() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("{:?}", link()));
+    };
+    a.transport.send(StoreId(2), GroupId(1), Bytes::new());
+    assert_eq!((link().is_connected, link().dropped, link().sent_bytes), (false, 1, 0));
+    a.transport.set_peers(&[at("b", b.address)]);
+    send_until_seen(&a, &mut b, 2, "hello").await;
+    until(&|| link().round_trips.count() > 0).await;
+    until(&|| link().sent_bytes == b.transport.link_to(StoreId(1)).received_bytes).await;
+    assert!(link().is_connected && link().sent_bytes > 0 && link().received_bytes == 0);
+    b.transport.close();
+    until(&|| !link().is_connected && link().disconnections > 0).await;
+}
+
+#[tokio::test]
 async fn messages_arrive_with_the_store_that_the_handshake_gave() {
     let (a, mut b) = (start("a", 1).await, start("b", 2).await);
     a.transport.set_peers(&[at("b", b.address)]);

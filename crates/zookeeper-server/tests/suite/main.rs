@@ -5,6 +5,7 @@
 mod client;
 mod differential;
 mod facts;
+mod metrics;
 mod monitors;
 mod rights;
 mod servers;

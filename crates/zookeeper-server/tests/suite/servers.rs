@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use synod_backend::{
     AccessControl, Administration, Audit, AuditEvents, LoginOptions, MemoryBackend,
 };
+use synod_port::Metrics;
 use synod_zookeeper::Options;
 use synod_zookeeper_server::{OpenPorts, Zookeeper};
 use tokio::net::TcpListener;
@@ -27,6 +28,7 @@ pub(crate) struct Server {
     pub(crate) access_control: AccessControl,
     pub(crate) audit: AuditEvents,
     /// Until it serves.
+    pub(crate) metrics: Metrics,
     ports: Option<OpenPorts>,
 }
 
@@ -44,14 +46,16 @@ impl Server {
             let access_control =
                 AccessControl::new(Arc::new(backend.clone()), LoginOptions::default(), log);
             let ports = Some(zookeeper.open_ports(vec![first.into(), second.into()]));
-            Self { address, second_address, backend, access_control, audit, ports }
+            let metrics = Metrics::default();
+            Self { address, second_address, backend, access_control, audit, metrics, ports }
         })
     }
 
     pub(crate) fn serve(&mut self) {
         let _entered = RUNTIME.enter();
         let (ports, access_control) = (self.ports.take().unwrap(), self.access_control.clone());
-        RUNTIME.spawn(ports.serve(access_control, MemoryBackend::CONTEXT, std::future::pending()));
+        let (context, metrics) = (MemoryBackend::CONTEXT, self.metrics.clone());
+        RUNTIME.spawn(ports.serve(access_control, context, metrics, std::future::pending()));
     }
 
     pub(crate) fn start(options: Options) -> Self {

@@ -53,6 +53,10 @@ impl Batch {
     pub(super) fn command(&self) -> &Command {
         &self.command
     }
+
+    pub(super) fn asked(&self) -> impl Iterator<Item = Asked> {
+        self.waiting.iter().map(|waiting| waiting.asked)
+    }
 }
 
 impl Conversation {

@@ -33,7 +33,7 @@ impl Session {
 #[derive(Debug)]
 pub(super) struct Attaching {
     request: ConnectRequest,
-    asked: Asked,
+    pub(super) asked: Asked,
     /// `None` while the node may lag behind the one where the session began.
     command: Option<Command>,
     /// When the command was proposed, the last time.
@@ -191,7 +191,7 @@ impl Conversation {
         response: &ConnectResponse,
     ) {
         let zxid = node.reader.revision().0;
-        self.send(node, attaching.asked, zxid, frame(|out| response.write(out)));
+        self.send(node, attaching.asked, (zxid, 0), frame(|out| response.write(out)));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Metrics of this process, as Prometheus' libraries report them. Linux only: a value is omitted on
 //! other systems, or if its file cannot be read.
 
-use super::text::Text;
+use crate::Text;
 use std::fs;
 
 /// The unit of processor times in `/proc` (`USER_HZ`, time(7)). Programs always see this value,
@@ -13,7 +13,8 @@ const USER_TICKS: usize = 11;
 const SYSTEM_TICKS: usize = 12;
 const START_TICKS: usize = 19;
 
-pub(super) fn write(text: &mut Text) {
+/// Adds `process_*` to a page. It reads files, so it may block.
+pub fn write(text: &mut Text) {
     let mut single = |name: &str, kind: &str, help: &str, value: Option<f64>| {
         if let Some(value) = value {
             text.single(name, kind, help, value);

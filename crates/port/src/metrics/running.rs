@@ -1,0 +1,93 @@
+//! A request of a protocol with ports of its own, from its arrival until it is counted.
+//!
+//! Its latency leaves out the transfer of large bodies, which depends on their size and on the client: it runs from the end of a
+//! large upload to the head of the response.
+
+use super::activity::RequestDetails;
+use super::lock;
+use super::outcome::Outcome;
+use super::protocols::RequestCounters;
+use super::request_id::RequestId;
+use bytes::Bytes;
+use http_body::{Body as _, Frame};
+use http_body_util::BodyExt;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+use synod_metrics::stages;
+use tonic::body::Body;
+
+/// The transfer of a body up to this size counts as latency: about the largest request of the other protocols.
+const SMALL_BODY_BYTES_MAX: u64 = 1 << 20;
+
+/// A request that is counted when it is dropped: as abandoned, unless it has ended.
+#[derive(Debug)]
+pub struct RunningRequest {
+    counters: Arc<RequestCounters>,
+    since: Instant,
+    /// When the newest part of a large body was read; `since` until then.
+    received: Option<Arc<Mutex<Instant>>>,
+    /// When the head of its response was ready.
+    answered: Option<Instant>,
+    outcome: Outcome,
+    details: RequestDetails,
+}
+
+impl RunningRequest {
+    pub(super) fn begin(counters: Arc<RequestCounters>) -> Self {
+        let (since, details) = (Instant::now(), RequestDetails::default());
+        Self {
+            counters,
+            since,
+            received: None,
+            answered: None,
+            outcome: Outcome::Abandoned,
+            details,
+        }
+    }
+
+    /// Names the request and its client, in case it is slow.
+    #[must_use]
+    pub fn named(mut self, id: RequestId, client: Option<IpAddr>) -> Self {
+        (self.details.id, self.details.client) = (id, client);
+        self
+    }
+
+    /// Returns the body of the request, whose transfer is no latency if it is large.
+    pub fn receive(&mut self, body: Body) -> Body {
+        if body.size_hint().upper().is_some_and(|bytes| bytes <= SMALL_BODY_BYTES_MAX) {
+            return body;
+        }
+        let received = Arc::clone(self.received.insert(Arc::new(Mutex::new(self.since))));
+        let mut bytes = 0;
+        Body::new(body.map_frame(move |frame: Frame<Bytes>| {
+            bytes += frame.data_ref().map_or(0, |data| data.len() as u64);
+            if bytes > SMALL_BODY_BYTES_MAX {
+                *lock(&received) = Instant::now();
+                stages::restart();
+            }
+            frame
+        }))
+    }
+
+    /// Runs the `work` that yields the head of the response, and notes where its time goes.
+    pub async fn measure<F: Future + Unpin>(&mut self, work: F) -> F::Output {
+        let output = stages::measure(&mut self.details.stages, work).await;
+        self.answered = Some(Instant::now());
+        output
+    }
+
+    /// Counts the request with its outcome.
+    pub fn end(mut self, outcome: Outcome) {
+        self.outcome = outcome;
+    }
+}
+
+impl Drop for RunningRequest {
+    fn drop(&mut self) {
+        let from = self.received.as_ref().map_or(self.since, |received| *lock(received));
+        let latency = self.answered.unwrap_or_else(Instant::now).saturating_duration_since(from);
+        let outcome = if std::thread::panicking() { Outcome::Unknown } else { self.outcome };
+        self.counters.count_transfer(self.since, Some(latency), outcome, || self.details.clone());
+    }
+}
