@@ -60,10 +60,13 @@ impl Http {
     /// Answers a request. Failures are responses, too; an error means that the client is gone.
     pub(crate) async fn answer(self, request: Request<Incoming>) -> io::Result<Response<Answer>> {
         let is_head = request.method() == Method::HEAD;
+        let sent = Sent::default();
+        let running = self.service.counters.begin(&sent);
         let mut response = match screen(&request) {
             Some(response) => response,
-            None => self.admit(request).await?,
+            None => self.admit(request, &sent).await?,
         };
+        running.end(&response);
         if is_head && let Answer::Own(content) = response.body_mut() {
             // With HTTP/2, it would be sent.
             *content = None;
@@ -71,9 +74,8 @@ impl Http {
         Ok(response)
     }
 
-    async fn admit(&self, request: Request<Incoming>) -> io::Result<Response<Answer>> {
-        let sent = Sent::default();
-        let Some(mut admitted) = self.service.admit(&sent) else {
+    async fn admit(&self, request: Request<Incoming>, sent: &Sent) -> io::Result<Response<Answer>> {
+        let Some(mut admitted) = self.service.admit(sent) else {
             return Ok(own(StatusCode::SERVICE_UNAVAILABLE, "too many requests, try again later"));
         };
         // A client of HTTP/2 that leaves resets its stream, and `hyper` drops this future.
@@ -82,7 +84,7 @@ impl Http {
         let settings = &self.service.settings;
         let mut response = tokio::select! {
             biased;
-            response = self.pass(request, &sent) => response,
+            response = self.pass(request, sent) => response,
             late = sent.wait(settings.deadline, settings.upload_pause_max) => match late {
                 Late::Server => own(StatusCode::GATEWAY_TIMEOUT, "no server answered in time"),
                 Late::Client => own(StatusCode::REQUEST_TIMEOUT, "the rest of the request did not come"),

@@ -15,9 +15,11 @@
 mod address;
 mod answer;
 mod client_stream;
+mod counters;
 mod headers;
 mod http1;
 pub mod limits;
+mod metrics_port;
 mod pool;
 mod proxy;
 mod screening;

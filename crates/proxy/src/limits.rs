@@ -81,3 +81,12 @@ pub const STREAMS_BYTES_MAX: u32 = 8 * STREAM_BYTES_MAX;
 
 /// How long requests in progress may take after the proxy was told to stop.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The pause after an error of `accept`, for example when file descriptors run out.
+pub const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Connections to the port for metrics: those of a few monitors. Others wait in the backlog.
+pub const SCRAPES_MAX: usize = 16;
+
+/// How long such a connection may last: Prometheus' default timeout.
+pub const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -1,24 +1,20 @@
 //! A running proxy: its threads, and the connections that they get.
 
-use crate::limits::STOP_TIMEOUT;
+use crate::limits::{ACCEPT_RETRY_DELAY, STOP_TIMEOUT};
 use crate::service::{ServerStatus, Service};
 use crate::sockets::set_up;
 use crate::worker::{Accepted, serve};
-use crate::{Mode, Settings, Target};
+use crate::{Mode, Settings, Target, metrics_port};
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener as StdListener};
 use std::sync::Arc;
-use std::time::Duration;
 use synod_tls::ServerTls;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
-
-/// The pause after an error of `accept`, for example when file descriptors run out.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// What a client gets for which there is no place.
 const TOO_MANY_CLIENTS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nretry-after: 1\r\n\
@@ -32,6 +28,8 @@ pub struct Proxy {
     stop: watch::Sender<bool>,
     /// Closed when a thread has ended.
     ended: mpsc::Receiver<()>,
+    /// The ports for metrics, which stay open while the proxy drains.
+    metrics: JoinSet<()>,
 }
 
 impl std::fmt::Debug for Proxy {
@@ -77,7 +75,21 @@ impl Proxy {
         }
         let accepting = tokio::spawn(accept(listener, workers, Arc::clone(&service)));
         let accepting = accepting.abort_handle();
-        Ok(Self { service, address, accepting, stop, ended })
+        Ok(Self { service, address, accepting, stop, ended, metrics: JoinSet::new() })
+    }
+
+    /// Serves the page `/metrics` for Prometheus, without TLS, until the proxy is dropped. Returns its address.
+    ///
+    /// # Errors
+    /// The listener cannot be used.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    pub fn serve_metrics(&mut self, listener: StdListener) -> io::Result<SocketAddr> {
+        listener.set_nonblocking(true)?;
+        let (address, listener) = (listener.local_addr()?, TcpListener::from_std(listener)?);
+        self.metrics.spawn(metrics_port::serve(listener, Arc::clone(&self.service)));
+        Ok(address)
     }
 
     /// Where clients connect to.

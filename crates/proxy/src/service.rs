@@ -1,6 +1,7 @@
 //! The servers of a proxy, and what all its threads know of them.
 
 use crate::address::number;
+use crate::counters::Counters;
 use crate::limits::{ATTEMPTS_MAX, SERVERS_TRIED_MAX, SUCCESS_AFTER};
 use crate::upload::Sent;
 use crate::{Settings, Target};
@@ -37,6 +38,7 @@ pub(crate) struct Service {
     pub(crate) settings: Settings,
     /// For connections of clients.
     pub(crate) tls: Option<ServerTls>,
+    pub(crate) counters: Counters,
     begun: Instant,
     state: Mutex<State>,
 }
@@ -75,7 +77,13 @@ impl Service {
             servers: BTreeMap::new(),
             refused: 0,
         };
-        Self { settings, tls, begun: Instant::now(), state: Mutex::new(state) }
+        Self {
+            settings,
+            tls,
+            counters: Counters::default(),
+            begun: Instant::now(),
+            state: Mutex::new(state),
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

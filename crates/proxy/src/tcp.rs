@@ -1,6 +1,7 @@
 //! Passes on the bytes of connections.
 
 use crate::address::number;
+use crate::counters::Outcome;
 use crate::limits::SUCCESS_AFTER;
 use crate::service::{Attempt, Service};
 use crate::sockets::connect;
@@ -8,6 +9,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Instant;
 use tokio::io::{AsyncWriteExt, copy};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -15,11 +17,13 @@ use tokio::time::timeout;
 /// Connects a client with a server, until both have closed their side.
 pub(crate) async fn pass(service: Arc<Service>, client: IpAddr, stream: TcpStream) {
     let key = number(client.to_canonical().to_string().as_bytes());
-    let mut tried = Vec::new();
+    let (mut tried, begun) = (Vec::new(), Instant::now());
     while let Some(mut attempt) = service.choose(key, &mut tried, None) {
+        service.counters.count_retry(&tried);
         match connect(&attempt.address).await {
             Ok(server) => {
                 attempt.responded();
+                service.counters.count(Outcome::Success, begun.elapsed());
                 // Either side may end the connection in any way.
                 let _ = relay(stream, server, attempt).await;
                 return;
@@ -27,6 +31,7 @@ pub(crate) async fn pass(service: Arc<Service>, client: IpAddr, stream: TcpStrea
             Err(error) => attempt.not_reached(&error),
         }
     }
+    service.counters.count(Outcome::Unreachable, begun.elapsed());
 }
 
 /// A server that closes at once, without a byte and before the client does, has failed: port forwarders do that for a dead process.

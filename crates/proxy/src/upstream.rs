@@ -102,8 +102,9 @@ impl Upstream<'_> {
             outcome = &mut first => return outcome,
             () = sleep(patience) => {}
         }
-        let second = if self.service.may_repeat() { self.next(tried) } else { None };
+        let second = if self.service.may_repeat() { self.choose(tried) } else { None };
         let Some(second) = second else { return first.await };
+        self.service.counters.count_hedge();
         let mut second = std::pin::pin!(send(second));
         let (earlier, other) = tokio::select! {
             outcome = &mut first => (outcome, second),
@@ -115,8 +116,12 @@ impl Upstream<'_> {
         std::cmp::min_by_key(earlier, other.await, severity)
     }
 
-    /// The next server to ask.
+    /// The first server to ask, or the one for a retry.
     fn next(&self, tried: &mut Vec<u64>) -> Option<Attempt> {
+        self.choose(tried).inspect(|_| self.service.counters.count_retry(tried))
+    }
+
+    fn choose(&self, tried: &mut Vec<u64>) -> Option<Attempt> {
         self.service.choose(self.key, tried, Some(self.sent))
     }
 

@@ -6,6 +6,7 @@ mod endings;
 mod errors;
 mod gateway;
 mod http1;
+mod metrics;
 mod servers;
 mod tcp;
 mod tls;

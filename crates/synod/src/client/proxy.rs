@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
 use synod_client::{Client, Instance, Instances};
-use synod_proxy::limits::CONNECTIONS_MAX;
+use synod_proxy::limits::{CONNECTIONS_MAX, SCRAPES_MAX};
 use synod_proxy::{KeySource, Mode, Proxy as Running, ServerStatus, Settings, Target};
 use synod_tls::{Identity, ServerFiles, ServerTls, TlsError};
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -40,8 +40,8 @@ Examples:
   synod proxy db --tcp --listen 127.0.0.1:5432            any protocol over TCP
   synod proxy cache --policy key --key-from header:x-user each user on one server";
 
-/// Files that are no connections: those of the threads, the log and the cluster.
-const OTHER_FILES: usize = 64;
+/// Files that are no connections: those of the threads, the log, the cluster and monitors.
+const OTHER_FILES: usize = 64 + SCRAPES_MAX;
 /// How often to look whether a server is left out.
 pub(super) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after the cluster has refused to tell the servers.
@@ -65,6 +65,9 @@ pub(crate) struct Proxy {
     /// Its private key, in PEM
     #[arg(long, value_name = "FILE", requires = "listen_cert")]
     listen_key: Option<PathBuf>,
+    /// Address to serve /metrics on, for Prometheus, without TLS
+    #[arg(long, value_name = "HOST:PORT")]
+    listen_metrics: Option<String>,
     /// Forward TCP connections, of any protocol, instead of HTTP requests
     #[arg(long)]
     tcp: bool,
@@ -98,8 +101,12 @@ impl Proxy {
         let usage = |text: String| Problem::Usage(text);
         let mut stop = StopRequests::listen(false)
             .map_err(|error| usage(format!("cannot listen for signals: {error}")))?;
-        let listener = TcpListener::bind(&self.listen)
-            .map_err(|error| usage(format!("cannot listen on {}: {error}", self.listen)))?;
+        let listen = |address: &str| {
+            TcpListener::bind(address)
+                .map_err(|error| usage(format!("cannot listen on {address}: {error}")))
+        };
+        let listener = listen(&self.listen)?;
+        let metrics = self.listen_metrics.as_deref().map(listen).transpose()?;
         let cluster = match &self.service {
             Some(service) => {
                 let cluster = connect(global)?;
@@ -112,13 +119,19 @@ impl Proxy {
         let threads = self.threads.map_or(processors, usize::from);
         let tls = self.load_tls().map_err(|error| usage(error.to_string()))?;
         let watching = tls.clone();
-        let proxy =
+        let cannot_start = |error| usage(format!("cannot start: {error}"));
+        let mut proxy =
             Running::start(listener, self.settings(), tls, threads, std::process::id().into())
-                .map_err(|error| usage(format!("cannot start: {error}")))?;
+                .map_err(cannot_start)?;
+        let metrics =
+            metrics.map(|it| proxy.serve_metrics(it)).transpose().map_err(cannot_start)?;
         let fixed = |address: &String| Target { address: address.clone(), weight: 1 };
         proxy.set_servers(&self.servers.iter().map(fixed).collect::<Vec<_>>());
         // On stdout, like the lines of `synod start` that programs wait for.
         println!("listening on {}", proxy.address());
+        if let Some(address) = metrics {
+            info!(%address, "serving /metrics");
+        }
         tokio::select! {
             () = stop.next() => {}
             () = follow(&proxy, cluster) => {}
