@@ -148,7 +148,7 @@ impl Shared {
     }
 
     fn own_slow_requests(&self) -> Slow {
-        Slow::default()
+        Slow { requests: self.metrics.slow_requests() }
     }
 
     /// Asks all other members at once. Returns an outcome for each of `members`; this member's is `Silent`.

@@ -1,13 +1,25 @@
 //! Adds up the members' histograms of requests, and estimates percentiles from the sums.
 
 use super::reports::{Step, Traffic};
+use crate::time::now_milliseconds;
 use std::collections::BTreeMap;
 use synod_api::synod::monitoring::v1 as pb;
-use synod_port::Metrics;
+use synod_port::{DURATION_BOUNDS, Metrics, TRAFFIC_STEP, TrafficStep};
 
-/// This member's traffic. The ports do not count it yet.
-pub(super) fn report(_metrics: &Metrics) -> Traffic {
-    Traffic::default()
+/// This member's traffic, without the running step, whose rate would be too low.
+pub(super) fn report(metrics: &Metrics) -> Traffic {
+    let step = |TrafficStep { protocol, time_seconds, failures, counts }| Step {
+        protocol: protocol.to_owned(),
+        time_seconds,
+        failures,
+        counts,
+    };
+    let now_seconds = now_milliseconds() / 1000;
+    let complete = metrics.traffic().into_iter().filter(|step| step.time_seconds <= now_seconds);
+    Traffic {
+        bounds_microseconds: DURATION_BOUNDS.iter().map(|it| it.as_micros() as u64).collect(),
+        steps: complete.map(step).collect(),
+    }
 }
 
 /// Merges the reports of named members. One with other `bounds`, as a later release may have, counts as silent.
@@ -37,7 +49,12 @@ pub(super) fn merge(
         pb::ProtocolTraffic { protocol, points: points.collect() }
     };
     let protocols = sums.into_iter().map(protocol).filter(|it| !it.points.is_empty()).collect();
-    pb::TrafficResponse { header: None, step_seconds: 10, protocols, silent }
+    pb::TrafficResponse {
+        header: None,
+        step_seconds: TRAFFIC_STEP.as_secs() as u32,
+        protocols,
+        silent,
+    }
 }
 
 fn point(bounds: &[u64], step: &Step) -> pb::TrafficPoint {
