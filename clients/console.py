@@ -60,7 +60,7 @@ def fill(cluster: FilesCluster, started: list[subprocess.Popen[bytes]]) -> None:
     for _ in range(3):
         started.append(background(cluster, "lock", "nightly-report"))
     for port in (9001, 9002):
-        started.append(background(cluster, "service", "register", "web", f"{cluster.host('n1')}:{port}"))
+        started.append(background(cluster, "service", "register", "--at-once", "web", f"{cluster.host('n1')}:{port}"))
     started.append(background(cluster, "proxy", "web", f"--listen={cluster.host('n1')}:9000"))
     (cluster.directory / "notes.txt").write_text("The first line.\nThe second line.\n")
     run("files", "put", "notes.txt", f"{BUCKET}/documents/notes.txt")
@@ -288,7 +288,8 @@ def logins(run: Run) -> None:
             tab.open(path, "n4", 403 if path.endswith(("slow", "backups")) else 200)
             expect("secret" not in tab.text() and "root" not in tab.text(), f"{path} shows {tab.text()}")
         tab.open("/console/key?key=secret/plan", "n4", 403)
-        eventually(lambda: expect("console/Key" in (cluster.directory / "n4.log").read_text(), "no audit line"))
+        audit = cluster.directory / "n4" / "audit.log"
+        eventually(lambda: expect("console/Key" in audit.read_text(), "the refusal is not in the audit log"))
 
         tab.open("/console/key?key=app/colour", "n4")
         cluster.run("user", "passwd", APP[0], "--new-password-file=password")

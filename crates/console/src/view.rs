@@ -191,7 +191,7 @@ impl Section {
     pub(crate) fn without(self, silent: &[String]) -> Self {
         self.note_if(
             !silent.is_empty(),
-            format!("No answer from {}: their requests are missing.", silent.join(", ")),
+            format!("This lacks the requests of {}, from which there is no answer.", silent.join(", ")),
         )
     }
 

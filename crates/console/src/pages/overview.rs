@@ -119,14 +119,16 @@ fn member(member: &MemberState) -> Vec<Cell> {
         (false, None) => Cell::plain("does not answer").tone(Tone::Bad),
         (false, Some(_)) => {
             let time = text::time(member.reported_milliseconds);
-            Cell::sentence(&format!("does not answer; last known state, of {time}")).tone(Tone::Bad)
+            Cell::sentence(&format!("does not answer; last known state: {time}")).tone(Tone::Bad)
         }
     };
+    // What follows a plus is the version of etcd's API.
+    let release = member.release.split('+').next().unwrap_or_default();
     let mut row = vec![
         Cell::data(&member.name),
         state,
         Cell::plain(&member.role),
-        Cell::plain(&member.release),
+        Cell::plain(release),
     ];
     if let Some(report) = &member.report {
         let offset = member.clock_offset_milliseconds;
@@ -168,7 +170,7 @@ async fn requests(visitor: &Visitor) -> Section {
 
 async fn events(visitor: &Visitor) -> Section {
     /// The page should fit on a screen or two.
-    const SHOWN_MAX: usize = 20;
+    const SHOWN_MAX: usize = 12;
     let events = answer(ClusterClient::new(visitor.channel()).events(EventsRequest {})).await;
     let section =
         Section::new("events", "What the cluster has noticed").of(events, |section, it| {
