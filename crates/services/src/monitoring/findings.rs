@@ -1,6 +1,8 @@
 //! Decides what is wrong with a cluster, and what to do about it. Sans-IO. `docs/reference/cli.md` lists the findings.
 //!
 //! A check is a function from an [`Observation`] to findings, and a line in [`CHECKS`].
+//!
+//! People copy a finding's command without reading on. So it never removes members or data: only the remedy names such commands.
 
 mod backups;
 mod files;

@@ -69,9 +69,11 @@ impl ObservedMember {
         Some(report.machine.time_milliseconds.wrapping_sub(*time_milliseconds).cast_signed())
     }
 
-    /// When the observing member lost its connection to it.
+    /// The last sign of life before the observing member lost its connection to it.
     pub(super) fn disconnected_since(&self) -> Option<u64> {
-        self.known.last_connected.filter(|_| !self.known.is_connected).map(milliseconds)
+        let reported = self.state.as_ref().map(|received| received.time_milliseconds);
+        let last = self.known.last_connected.map(milliseconds).max(reported);
+        last.filter(|_| !self.known.is_connected)
     }
 }
 

@@ -44,27 +44,33 @@ impl<T: Send + Sync + 'static> Recent<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures::FutureExt;
     use futures::future::join_all;
-    use tokio::time::{sleep, timeout};
+    use std::sync::atomic::{AtomicU32, Ordering};
 
-    const SECOND: Duration = Duration::from_secs(1);
-
-    /// The number of collections so far. Each takes two seconds.
-    async fn count(recent: &Recent<u32>) -> u32 {
-        let collect = |last: Option<Arc<u32>>| async move {
-            sleep(2 * SECOND).await;
-            Ok::<_, ()>(last.map_or(1, |last| *last + 1))
+    /// Returns the number of results so far, and counts the collections that begin.
+    async fn count(recent: &Recent<u32>, begun: &AtomicU32) -> u32 {
+        let collect = |last: Option<Arc<u32>>| {
+            begun.fetch_add(1, Ordering::Relaxed);
+            async move {
+                tokio::task::yield_now().await;
+                Ok::<_, ()>(last.map_or(1, |last| *last + 1))
+            }
         };
         *recent.get(collect).await.unwrap()
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn callers_share_a_collection_even_if_the_first_one_leaves() {
-        let (recent, begun) = (Recent::shared_for(SECOND), Instant::now());
-        assert!(timeout(SECOND, count(&recent)).await.is_err());
-        assert_eq!(join_all((0..10).map(|_| count(&recent))).await, [1; 10]);
-        assert_eq!(begun.elapsed(), 2 * SECOND);
-        sleep(SECOND).await;
-        assert_eq!(count(&recent).await, 2);
+        let (recent, begun) = (Recent::shared_for(Duration::MAX), AtomicU32::new(0));
+        assert_eq!(count(&recent, &begun).now_or_never(), None);
+        assert_eq!(join_all((0..10).map(|_| count(&recent, &begun))).await, [1; 10]);
+        assert_eq!(begun.into_inner(), 1);
+    }
+
+    #[tokio::test]
+    async fn an_old_result_goes_to_the_next_collection() {
+        let (recent, begun) = (Recent::shared_for(Duration::ZERO), AtomicU32::new(0));
+        assert_eq!([count(&recent, &begun).await, count(&recent, &begun).await], [1, 2]);
     }
 }

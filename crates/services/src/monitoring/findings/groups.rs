@@ -29,7 +29,7 @@ fn voters_down(cluster: &Observation, group: &KnownGroup) -> Vec<u64> {
 }
 
 /// A leader shows that there is one, even if voters are slow to report: without it, the leader steps down within an election timeout.
-pub(super) fn has_majority(cluster: &Observation, group: &KnownGroup) -> bool {
+fn has_majority(cluster: &Observation, group: &KnownGroup) -> bool {
     let view = cluster.view_of(group);
     view.leader.is_some() || 2 * voters_down(cluster, group).len() < view.voters.len()
 }

@@ -1,7 +1,6 @@
 //! Members that are down, connections that fail, and clocks that differ.
 
 use super::super::observation::{Observation, ObservedMember};
-use super::groups::has_majority;
 use super::{Finding, list};
 
 /// How far a clock may differ from the others. The measurement is off by at most half of the timeout for reports, and clocks with
@@ -9,27 +8,22 @@ use super::{Finding, list};
 const CLOCK_OFFSET_MILLISECONDS_MAX: u64 = 1000;
 
 pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
-    let can_change_members = cluster.groups.first().is_some_and(|it| has_majority(cluster, it));
     let finding = |member: &ObservedMember| {
         let (name, id) = (member.name(), format!("{:x}", member.id()));
-        // A command must not take the name for a flag.
-        let argument = if name.starts_with('-') { &id } else { &name };
         if !member.known.has_joined {
             let text = format!("Member {name} was added, but its node has never started.");
-            return Finding::new("member-not-started", id.as_str(), text)
-                .remedy("Start its node, or remove the member.", &["member", "remove", argument]);
-        }
-        let state = if member.known.is_connected { "does not respond" } else { "is down" };
-        let finding = Finding::new("member-down", id.as_str(), format!("Member {name} {state}."))
-            .since(member.disconnected_since());
-        if member.known.is_connected {
+            let remedy = "Start its node, or withdraw it with `synod member remove`.";
+            Finding::new("member-not-started", id, text).remedy(remedy, &["member", "list"])
+        } else if member.known.is_connected {
             let remedy = "Check whether its process hangs, or its machine is overloaded.";
-            finding.remedy(remedy, &["cluster", "nodes"])
-        } else if can_change_members {
-            let remedy = "Start its node again. Only if its disk is lost, replace the member.";
-            finding.remedy(remedy, &["member", "replace", argument])
+            Finding::new("member-down", id, format!("Member {name} does not respond."))
+                .remedy(remedy, &["cluster", "nodes"])
         } else {
-            finding.remedy("Start its node again, or repair the network.", &["cluster", "events"])
+            let remedy = "Start its node again, or repair the network. Only if its disk is lost, \
+                          use `synod member replace`.";
+            Finding::new("member-down", id, format!("Member {name} is down."))
+                .since(member.disconnected_since())
+                .remedy(remedy, &["cluster", "events"])
         }
     };
     cluster.members.iter().filter(|member| !cluster.is_up(member.id())).map(finding).collect()

@@ -83,6 +83,7 @@ impl Observation {
         let member = &mut self.members[id - 1];
         (member.answers, member.known.is_connected) = (false, false);
         member.known.last_connected = Some(UNIX_EPOCH + Duration::from_millis(time));
+        member.state.as_mut().unwrap().time_milliseconds = 0;
         self.state(1).reached.retain(|it| *it != id as u64);
     }
 
@@ -129,7 +130,7 @@ fn a_dead_leader_is_named_before_and_after_the_election() {
         "!no-leader: There is no leader for the members and users, the default key space, the \
          metadata of files and key space orders, so requests wait: no response from n2. \
          [cluster events --since 10m]",
-        "member-down: Member n2 is down. [member replace n2]",
+        "member-down: Member n2 is down. [cluster events]",
         "key-space-degraded: Replicas of key space orders do not work on n2. [keyspace list]",
     ];
     assert_eq!(cluster.lines(), expected);
@@ -142,6 +143,8 @@ fn a_dead_leader_is_named_before_and_after_the_election() {
     assert_eq!(cluster.group_states()[ORDERS].leader, "n3");
     let dead = &cluster.member_states()[1];
     assert!(!dead.answers && dead.report.is_some() && dead.role == "follower", "{dead:?}");
+    cluster.members[1].state.as_mut().unwrap().time_milliseconds = 8;
+    assert_eq!(cluster.kinds()[0], ("member-down", Some(8)), "it was not down before its report");
 }
 
 #[test]
@@ -161,14 +164,6 @@ fn late_reports_are_not_critical_while_there_is_a_leader() {
     assert_eq!(cluster.kinds(), [("member-down", None); 4]);
     cluster.replica(1, 0).leader = None;
     assert_eq!(cluster.kinds()[0], ("no-majority", None));
-}
-
-#[test]
-fn a_name_that_looks_like_a_flag_is_no_argument() {
-    let mut cluster = healthy();
-    cluster.members[4].known.member.name = "-x".into();
-    cluster.kill(5, 7);
-    assert_eq!(cluster.lines(), ["member-down: Member -x is down. [member replace 5]"]);
 }
 
 #[test]
@@ -211,7 +206,7 @@ fn a_member_that_never_started_is_named_by_its_id() {
     new.known.member.name.clear();
     cluster.members.push(new);
     let expected = "member-not-started: Member ab was added, but its node has never started. \
-                    [member remove ab]";
+                    [member list]";
     assert_eq!(cluster.lines(), [expected]);
 }
 
