@@ -88,6 +88,11 @@ impl Process {
         Ended { code, said: self.said() }
     }
 
+    /// Sends it a signal.
+    pub fn signal(&self, signal: rustix::process::Signal) {
+        super::running::send(self.child.id().cast_signed(), signal);
+    }
+
     /// Whether it has not ended.
     pub fn is_running(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()
