@@ -191,7 +191,10 @@ impl Section {
     pub(crate) fn without(self, silent: &[String]) -> Self {
         self.note_if(
             !silent.is_empty(),
-            format!("This lacks the requests of {}, from which there is no answer.", silent.join(", ")),
+            format!(
+                "This lacks the requests of {}, from which there is no answer.",
+                silent.join(", ")
+            ),
         )
     }
 

@@ -124,12 +124,8 @@ fn member(member: &MemberState) -> Vec<Cell> {
     };
     // What follows a plus is the version of etcd's API.
     let release = member.release.split('+').next().unwrap_or_default();
-    let mut row = vec![
-        Cell::data(&member.name),
-        state,
-        Cell::plain(&member.role),
-        Cell::plain(release),
-    ];
+    let mut row =
+        vec![Cell::data(&member.name), state, Cell::plain(&member.role), Cell::plain(release)];
     if let Some(report) = &member.report {
         let offset = member.clock_offset_milliseconds;
         row.extend([

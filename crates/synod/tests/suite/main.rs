@@ -17,6 +17,7 @@ mod keyspace;
 mod kill;
 mod lock_command;
 mod members;
+mod metrics;
 mod monitoring;
 mod operate;
 mod pacing;

@@ -122,6 +122,7 @@ fn wrong_arguments_are_explained() {
         &["proxy", "web", "--policy", "best"],
         &["proxy", "web", "--key-from", "cookie"],
         &["proxy", "web", "--deadline", "0"],
+        &["proxy", "web", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1"],
         &["service", "register", "web", "127.0.0.1"],
     ] {
         let output = node.run(arguments);
