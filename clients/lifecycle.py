@@ -16,7 +16,7 @@ import tempfile
 import time
 
 from installs import release, use_python_packages
-from lifecycle_data import KEY_SECRET_FILE, KINDS, Files
+from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring
 from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -35,6 +35,7 @@ class Lifecycle:
         self.cluster, self.old, self.new = cluster, released, cluster.synod
         self.kinds = [kind(cluster) for kind in KINDS]
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
+        self.monitoring = next(kind for kind in self.kinds if isinstance(kind, Monitoring))
         self.writes = 0
         self.began = time.monotonic()
 
@@ -145,6 +146,7 @@ class Lifecycle:
                          f"--key-secret-file={KEY_SECRET_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
         self.start(self.new, "n1")
+        self.monitoring.backups.clear()
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*NAMES[1:])
         self.cluster.run("cluster", "apply")

@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import http.client
 import importlib
+import json
 import logging
 import socket
 import ssl
@@ -490,5 +491,42 @@ class Definitions(Kind):
             self.cluster.is_refused("sql", f"DROP VIEW step_{self.steps[0]}", at=node, user=GUEST)
 
 
+class Monitoring(Kind):
+    """The cluster's health, and its records of backups from cluster version 3 on."""
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        # The newest first. A restore begins without any.
+        self.backups: list[str] = []
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] >= 3:
+            self.backups.insert(0, self.cluster.read("backup", "create", "recorded", "--keyspace=orders")["backup"])
+
+    def compare(self, node: str) -> None:
+        if "a release without" in self.cluster.attempt("cluster", "backups", at=node).stderr:
+            return
+        records = self.cluster.read("cluster", "backups", at=node)
+        names = [it["backup"] for it in records if it["directory"].endswith("/recorded")]
+        expect(names == self.backups, f"{node} has records of the backups {names}, not of {self.backups}")
+        eventually(lambda: self.check_health(node))
+
+    def check_health(self, node: str) -> None:
+        ended = self.cluster.attempt("--output=json", "cluster", "health", at=node, user=GUEST)
+        expect(bool(ended.stdout), f"{node} does not tell the health: {ended.stderr}")
+        health = json.loads(ended.stdout)
+        # `Files` checks what a recovery has lost, and the disk is that of this machine.
+        findings = [it for it in health["findings"] if not it["kind"].startswith(("files-", "disk-"))]
+        expect(not findings, f"{node} finds {findings}")
+        answering = [it["name"] for it in health["members"] if it["answers"]]
+        expect(answering == sorted(self.cluster.running()), f"{node} hears from {answering}")
+        expect(health["version"] < 3 or all(it["report"] for it in health["members"]),
+               f"{node} lacks reports: {health}")
+
+    def check_refusals(self, node: str) -> None:
+        for view, user in (("health", None), ("traffic", None), ("slow", APP), ("backups", APP)):
+            self.cluster.is_refused("cluster", view, at=node, user=user)
+
+
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Console, Definitions)
+                                 Console, Definitions, Monitoring)
