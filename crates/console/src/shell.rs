@@ -1,32 +1,11 @@
 //! Commands that people copy into a shell.
 
-use crate::text::{hex, is_hidden};
+use crate::text::hex;
+use synod_text::{is_hidden, quote};
 
 /// Joins words so that a shell passes each on as it is. The line has no character that cannot be seen.
 pub(crate) fn line(words: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    words.into_iter().map(|word| quoted(word.as_ref())).collect::<Vec<_>>().join(" ")
-}
-
-fn quoted(word: &str) -> String {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./:,=".contains(it);
-    // In zsh, `=` begins an expansion.
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    let mut quoted = String::from("'");
-    for character in word.chars() {
-        match character {
-            // In fish, a backslash escapes within quotes, too.
-            '\'' | '\\' => quoted.extend(['\'', '\\', character, '\'']),
-            _ if is_hidden(character) => {
-                let bytes = character.to_string().into_bytes();
-                let escapes: String = bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect();
-                quoted.push_str(&format!("'$'{escapes}''"));
-            }
-            _ => quoted.push(character),
-        }
-    }
-    quoted + "'"
+    words.into_iter().map(|word| quote(word.as_ref())).collect::<Vec<_>>().join(" ")
 }
 
 /// The last words of a command that name something, which is never taken for a flag.

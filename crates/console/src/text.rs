@@ -3,13 +3,7 @@
 use crate::limits::{BINARY_BYTES_MAX, CELL_CHARS_MAX, TEXT_BYTES_MAX};
 use jiff::Timestamp;
 use std::fmt::Write;
-
-/// Whether a character cannot be seen, or changes how those around it look.
-pub(crate) fn is_hidden(character: char) -> bool {
-    // After a letter, an accent is not escaped.
-    character.is_control()
-        || (!character.is_ascii() && format!("a{character}").escape_debug().count() > 2)
-}
+use synod_text::is_hidden;
 
 fn pieces(bytes: &[u8]) -> impl Iterator<Item = String> {
     let character = |it: char| match is_hidden(it) || it == '\\' {

@@ -156,7 +156,8 @@ impl Search {
         value: &[u8],
     ) -> Self {
         // A field would change what is not plain text.
-        let value = std::str::from_utf8(value).ok().filter(|it| !it.chars().any(text::is_hidden));
+        let value =
+            std::str::from_utf8(value).ok().filter(|it| !it.chars().any(synod_text::is_hidden));
         let value = value.unwrap_or_default().to_owned();
         Self { page: Link::to(page), label, parameter, value, hidden: None }
     }
@@ -273,7 +274,7 @@ impl Cell {
     }
 
     pub(crate) fn sentence(text: &str) -> Self {
-        Self { class: "words", ..Self::plain(text.replace(text::is_hidden, " ")) }
+        Self { class: "words", ..Self::plain(text.replace(synod_text::is_hidden, " ")) }
     }
 
     /// A name or a value that a client has chosen.

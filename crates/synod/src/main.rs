@@ -20,7 +20,6 @@ mod process;
 mod recover;
 mod replay;
 mod server;
-mod shell;
 mod sim;
 mod workload;
 

@@ -1,5 +1,5 @@
 //! Reads the files that people type, as editors save them: configuration, PEM, passwords, tokens,
-//! workloads and SQL.
+//! workloads and SQL. [`quote`] writes the words of commands that they copy.
 //!
 //! A file is UTF-8 or UTF-16 of either byte order, with or without a byte order mark. Its lines end
 //! in LF, CRLF or CR. Data, such as the value of a key, is never read through this crate.
@@ -9,8 +9,11 @@
 //! - No other encoding is guessed: [`decode`] reports the line, and [`decode_lossy`] marks the place.
 //!
 //! # Tests
-//! At the end of this file.
+//! At the end of each file.
 
+mod shell;
+
+pub use shell::{is_hidden, quote};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;

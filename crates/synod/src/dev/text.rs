@@ -2,12 +2,12 @@
 
 use super::directory::Directory;
 use super::nodes::NodePlan;
-use crate::shell::quote;
 use std::fmt::Write;
 use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
 use synod_s3::REGION;
+use synod_text::quote;
 use synod_tls::Identity;
 
 /// Returns the message about a running cluster: its nodes, and commands to try.

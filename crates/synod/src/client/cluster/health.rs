@@ -5,12 +5,12 @@ use super::super::output::{Format, Report, print_best_effort, table};
 use super::super::problem::Problem;
 use super::super::text::{readable, time};
 use super::monitoring::{ask, client};
-use crate::shell::quote;
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
 use synod_api::synod::monitoring::v1::{
     Finding, GroupState, HealthRequest, HealthResponse, MemberReport, MemberState,
 };
+use synod_text::quote;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
@@ -56,9 +56,7 @@ fn finding_text(finding: &Finding) -> String {
     let severity = if finding.is_critical { "CRITICAL" } else { "WARNING" };
     let since = since(finding).map(|time| format!(" Since {time}.")).unwrap_or_default();
     let [text, remedy] = [&finding.text, &finding.remedy].map(|it| readable(it.as_bytes()));
-    // Quotes do not keep a terminal from obeying control characters.
-    let word = |word: &String| quote(&word.replace(char::is_control, "?"));
-    let command: Vec<_> = finding.command.iter().map(word).collect();
+    let command: Vec<_> = finding.command.iter().map(|word| quote(word)).collect();
     format!("{severity}: {text}{since}\n  {remedy}\n    synod {}\n", command.join(" "))
 }
 
