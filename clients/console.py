@@ -12,6 +12,7 @@ import scenarios
 from console_browser import BUILD, Tab, browser, library
 from files_cluster import BUCKET, FilesCluster, Run
 from files_http import MIB, Content
+from files_tools import settings
 from secure_cluster import CLIENT_PORT, ROOT_USER, S3_PORT, ZOOKEEPER_PORT, eventually, expect
 
 TEAM_PORT = CLIENT_PORT + 10
@@ -52,8 +53,8 @@ def fill(cluster: FilesCluster, started: list[subprocess.Popen[bytes]]) -> None:
 
     etcd, s3 = (",".join(f"{cluster.host(it)}:{port}" for it in cluster.members) for port in (CLIENT_PORT, S3_PORT))
     for load in (f"{etcd} --workload=puts --rate=100", f"{s3} --protocol=s3 --workload=inserts --rate=10 --objects=1"):
-        started.append(subprocess.Popen([cluster.synod, "bench", "--seconds=600", "--endpoints", *load.split()],
-                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        started.append(subprocess.Popen([cluster.synod, "bench", "--seconds=900", "--endpoints", *load.split()],
+                                        env=settings(cluster, "n1"), stdout=subprocess.DEVNULL))
     for replicas in range(1, 4):
         run("put", "config/web", f'{{\n  "replicas": {replicas}\n}}')
     run("put", "config/database/url", "postgres://10.0.0.7/orders")

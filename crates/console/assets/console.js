@@ -84,7 +84,7 @@ function addControls(part) {
   const filter = Object.assign(document.createElement("input"), {
     type: "search",
     className: "filter",
-    placeholder: "Filter these rows",
+    placeholder: "Filter",
     ariaLabel: `Filter the rows of ${table.ariaLabel}`,
     value: choice.filter,
   });

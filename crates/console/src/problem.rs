@@ -34,9 +34,9 @@ impl Problem {
             Self::Forbidden => {
                 "Your user has no right to see this. An administrator can grant it.".into()
             }
-            Self::Unavailable(cause) => format!(
-                "This cannot be read now ({cause}). `synod cluster health` says what is wrong."
-            ),
+            Self::Unavailable(cause) => {
+                format!("This cannot be read now ({cause}). The overview says what is wrong.")
+            }
         }
     }
 }

@@ -76,7 +76,7 @@ impl Query {
     }
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<i64>, Problem> {
-        let wrong = |_| Problem::BadLink(format!("The parameter `{name}` must be a number."));
+        let wrong = |_| Problem::BadLink(format!("The parameter “{name}” must be a number."));
         Some(self.text(name))
             .filter(|it| !it.is_empty())
             .map(|it| it.parse().map_err(wrong))
@@ -94,7 +94,7 @@ impl Query {
         candidates.map(|it| it.key.slice(..length)).find(|key| rest(key) == wanted).ok_or_else(|| {
             Problem::NotFound(
                 "This link names a very long key, which is gone, or one of too many that begin alike. \
-                 `synod get --prefix` lists them all."
+                 The command of their list prints them all."
                     .into(),
             )
         })

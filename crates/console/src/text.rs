@@ -35,7 +35,7 @@ pub(crate) fn shortened(bytes: &[u8]) -> String {
 /// The beginning of a value or a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Excerpt {
-    /// The text itself, or lines of hexadecimal digits.
+    /// The text itself, or groups of hexadecimal digits.
     pub(crate) text: String,
     /// What it is, and how much of it is shown.
     pub(crate) note: String,
@@ -52,22 +52,20 @@ pub(crate) fn excerpt(beginning: &[u8], size: u64) -> Excerpt {
         decoded => decoded.ok(),
     };
     let is_layout = |it: char| matches!(it, '\n' | '\r' | '\t');
-    let (kind, shown, text) = match text
-        .filter(|text| text.chars().all(|it| is_layout(it) || !it.is_control()))
-    {
-        Some(text) => {
-            let show = |it: char| match is_hidden(it) && !is_layout(it) {
-                true => it.escape_default().collect(),
-                false => it.to_string(),
-            };
-            ("Text", text.len(), text.chars().map(show).collect())
-        }
-        None => {
-            let head = &head[..head.len().min(BINARY_BYTES_MAX)];
-            let line = |bytes: &[u8]| bytes.chunks(2).map(hex).collect::<Vec<_>>().join(" ");
-            ("Binary data", head.len(), head.chunks(16).map(line).collect::<Vec<_>>().join("\n"))
-        }
-    };
+    let (kind, shown, text) =
+        match text.filter(|text| text.chars().all(|it| is_layout(it) || !it.is_control())) {
+            Some(text) => {
+                let show = |it: char| match is_hidden(it) && !is_layout(it) {
+                    true => it.escape_default().collect(),
+                    false => it.to_string(),
+                };
+                ("Text", text.len(), text.chars().map(show).collect())
+            }
+            None => {
+                let head = &head[..head.len().min(BINARY_BYTES_MAX)];
+                ("Binary data", head.len(), head.chunks(2).map(hex).collect::<Vec<_>>().join(" "))
+            }
+        };
     let mut note = format!("{kind}, {}.", self::size(size));
     if (shown as u64) < size {
         let shown = self::size(shown as u64);

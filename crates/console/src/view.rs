@@ -199,6 +199,7 @@ impl Section {
         )
     }
 
+    /// A sentence of Synod's own, in which backticks enclose a command.
     pub(crate) fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
         self
