@@ -188,8 +188,9 @@ CHECKS = (
     Check("packages", "the packages are built, installed and used; so are the libraries for other projects", (
         ("packaging/build",),
         (sys.executable, "clients/packages.py"),
+        (sys.executable, "clients/containers.py"),
         ("cargo", "package", "--locked", "--allow-dirty", *(f"--package={name}" for name in LIBRARIES)),
-    ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging")),
+    ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging", "docs/examples")),
     Check("benchmarks", "the benchmark scripts run to their end; the figures of such short runs say little", (
         ("bench/compare-etcd.sh", "1", "1", BENCH_DIRECTORY),
         ("bench/compare-etcd.sh", "1", "1", BENCH_DIRECTORY, "etcd-client:64", "bench/values/64-kib.toml:16",

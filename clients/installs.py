@@ -53,7 +53,7 @@ def maven_libraries(place: pathlib.Path, project: pathlib.Path) -> str:
     return f"{place}/*"
 
 
-def conda_program(place: pathlib.Path, name: str, version: str) -> pathlib.Path:
+def conda_program(place: pathlib.Path, name: str, version: str, package: str = "") -> pathlib.Path:
     """Installs a program from conda-forge. Without micromamba, takes the one on the path, whatever its version."""
     environment = place / f"{name}-{version}"
     if not (environment / "bin" / name).exists():
@@ -63,7 +63,7 @@ def conda_program(place: pathlib.Path, name: str, version: str) -> pathlib.Path:
                 raise SystemExit(f"{name} is missing: install it, or micromamba")
             return pathlib.Path(found)
         run(["micromamba", "create", "--quiet", "--yes", "--prefix", environment, "--channel", "conda-forge",
-             f"{name}={version}"])
+             f"{package or name}={version}"])
     return environment / "bin" / name
 
 

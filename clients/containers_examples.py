@@ -1,0 +1,161 @@
+"""Turns the examples into containers, with the programs that would do so: Compose, and Kubernetes' control plane."""
+
+import base64
+import contextlib
+import functools
+import json
+import os
+import pathlib
+import re
+import shutil
+from collections.abc import Iterator
+from typing import Any
+
+from containers_runtime import Container, Image, Probe, output_of
+from installs import Command, conda_program
+from packages import PACKAGES, ROOT
+from secure_cluster import eventually, expect
+from users.programs import started
+
+EXAMPLES, TOOLS = ROOT / "docs" / "examples", PACKAGES.parent / "clients" / "containers"
+KUBERNETES_VERSION = "1.34.3"
+# The check has a network of its own.
+API_PORT, STORE_PORT = 6443, 2379
+
+
+@functools.cache
+def tools() -> dict[str, pathlib.Path]:
+    """Installs them, which needs the machine's network."""
+    server = conda_program(TOOLS, "kube-apiserver", KUBERNETES_VERSION, "kubernetes-server")
+    return {
+        "compose": conda_program(TOOLS, "docker-compose", "5.5.1"),
+        "kubectl": conda_program(TOOLS, "kubectl", KUBERNETES_VERSION, "kubernetes-client"),
+        "server": server, "controllers": server.with_name("kube-controller-manager"),
+    }
+
+
+def compose(image: Image, directory: pathlib.Path) -> list[Container]:
+    project = json.loads(output_of(tools()["compose"], "--file", EXAMPLES / "compose.yaml", "config", "--format=json"))
+    containers = []
+    for name, service in project["services"].items():
+        [volume], (kind, *test) = service["volumes"], service["healthcheck"]["test"]
+        expect((service["image"], service["read_only"], volume["target"], kind) == (image.name, True, "/data", "CMD"),
+               f"{name} is {service}")
+        # A new volume gets the owner and the mode of the image's directory.
+        output_of("cp", "--archive", "--no-target-directory", image.root / "data", directory / volume["source"])
+        containers.append(Container(name, name, service["command"], service.get("environment", {}),
+                                    directory / volume["source"], {}, Probe(tuple(test)), []))
+    return containers
+
+
+@contextlib.contextmanager
+def control_plane(image: Image, directory: pathlib.Path) -> Iterator[dict[str, str]]:
+    """Runs the controllers and an API server on Synod that admits only `restricted` pods. Yields kubectl's setup."""
+    directory.mkdir()
+    key, config, token = directory / "accounts.key", directory / "kubeconfig", os.urandom(16).hex()
+    output_of("openssl", "genrsa", "-out", key, "2048")
+    (directory / "tokens").write_text(f"{token},check,check,system:masters\n")
+    (directory / "admission").write_text(json.dumps({
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
+        "plugins": [{"name": "PodSecurity", "configuration": {
+            "apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration",
+            "defaults": {"enforce": "restricted"}}}],
+    }))
+    config.write_text(json.dumps({
+        "clusters": [{"name": "c", "cluster": {"server": f"https://127.0.0.1:{API_PORT}",
+                                               "certificate-authority": str(directory / "apiserver.crt")}}],
+        "users": [{"name": "c", "user": {"token": token}}],
+        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}], "current-context": "c",
+    }))
+    variables = {"KUBECONFIG": str(config), "HOME": str(directory),
+                 "PATH": f"{tools()['kubectl'].parent}:/usr/bin:/bin"}
+    store: Command = [image.root / "usr/bin/synod", "start", f"--data-dir={directory}/store"]
+    server: Command = [
+        tools()["server"], f"--etcd-servers=http://127.0.0.1:{STORE_PORT}", f"--cert-dir={directory}",
+        "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+        f"--secure-port={API_PORT}", "--service-cluster-ip-range=10.96.0.0/24", f"--token-auth-file={directory}/tokens",
+        f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
+        "--service-account-issuer=check", f"--admission-control-config-file={directory}/admission",
+    ]
+    controllers: Command = [tools()["controllers"], f"--kubeconfig={config}", "--leader-elect=false",
+                            "--secure-port=0", "--controllers=statefulset,serviceaccount,disruption"]
+    with started(store, directory / "store.log"), started(server, directory / "server.log", env=variables):
+        eventually(lambda: output_of("kubectl", "get", "--raw=/readyz", env=variables))
+        with started(controllers, directory / "controllers.log", env=variables):
+            yield variables
+
+
+def created_objects(image: Image, directory: pathlib.Path) -> dict[str, list[Any]]:
+    """Runs the guide's commands. Returns the objects by kind, once the controllers have created the pods."""
+    [commands] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/guides/containers.md").read_text(), re.DOTALL)
+    shutil.copy(EXAMPLES / "kubernetes.yaml", directory)
+    with control_plane(image, directory / "control-plane") as variables:
+        output_of("bash", "-euo", "pipefail", "-c", commands, cwd=directory, env=variables)
+
+        def get() -> dict[str, list[Any]]:
+            items = json.loads(output_of("kubectl", "get", "pods,services,secrets,poddisruptionbudgets,statefulsets",
+                                         "--namespace=synod", "--output=json", env=variables))["items"]
+            found = {item["kind"]: [it for it in items if it["kind"] == item["kind"]] for item in items}
+            [budget] = found["PodDisruptionBudget"]
+            covered = (budget["status"]["expectedPods"], budget["status"]["desiredHealthy"])
+            expect(len(found.get("Pod", [])) == 3 and covered == (3, 2), f"pods are missing, or not covered: {budget}")
+            return found
+
+        return eventually(get)
+
+
+def host_of(pod: Any, services: list[Any]) -> str:
+    """The name that the cluster's DNS has for a pod that is not ready yet."""
+    metadata, spec = pod["metadata"], pod["spec"]
+    ports = {port["name"] for port in spec["containers"][0]["ports"]}
+    for service in services:
+        expect(service["spec"]["selector"].items() <= metadata["labels"].items()
+               and all(port["targetPort"] in ports for port in service["spec"]["ports"]), f"{service} misses the pod")
+    [headless] = [it["spec"] for it in services if it["metadata"]["name"] == spec["subdomain"]]
+    expect(headless["clusterIP"] == "None" and headless.get("publishNotReadyAddresses"), "the pods get no names")
+    return f"{spec['hostname']}.{spec['subdomain']}.{metadata['namespace']}.svc"
+
+
+def mount_volume(volume: Any, secrets: list[Any], group: int, place: pathlib.Path) -> pathlib.Path:
+    """As a kubelet leaves it: owned by root and the pod's `fsGroup`."""
+    place.mkdir()
+    os.chown(place, 0, group)
+    place.chmod(0o2775)
+    if "secret" in volume:
+        [secret] = [it for it in secrets if it["metadata"]["name"] == volume["secret"]["secretName"]]
+        for name, content in secret["data"].items():
+            (place / name).write_bytes(base64.b64decode(content))
+            (place / name).chmod(volume["secret"]["defaultMode"])
+    else:
+        (place / "lost+found").mkdir(0o700)
+    return place
+
+
+def container_of(pod: Any, objects: dict[str, list[Any]], image: Image, directory: pathlib.Path) -> Container:
+    name, spec, variables = pod["metadata"]["name"], pod["spec"], dict[str, str]()
+    [container] = spec["containers"]
+    expect(container["image"] == image.name and container["securityContext"]["readOnlyRootFilesystem"],
+           f"{name} has {container}")
+
+    def expand(text: str) -> str:
+        return re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], text)
+
+    def probe(kind: str) -> Probe:
+        get = container[kind]["httpGet"]
+        [port] = [it["containerPort"] for it in container["ports"] if it["name"] == get["port"]]
+        return Probe(port=port, path=get["path"])
+
+    for it in container["env"]:
+        field = it.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
+        variables[it["name"]] = pod["metadata"][field.removeprefix("metadata.")] if field else expand(it["value"])
+    volumes = {it["name"]: mount_volume(it, objects["Secret"], spec["securityContext"]["fsGroup"],
+                                        directory / f"{name}-{it['name']}") for it in spec["volumes"]}
+    mounts = {it["mountPath"]: volumes[it["name"]] for it in container["volumeMounts"]}
+    return Container(name, host_of(pod, objects["Service"]), [expand(it) for it in container["args"]], variables,
+                     mounts.pop("/data"), mounts, probe("readinessProbe"),
+                     [probe("startupProbe"), probe("livenessProbe")])
+
+
+def kubernetes(image: Image, directory: pathlib.Path) -> list[Container]:
+    objects = created_objects(image, directory)
+    return [container_of(pod, objects, image, directory) for pod in objects["Pod"]]
