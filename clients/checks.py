@@ -129,6 +129,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/console.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("monitoring", "each alert fires for its fault and is silent under normal load; the dashboard has data", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/monitoring.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging")),
     Check("kills", "200 nodes killed under load, on each protocol", (
         suites("kill::"),
     ), (("SYNOD_KILLS", "200"),)),

@@ -108,6 +108,7 @@ def check_deb(directory: pathlib.Path, package: str) -> None:
     for page in ("man1/synod.1.gz", "man1/synod-start.1.gz"):
         expect((root / "usr/share/man" / page).exists(), f"{page} is installed")
     expect((root / "usr/share/doc/synod/spark/spark-master.service").exists(), "Spark's units are among the examples")
+    expect((root / "usr/share/doc/synod/monitoring/alerts.yml").exists(), "the alert rules are among the examples")
     # Every service requires this unit.
     shutil.copy("/usr/lib/systemd/system/sysinit.target", root / "usr/lib/systemd/system")
     run("systemd-analyze", "verify", "--man=no", f"--root={root}", "synod.service")

@@ -18,6 +18,7 @@ CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, S3_PORT, WEBHDFS_PORT = 22379, 22380, 22
 ROOT_USER = ("root", "password of the cluster's root")
 # The exit code of a refused client command.
 REFUSED = 5
+NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 
 User = tuple[str, str] | None
 T = TypeVar("T")
@@ -77,24 +78,28 @@ class SecureCluster:
     def peer_url(self, name: str) -> str:
         return f"https://{self.host(name)}:{PEER_PORT}"
 
+    def openssl(self, words: str) -> None:
+        subprocess.run(["openssl", *words.split()], cwd=self.directory, check=True, capture_output=True)
+
+    def issue(self, file: str, name: str, authority: str, extensions: str, days: int = 365) -> None:
+        (self.directory / "extensions").write_text(extensions)
+        self.openssl(f"req {NEW_KEY} -subj /CN={name} -keyout {file}.key -out request")
+        self.openssl(f"x509 -req -in request -CA {authority}.pem -CAkey {authority}.key -CAcreateserial -days {days} "
+                     f"-extfile extensions -out {file}.pem")
+
+    def issue_for_node(self, name: str, port: str = "", days: int = 365) -> None:
+        """`port` is empty, or `peer-`."""
+        self.issue(port + name, name, f"{port}ca",
+                   f"subjectAltName=IP:{self.host(name)}\nextendedKeyUsage=serverAuth,clientAuth\n", days)
+
     def create_certificates(self) -> None:
         """As in docs/guides/tls.md: one CA for clients, and one for peers."""
-        def openssl(words: str) -> None:
-            subprocess.run(["openssl", *words.split()], cwd=self.directory, check=True, capture_output=True)
-
-        def issue(file: str, name: str, authority: str, extensions: str) -> None:
-            (self.directory / "extensions").write_text(extensions)
-            openssl(f"req {key} -subj /CN={name} -keyout {file}.key -out request")
-            openssl(f"x509 -req -in request -CA {authority}.pem -CAkey {authority}.key -CAcreateserial -days 2 "
-                    f"-extfile extensions -out {file}.pem")
-
-        key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
         for port in ("", "peer-"):
-            openssl(f"req -x509 {key} -days 2 -subj /CN=synod-{port}ca -keyout {port}ca.key -out {port}ca.pem")
+            self.openssl(f"req -x509 {NEW_KEY} -days 3650 -subj /CN=synod-{port}ca -keyout {port}ca.key "
+                         f"-out {port}ca.pem")
             for name in NAMES:
-                issue(port + name, name, f"{port}ca",
-                      f"subjectAltName=IP:{self.host(name)}\nextendedKeyUsage=serverAuth,clientAuth\n")
-        issue("me", "me", "ca", "extendedKeyUsage=clientAuth\n")
+                self.issue_for_node(name, port)
+        self.issue("me", "me", "ca", "extendedKeyUsage=clientAuth\n")
 
     def node_flags(self, name: str, binary: str) -> list[str]:
         host = self.host(name)

@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""Checks the alert rules and the dashboard of packaging/monitoring with Prometheus and real nodes. See README.md.
+
+    clients/monitoring.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]
+"""
+
+import json
+import re
+import subprocess
+import time
+
+from files_cluster import Run
+from monitoring_faults import CAUSED, FAULTS
+from monitoring_load import all_protocols, proxy, registered, web_server
+from monitoring_prometheus import DASHBOARD, JOB, PROXY_JOB, RULES, Prometheus, running, watching
+from scenarios import main
+from secure_cluster import eventually, expect
+from tour import ROOT
+
+NORMAL_SECONDS = 600
+
+
+def rules(run: Run) -> None:
+    """promtool accepts the rules, and each alert has a scenario and a line in the guide."""
+    subprocess.run(["promtool", "check", "rules", "--lint-fatal", RULES], check=True)
+    alerts = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
+    expect(alerts == CAUSED, f"alerts without a scenario, or the reverse: {sorted(alerts ^ CAUSED)}")
+    guide, config = (ROOT / "docs/guides/monitoring.md").read_text(), run.directory / "prometheus.yml"
+    config.write_text(re.findall(r"```yaml\n(.*?)```", guide, re.DOTALL)[0])
+    subprocess.run(["promtool", "check", "config", "--syntax-only", config], check=True)
+    listed = set(re.findall(r"^\| `(Synod\w+)`", guide, re.MULTILINE))
+    expect(alerts == listed, f"alerts that the guide lacks, or the reverse: {sorted(alerts ^ listed)}")
+
+
+def expect_dashboard_data(prometheus: Prometheus) -> int:
+    """Returns the number of queries."""
+    board = json.loads(DASHBOARD.read_text())
+    variables = {"job": JOB, "proxies": PROXY_JOB, "__rate_interval": "1m"}
+    for variable in board["templating"]["list"]:
+        if found := re.fullmatch(r"label_values\((\w+), (\w+)\)", variable["query"]):
+            values = {labels[found[2]] for labels, _ in prometheus.query(found[1])}
+            expect(values == {variables[variable["name"]]}, f"the variable {variable['name']} offers {values}")
+    targets = [(panel["title"], target) for panel in board["panels"] for target in panel.get("targets", [])]
+    for title, target in targets:
+        series = prometheus.query(re.sub(r"\$(\w+)", lambda found: variables[found[1]], target["expr"]))
+        expect(any(value != "NaN" for _, value in series), f"`{title}` has no data for {target['expr']}")
+        named = set(re.findall(r"{{(\w+)}}", target.get("legendFormat", "")))
+        expect(all(named <= labels.keys() for labels, _ in series), f"the legend of `{title}` names a missing label")
+    return len(targets)
+
+
+def normal(run: Run) -> None:
+    """In ten minutes of load on every protocol, the rules as shipped are silent, and the dashboard has data."""
+    seconds = run.scaled(NORMAL_SECONDS, least=60)
+    with running(run, f"--quota-backend-bytes={2 ** 30}", "--auto-compaction-retention=1h", has_tls=True) as cluster:
+        with (all_protocols(cluster), web_server(cluster), registered(cluster), proxy(cluster),
+              watching(cluster, is_hasty=False, has_proxy=True) as prometheus):
+            cluster.run("backup", "create", "backups")
+            time.sleep(seconds)
+            queries = eventually(lambda: expect_dashboard_data(prometheus), 30)
+            fired = prometheus.query(f'last_over_time(ALERTS{{alertstate="firing"}}[{2 * seconds}s])')
+            expect(not fired, f"alerts have fired: {fired}")
+            # Some rules wait longer than this scenario takes.
+            due = prometheus.query(f"time() - ALERTS_FOR_STATE > {seconds * 0.9}")
+            expect(not due, f"alerts have been pending all the time: {due}")
+            prometheus.expect_healthy_rules()
+        run.say(f"silent for {seconds} s; {queries} queries have data")
+
+
+if __name__ == "__main__":
+    main(__doc__, "monitoring", (rules, *FAULTS, normal))

@@ -1,0 +1,362 @@
+"""Causes the fault of each alert on real nodes.
+
+A fault is a generator that yields three times: when the cluster is well, when the fault is there, and when it is
+repaired. Its alerts must be silent, fire, and be silent again.
+"""
+
+import contextlib
+import functools
+import itertools
+import os
+import pathlib
+import select
+import shlex
+import shutil
+import socket
+import socketserver
+import threading
+import time
+from collections.abc import Callable, Generator
+
+from files_cluster import BUCKET, DISK_BYTES, FilesCluster, Run
+from files_http import KIB, MIB, Content
+from files_repair import damage
+from monitoring_load import TEAM, TEAM_PORT, create_team, proxy, puts, registered, repeating, web_server
+from monitoring_prometheus import Prometheus, nodes, running, watching
+from scenarios import Scenario
+from secure_cluster import CLIENT_PORT, PEER_PORT, eventually, expect
+from users.programs import started
+
+Steps = Generator[tuple[FilesCluster, Prometheus], None, None]
+FAULTS: list[Scenario] = []
+CAUSED: set[str] = set()
+# The exit code of a command line that `synod` does not understand.
+USAGE = 2
+# Keeps the leader while disks or links are slow.
+PATIENT = "--election-timeout=4000"
+
+
+def await_silence(prometheus: Prometheus, names: tuple[str, ...]) -> None:
+    def are_silent() -> None:
+        expect(not prometheus.query("up == 0"), "Prometheus cannot scrape a target")
+        active = [it for it in prometheus.alerts() if it["labels"]["alertname"] in names]
+        expect(not active, f"active without their fault: {active}")
+
+    eventually(are_silent)
+
+
+def await_firing(run: Run, cluster: FilesCluster, prometheus: Prometheus, names: tuple[str, ...]) -> None:
+    """Also runs the commands that the alerts suggest."""
+    fired: dict[str, dict[str, str]] = {}
+
+    def have_fired() -> None:
+        fired.update((it["labels"]["alertname"], it["annotations"]) for it in prometheus.alerts()
+                     if it["state"] == "firing")
+        expect(fired.keys() >= set(names), f"these do not fire: {sorted(set(names) - fired.keys())}")
+
+    eventually(have_fired)
+    for name in names:
+        summary = fired[name]["summary"]
+        run.say(f"{name}: {summary}")
+        expect(summary == " ".join(summary.split()) and " ." not in summary and "<" not in summary,
+               f"the summary of {name} lacks a value")
+    for command in {fired[name]["command"] for name in names}:
+        program, *words = shlex.split(command)
+        ended = cluster.attempt(*words, user=None)
+        expect(program == "synod" and ended.returncode != USAGE, f"`{command}` is no command: {ended.stderr}")
+
+
+def causes(*names: str) -> Callable[[Callable[[Run], Steps]], None]:
+    def register(fault: Callable[[Run], Steps]) -> None:
+        @functools.wraps(fault)
+        def scenario(run: Run) -> None:
+            with contextlib.closing(fault(run)) as steps:
+                try:
+                    await_silence(next(steps)[1], names)
+                    await_firing(run, *next(steps), names)
+                    await_silence(next(steps)[1], names)
+                except Exception as failure:
+                    # So that the nodes' logs are printed.
+                    steps.throw(failure)
+                expect(next(steps, None) is None, "the fault has a fourth step")
+
+        FAULTS.append(scenario)
+        CAUSED.update(names)
+
+    return register
+
+
+@causes("SynodScrapeFails", "SynodMemberDown", "SynodKeySpaceDegraded")
+def member(run: Run) -> Steps:
+    """A node is killed."""
+    with running(run) as cluster:
+        create_team(cluster)
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            cluster.kill("n3")
+            yield cluster, prometheus
+            cluster.start("n3")
+            yield cluster, prometheus
+
+
+@causes("SynodNoLeader", "SynodKeySpaceDown", "SynodRequestsFail")
+def quorum(run: Run) -> Steps:
+    """Two of three nodes are killed."""
+    with running(run) as cluster:
+        create_team(cluster)
+        with puts(cluster), watching(cluster) as prometheus:
+            yield cluster, prometheus
+            cluster.kill("n2", "n3")
+            yield cluster, prometheus
+            cluster.start("n2", "n3")
+            yield cluster, prometheus
+
+
+@causes("SynodClusterDown")
+def outage(run: Run) -> Steps:
+    """All nodes are killed."""
+    with running(run) as cluster, watching(cluster) as prometheus:
+        yield cluster, prometheus
+        cluster.kill(*cluster.members)
+        yield cluster, prometheus
+        cluster.start(*cluster.members)
+        yield cluster, prometheus
+
+
+@causes("SynodLeaderUnstable")
+def elections(run: Run) -> Steps:
+    """The leadership moves from member to member."""
+    with running(run) as cluster, watching(cluster) as prometheus:
+        yield cluster, prometheus
+        leaders = itertools.cycle(cluster.members)
+        with repeating(lambda: cluster.attempt("member", "lead", next(leaders))):
+            yield cluster, prometheus
+        yield cluster, prometheus
+
+
+@causes("SynodDiskSlow", "SynodRequestsSlow")
+def slow_disks(run: Run) -> Steps:
+    """strace delays every sync of the log by 600 ms."""
+    with running(run, PATIENT) as cluster, puts(cluster), watching(cluster) as prometheus:
+        yield cluster, prometheus
+        attach = [f"--attach={process.pid}" for process in cluster.processes.values()]
+        delay = ["strace", "--follow-forks", "--trace=fdatasync", "--inject=fdatasync:delay_exit=600ms"]
+        with started([*delay, *attach], cluster.directory / "strace.log"):
+            yield cluster, prometheus
+        yield cluster, prometheus
+
+
+class Link(socketserver.ThreadingTCPServer):
+    """Forwards the peer port of a node to another port, each block after a delay."""
+
+    daemon_threads = allow_reuse_address = True
+    delay_seconds = 0.0
+
+    def __init__(self, host: str) -> None:
+        super().__init__((host, PEER_PORT), LinkConnection)
+        self.target = (host, PEER_PORT + 100)
+
+
+class LinkConnection(socketserver.BaseRequestHandler):
+    server: Link
+
+    def handle(self) -> None:
+        with contextlib.suppress(OSError), socket.create_connection(self.server.target) as node:
+            while True:
+                for source in select.select([self.request, node], [], [])[0]:
+                    time.sleep(self.server.delay_seconds)
+                    if not (data := source.recv(MIB)):
+                        return
+                    (node if source is self.request else self.request).sendall(data)
+
+
+@causes("SynodNetworkSlow")
+def slow_network(run: Run) -> Steps:
+    """A relay delays the traffic to one node's peer port by 200 ms in each direction."""
+    with nodes(run, PATIENT) as cluster, Link(cluster.host("n3")) as link:
+        threading.Thread(target=link.serve_forever, daemon=True).start()
+        cluster.launch("n3", run.synod, "--listen-peer-urls=http://{}:{}".format(*link.target),
+                       f"--initial-advertise-peer-urls={cluster.peer_url('n3')}")
+        cluster.start("n1", "n2")
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            link.delay_seconds = 0.2
+            yield cluster, prometheus
+            link.delay_seconds = 0
+            yield cluster, prometheus
+        link.shutdown()
+
+
+@causes("SynodDiskNearlyFull", "SynodFilesRefused", "SynodFilesDegraded")
+def full_disk(run: Run) -> Steps:
+    """Another program fills the disk of a node, which then misses a file."""
+    with nodes(run) as cluster:
+        cluster.start_on_small_disks()
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            disk = pathlib.Path(f"/proc/{cluster.processes['n3'].pid}/cwd/n3")
+            with open(disk / "filler", "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - DISK_BYTES * 9 // 100)
+            eventually(lambda: expect(cluster.stores()["n3"]["condition"] == "full", "n3 is not full"))
+            cluster.gateway("n1").store(f"{BUCKET}/missed", Content("missed", 200 * KIB))
+            yield cluster, prometheus
+            (disk / "filler").unlink()
+            yield cluster, prometheus
+
+
+def fill(cluster: FilesCluster, port: int) -> None:
+    """Puts until the quota refuses it."""
+    numbers = itertools.count()
+
+    def is_refused() -> None:
+        ended = cluster.attempt("put", f"filler/{next(numbers)}", os.urandom(60 * KIB).hex(), port=port)
+        expect("space exceeded" in ended.stderr, f"a put beyond the quota: {ended.stderr}")
+
+    eventually(is_refused)
+
+
+@causes("SynodQuotaNearlyUsed", "SynodAlarmRaised")
+def quota(run: Run) -> Steps:
+    """The default key space exceeds its quota."""
+    with running(run, f"--quota-backend-bytes={2 * MIB}") as cluster, watching(cluster) as prometheus:
+        yield cluster, prometheus
+        fill(cluster, CLIENT_PORT)
+        yield cluster, prometheus
+        cluster.flags = [f"--quota-backend-bytes={100 * MIB}"]
+        for name in cluster.members:
+            cluster.stop(name)
+            cluster.start(name)
+        yield cluster, prometheus
+
+
+@causes("SynodKeySpaceQuotaNearlyUsed", "SynodKeySpaceAlarmRaised")
+def team_quota(run: Run) -> Steps:
+    """A team's key space exceeds its quota."""
+    with running(run) as cluster:
+        create_team(cluster, quota="1MiB")
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            fill(cluster, TEAM_PORT)
+            yield cluster, prometheus
+            cluster.run("keyspace", "update", TEAM, "--quota=100MiB")
+            yield cluster, prometheus
+
+
+@causes("SynodKeySpacePortClosed")
+def taken_port(run: Run) -> Steps:
+    """Another program takes the port of a key space while a node restarts."""
+    with running(run) as cluster:
+        create_team(cluster)
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            cluster.stop("n3")
+            with socket.create_server((cluster.host("n3"), TEAM_PORT)):
+                cluster.start("n3")
+                yield cluster, prometheus
+            yield cluster, prometheus
+
+
+@causes("SynodConnectionsNearLimit")
+def connections(run: Run) -> Steps:
+    """A client opens 450 connections to a node that may open 1,000 files."""
+    with nodes(run) as cluster:
+        cluster.launch("n3", run.synod, wrapper=["prlimit", "--nofile=1000"])
+        cluster.start("n1", "n2")
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            with contextlib.ExitStack() as leaked:
+                for _ in range(450):
+                    connection = leaked.enter_context(socket.create_connection((cluster.host("n3"), CLIENT_PORT)))
+                    connection.sendall(b"GET /version HTTP/1.1\r\nHost: synod\r\n\r\n")
+                yield cluster, prometheus
+            yield cluster, prometheus
+
+
+def rotting(run: Run, damaged: list[str]) -> Steps:
+    content = Content("rotting", 200 * KIB)
+    with running(run) as cluster:
+        cluster.gateway("n1").store(f"{BUCKET}/rotting", content)
+        cluster.await_copies()
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            damage(cluster, content, damaged, content.size - 1)
+            cluster.report("check", "--verify")
+            yield cluster, prometheus
+            cluster.gateway("n1").delete(f"{BUCKET}/rotting")
+            cluster.report("check")
+            yield cluster, prometheus
+
+
+@causes("SynodDiskCorruptsData")
+def bit_rot(run: Run) -> Steps:
+    """A bit flips in one replica of a file."""
+    return rotting(run, ["n2"])
+
+
+@causes("SynodFilesLost")
+def lost_file(run: Run) -> Steps:
+    """A bit flips in every replica of a file."""
+    return rotting(run, ["n1", "n2", "n3"])
+
+
+@causes("SynodBackupOld")
+def old_backup(run: Run) -> Steps:
+    """Regular backups stop."""
+    with running(run) as cluster, watching(cluster) as prometheus:
+        def backups() -> contextlib.AbstractContextManager[None]:
+            cluster.run("backup", "create", "backups")
+            return repeating(lambda: cluster.run("backup", "create", "backups"), pause_seconds=3)
+
+        with backups():
+            yield cluster, prometheus
+        yield cluster, prometheus
+        with backups():
+            yield cluster, prometheus
+
+
+@causes("SynodBackupMissing")
+def no_backup(run: Run) -> Steps:
+    """A cluster with backups is replaced by one without. The alert's own command repairs that."""
+    with running(run) as cluster:
+        cluster.run("backup", "create", "backups")
+        with watching(cluster) as prometheus:
+            yield cluster, prometheus
+            cluster.kill(*cluster.members)
+            cluster.wipe(*cluster.members)
+            cluster.start(*cluster.members)
+            cluster.await_files()
+            yield cluster, prometheus
+            yield cluster, prometheus
+
+
+@causes("SynodCertificateExpires")
+def certificate(run: Run) -> Steps:
+    """A node gets a certificate for 13 days."""
+    with running(run, has_tls=True) as cluster, watching(cluster) as prometheus:
+        yield cluster, prometheus
+        cluster.issue_for_node("n2", days=13)
+        yield cluster, prometheus
+        cluster.issue_for_node("n2", days=15)
+        yield cluster, prometheus
+
+
+@causes("SynodProxyRequestsFail")
+def dead_server(run: Run) -> Steps:
+    """The only server behind a proxy ends, and stays registered."""
+    with running(run) as cluster, registered(cluster), proxy(cluster), watching(cluster, has_proxy=True) as prometheus:
+        with web_server(cluster):
+            yield cluster, prometheus
+        yield cluster, prometheus
+        with web_server(cluster):
+            yield cluster, prometheus
+
+
+@causes("SynodProxyHasNoServers")
+def no_servers(run: Run) -> Steps:
+    """The registration of the only server behind a proxy expires."""
+    with running(run) as cluster, web_server(cluster), proxy(cluster), watching(cluster, has_proxy=True) as prometheus:
+        with registered(cluster):
+            yield cluster, prometheus
+        yield cluster, prometheus
+        with registered(cluster):
+            yield cluster, prometheus

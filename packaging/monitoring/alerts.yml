@@ -1,0 +1,274 @@
+# Alert rules for Prometheus. They expect one job for each cluster, with `synod` in its name.
+# The annotation `command` is what to run first. See docs/guides/monitoring.md.
+groups:
+  - name: synod-availability
+    rules:
+      - alert: SynodClusterDown
+        expr: max by (job) (up{job=~".*synod.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus reaches no target of {{ $labels.job }}."
+          description: "Check that the nodes run, and read their logs."
+          command: synod status -o table
+
+      - alert: SynodScrapeFails
+        expr: up{job=~".*synod.*"} == 0 and on (job) max by (job) (up{job=~".*synod.*"}) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          description: "If the node runs, check the address and the certificate that Prometheus uses."
+          command: synod status -o table
+
+      - alert: SynodMemberDown
+        expr: min by (job, Remote) (etcd_network_active_peers{job=~".*synod.*"}) == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.Remote }} is unreachable for another member."
+          description: "Start its node, or repair the network. If its disk is lost, replace the member."
+          command: synod cluster health
+
+      - alert: SynodNoLeader
+        expr: etcd_server_has_leader{job=~".*synod.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, and serves neither writes nor linearizable reads."
+          description: "Start the stopped members, and check the peer ports."
+          command: synod cluster health
+
+      # A rolling restart of five members stays below this.
+      - alert: SynodLeaderUnstable
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*synod.*"}[15m])) > 5
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} has changed more than five times in 15 minutes."
+          description: "Look for slow disks, overloaded CPUs and packet loss."
+          command: synod cluster events --since 15m -o table
+
+      - alert: SynodRequestsFail
+        expr: |
+          sum by (job, keyspace, protocol) (rate(synod_request_failures_total{job=~".*synod.*"}[5m]))
+            / sum by (job, keyspace, protocol) (rate(synod_requests_total{job=~".*synod.*"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.protocol }} requests to key space {{ $labels.keyspace }} fail."
+          description: "These failures are not the clients' fault: look for lost quorum, overload and lack of space."
+          command: synod cluster health
+
+  - name: synod-latency
+    rules:
+      # Requests for files take as long as their size demands.
+      - alert: SynodRequestsSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, keyspace, protocol, le) (
+            rate(synod_request_duration_seconds_bucket{job=~".*synod.*", protocol=~"etcd|zookeeper"}[5m]))) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of {{ $labels.protocol }} requests to key space {{ $labels.keyspace }} is {{ $value | humanizeDuration }}."
+          description: "See in which stage the slowest requests spend their time."
+          command: synod cluster slow
+
+      - alert: SynodDiskSlow
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*synod.*"}[5m])) > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of fsync on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "Move other programs off this disk, or the data directory to a faster one."
+          command: synod cluster slow
+
+      # With one ping a second, the p99 would be that of three pings.
+      - alert: SynodNetworkSlow
+        expr: histogram_quantile(0.9, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*synod.*"}[5m])) > 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p90 of round trips from {{ $labels.instance }} to member {{ $labels.To }} is {{ $value | humanizeDuration }}."
+          description: "Look for congestion. For members that are far apart, raise --election-timeout and this threshold."
+          command: synod cluster nodes -o table
+
+  - name: synod-capacity
+    rules:
+      - alert: SynodDiskNearlyFull
+        expr: |
+          synod_disk_free_bytes{job=~".*synod.*"} < 0.1 * synod_disk_size_bytes{job=~".*synod.*"}
+            and synod_disk_free_bytes{job=~".*synod.*"} < 10 * 1024 ^ 3
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk space left."
+          description: "The node stops when its disk is full. Enlarge it, delete files, or compact the history."
+          command: synod cluster health
+
+      - alert: SynodQuotaNearlyUsed
+        expr: etcd_mvcc_db_total_size_in_bytes{job=~".*synod.*"} / etcd_server_quota_backend_bytes{job=~".*synod.*"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
+          description: "Compact the history and defragment, or raise --quota-backend-bytes."
+          command: synod status -o table
+
+      - alert: SynodAlarmRaised
+        expr: max by (job, alarm_type) (etcd_debugging_server_alarms{job=~".*synod.*"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }}, and refuses writes."
+          description: "For NOSPACE, compact the history and defragment, or raise --quota-backend-bytes."
+          command: synod cluster health
+
+      # A node keeps 432 file descriptors for itself.
+      - alert: SynodConnectionsNearLimit
+        expr: process_open_fds{job=~".*synod.*"} > 0.8 * (process_max_fds{job=~".*synod.*"} - 432)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} open file descriptors, and will soon refuse clients."
+          description: "Raise LimitNOFILE, or find the client that leaks connections."
+          command: synod cluster nodes -o table
+
+  - name: synod-key-spaces
+    rules:
+      - alert: SynodKeySpaceDown
+        expr: max by (job, keyspace) (synod_keyspace_available{job=~".*synod.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Key space {{ $labels.keyspace }} has no quorum."
+          description: "Start the members that have its replicas."
+          command: synod keyspace list -o table
+
+      - alert: SynodKeySpaceDegraded
+        expr: |
+          max by (job, keyspace) (synod_keyspace_replicas_up{job=~".*synod.*"})
+            < max by (job, keyspace) (synod_keyspace_replicas{job=~".*synod.*"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Key space {{ $labels.keyspace }} has only {{ $value }} of its replicas."
+          description: "Start the missing member, or add one that can take its replicas."
+          command: synod keyspace list -o table
+
+      - alert: SynodKeySpacePortClosed
+        expr: max by (job, keyspace) (synod_keyspace_closed_ports{job=~".*synod.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A member cannot open the port of key space {{ $labels.keyspace }}."
+          description: "Stop the program that uses the port; the member retries."
+          command: synod status -o table
+
+      - alert: SynodKeySpaceQuotaNearlyUsed
+        expr: max by (job, keyspace) (synod_keyspace_size_bytes{job=~".*synod.*"} / (synod_keyspace_quota_bytes{job=~".*synod.*"} > 0)) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Key space {{ $labels.keyspace }} uses {{ $value | humanizePercentage }} of its quota."
+          description: "Compact its history, or raise the quota with `synod keyspace update`."
+          command: synod keyspace list -o table
+
+      - alert: SynodKeySpaceAlarmRaised
+        expr: max by (job, keyspace) (synod_keyspace_alarms{job=~".*synod.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Key space {{ $labels.keyspace }} has an alarm, and refuses writes."
+          description: "If it exceeds its quota, compact its history, or raise the quota with `synod keyspace update`."
+          command: synod keyspace list -o table
+
+  - name: synod-files
+    rules:
+      - alert: SynodFilesLost
+        expr: max by (job) (synod_files_lost_chunks{job=~".*synod.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has chunks of files without an intact replica."
+          description: "Restore the listed files from a backup, or delete them."
+          command: synod files lost
+
+      - alert: SynodFilesDegraded
+        expr: synod_files_missing_chunks{job=~".*synod.*"} + synod_files_damaged_chunks{job=~".*synod.*"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} missing or damaged chunks that repair does not restore."
+          description: "Check that it has free space, and reaches the other members."
+          command: synod files status
+
+      - alert: SynodFilesRefused
+        expr: synod_files_accepting{job=~".*synod.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} accepts no chunks of files."
+          description: "If its free space is below --files-reserve-bytes, enlarge the disk or delete files."
+          command: synod files status
+
+      - alert: SynodDiskCorruptsData
+        expr: increase(synod_files_replaced_chunks_total{job=~".*synod.*"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced chunks that failed their checksums."
+          description: "Have all chunks read, and replace the disk if it happens again."
+          command: synod files check --verify
+
+  - name: synod-upkeep
+    rules:
+      - alert: SynodBackupMissing
+        expr: |
+          max by (job) (etcd_server_has_leader{job=~".*synod.*"})
+            unless on (job) synod_backup_last_success_timestamp_seconds{job=~".*synod.*", origin="cluster"}
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has never been backed up."
+          description: "Create a backup, and schedule the command."
+          command: synod backup create DIRECTORY
+
+      - alert: SynodBackupOld
+        expr: time() - max by (job) (synod_backup_last_success_timestamp_seconds{job=~".*synod.*", origin="cluster"}) > 48 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
+          description: "Create a backup, and find out why the scheduled one fails."
+          command: synod backup create DIRECTORY
+
+      - alert: SynodCertificateExpires
+        expr: synod_certificate_expiry_timestamp_seconds{job=~".*synod.*"} - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
+          description: "Replace its files; the node needs no restart. Then check that clients still connect."
+          command: synod status -o table
+
+  - name: synod-proxies
+    rules:
+      - alert: SynodProxyHasNoServers
+        expr: synod_proxy_servers{job=~".*synod.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} has no servers."
+          description: "Start the servers of its service, and check that they register."
+          command: synod service list
+
+      - alert: SynodProxyRequestsFail
+        expr: |
+          sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*", outcome=~"server_error|unreachable|timeout|shed"}[5m]))
+            / sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to the proxy {{ $labels.instance }} fail."
+          description: "Its servers fail, are unreachable or are overloaded: synod_proxy_server_failures_total shows which."
+          command: synod service list
