@@ -43,7 +43,7 @@ pub(crate) const PORT: Target = Target {
             let access = AccessControl::from(backend().await);
             let (context, never) = (MemoryBackend::CONTEXT, std::future::pending());
             let ports = Zookeeper::default().open_ports(vec![listener.into()]);
-            ports.serve(access, context, never).await.unwrap();
+            ports.serve(access, context, synod_port::Metrics::default(), never).await.unwrap();
         };
         exchange(server, async |mut socket| {
             socket.write_all(&sent).await.ok()?;
