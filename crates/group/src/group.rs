@@ -155,7 +155,8 @@ impl<C: Consensus> Group<C> {
             Input::Answered { ask, answer } => self.answered(ask, answer),
             Input::Persisted(write) => self.persisted(write),
             Input::LogRead { id, entries } => self.log_read(id, entries),
-            Input::PersistFailed => self.stop("its disk failed"),
+            // Hosts also send it to leave a group.
+            Input::PersistFailed => self.stop("its replica has stopped"),
             Input::Applied(index) => self.on_applied(index),
             Input::Flushed(index) => self.compact_behind(index),
             Input::SnapshotOpened { session, index } => self.snapshot_opened(session, index),
