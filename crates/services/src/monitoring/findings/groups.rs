@@ -28,10 +28,20 @@ fn voters_down(cluster: &Observation, group: &KnownGroup) -> Vec<u64> {
     cluster.view_of(group).voters.iter().copied().filter(|it| !cluster.is_up(*it)).collect()
 }
 
+/// Whether the replicas that know the group's state are connected, but have not reported in time. A new replica knows nothing yet.
+fn is_late(cluster: &Observation, group: &KnownGroup) -> bool {
+    let is_connected = |id: &u64| cluster.member(*id).is_some_and(|it| it.known.is_connected);
+    cluster.view_of(group).term.unwrap_or(0) == 0
+        && voters_down(cluster, group).iter().any(is_connected)
+}
+
 /// A leader shows that there is one, even if voters are slow to report: without it, the leader steps down within an election timeout.
 fn has_majority(cluster: &Observation, group: &KnownGroup) -> bool {
-    let view = cluster.view_of(group);
-    view.leader.is_some() || 2 * voters_down(cluster, group).len() < view.voters.len()
+    let (view, mut down) = (cluster.view_of(group), voters_down(cluster, group));
+    if is_late(cluster, group) {
+        down.retain(|id| !cluster.member(*id).is_some_and(|it| it.known.is_connected));
+    }
+    view.leader.is_some() || 2 * down.len() < view.voters.len()
 }
 
 /// When the group lost the voter that left it without a majority, if the times of all are known.
@@ -75,7 +85,8 @@ pub(super) fn without_leader(cluster: &Observation) -> Vec<Finding> {
         let view = cluster.view_of(group);
         // Every cluster creates the group of files by itself. Until its first election, clients wait for it.
         let is_new = group.content == GroupContent::Files && view.term == Some(0);
-        view.leader.is_none() && view.term.is_some() && !is_new && has_majority(cluster, group)
+        let is_known = view.term.is_some() && !is_late(cluster, group);
+        view.leader.is_none() && is_known && !is_new && has_majority(cluster, group)
     };
     let groups: Vec<_> = cluster.groups.iter().filter(lacks_leader).collect();
     let down = names(cluster, groups.iter().flat_map(|group| voters_down(cluster, group)));
@@ -95,7 +106,9 @@ pub(super) fn degraded(cluster: &Observation) -> Vec<Finding> {
         let waits = |it: &ObservedMember| it.current().is_some() && it.replica_of(group).is_none();
         // A key space that moves keeps its old voters until the new hosts have the data.
         let voters = cluster.view_of(group).voters.iter().copied();
-        voters.filter(|id| !cluster.is_up(*id) || cluster.member(*id).is_some_and(waits)).collect()
+        // A member that is only late has a finding of its own.
+        let is_gone = |it: &ObservedMember| !cluster.is_up(it.id()) && !it.known.is_connected;
+        voters.filter(|id| cluster.member(*id).is_none_or(|it| is_gone(it) || waits(it))).collect()
     };
     let is_degraded = |group: &&KnownGroup| {
         is_of_team(group) && has_majority(cluster, group) && !lacking(group).is_empty()

@@ -167,6 +167,13 @@ fn late_reports_are_not_critical_while_there_is_a_leader() {
 }
 
 #[test]
+fn late_reports_of_all_its_replicas_say_nothing_about_a_key_space() {
+    let mut cluster = healthy();
+    cluster.members[1..].iter_mut().for_each(|member| member.answers = false);
+    assert!(cluster.kinds().iter().all(|it| it.0 == "member-down"), "{:?}", cluster.lines());
+}
+
+#[test]
 fn a_majority_is_lost_with_the_voter_that_was_needed_for_it() {
     let mut cluster = healthy();
     cluster.kill(4, 10);
