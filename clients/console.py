@@ -168,7 +168,7 @@ def names(run: Run) -> None:
         tab.shows(f"Binary data, {run.scaled(100)}.0 MiB. These are the first 256 bytes")
         tab.check(BUILD / "screenshots" / "large-file")
         tab.run(tab.commands("#content")[0]).check_returncode()
-        fetched = (cluster.directory / "empty" / "<i>$(large)").read_bytes()
+        fetched = (cluster.directory / "empty" / "download").read_bytes()
         expect(fetched == (cluster.directory / "large").read_bytes(), "the command fetches something else")
 
 
@@ -274,6 +274,8 @@ def logins(run: Run) -> None:
         cluster.run("user", "add", APP[0], "--new-password-file=password")
         cluster.run("role", "add", "app")
         cluster.run("role", "grant-permission", "app", "read", "--prefix", "app/")
+        cluster.run("role", "grant-permission", "app", "read", f"--files={BUCKET}/app/")
+        cluster.run("files", "put", "password", f"{BUCKET}/app/file")
         cluster.run("user", "grant-role", APP[0], "app")
         cluster.enable_authentication()
 
@@ -288,6 +290,10 @@ def logins(run: Run) -> None:
         for path in menu:
             tab.open(path, "n4", 403 if path.endswith(("slow", "backups")) else 200)
             expect("secret" not in tab.text() and "root" not in tab.text(), f"{path} shows {tab.text()}")
+            tab.check_commands(APP[1])
+        tab.open("/console/files", "n4")
+        for link in (BUCKET, "app/", "file"):
+            tab.follow(link)
         tab.open("/console/key?key=secret/plan", "n4", 403)
         audit = cluster.directory / "n4" / "audit.log"
         eventually(lambda: expect("console/Key" in audit.read_text(), "the refusal is not in the audit log"))

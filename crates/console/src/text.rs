@@ -142,6 +142,7 @@ mod tests {
     fn what_cannot_be_seen_is_escaped() {
         assert_eq!(readable("é e\u{301} 日本 <b>'\"".as_bytes()), "é e\u{301} 日本 <b>'\"");
         assert_eq!(readable("a\u{202e}b\u{200b}\n\\".as_bytes()), r"a\u{202e}b\u{200b}\n\\");
+        assert_eq!(readable("a\u{3164}\u{fe0f}".as_bytes()), r"a\u{3164}\u{fe0f}");
         assert_eq!(readable(b"\xff\0"), r"\xff\u{0}");
     }
 

@@ -193,7 +193,7 @@ impl Section {
         self.note_if(
             !silent.is_empty(),
             format!(
-                "This lacks the requests of {}, from which there is no answer.",
+                "The requests of {} are missing: no answer, or a release that does not report them.",
                 silent.join(", ")
             ),
         )
@@ -246,6 +246,14 @@ impl Section {
     /// The command that prints the same.
     pub(crate) fn command(self, command: String) -> Self {
         Self { command: Some(command), ..self }
+    }
+
+    /// The same for a command that is refused unless the user may read more than the page shows.
+    pub(crate) fn command_if(self, may_read_all: bool, command: String) -> Self {
+        match may_read_all {
+            true => self.command(command),
+            false => self.note("Only what your user may read is listed."),
+        }
     }
 
     /// What a screen reader calls its table or text.
@@ -319,6 +327,11 @@ impl Cell {
         }
         let text = format!("{} of {}", text::size(used), text::size(total));
         Self::plain(text).ordered(used).with_bar(&[used], total)
+    }
+
+    pub(crate) fn disk(free: u64, size: u64) -> Self {
+        let text = format!("{} free of {}", text::size(free), text::size(size));
+        Self::plain(text).ordered(free).with_bar(&[size.saturating_sub(free)], size)
     }
 
     pub(crate) fn latency(microseconds: u64) -> Self {

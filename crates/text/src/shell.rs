@@ -1,5 +1,18 @@
 //! Words of commands that people copy into a shell.
 
+use std::ops::RangeInclusive;
+
+/// Characters that count as printable, but draw nothing: a joiner, fillers, the empty Braille pattern and variation selectors.
+const BLANKS: [RangeInclusive<char>; 7] = [
+    '\u{34f}'..='\u{34f}',
+    '\u{115f}'..='\u{1160}',
+    '\u{2800}'..='\u{2800}',
+    '\u{3164}'..='\u{3164}',
+    '\u{fe00}'..='\u{fe0f}',
+    '\u{ffa0}'..='\u{ffa0}',
+    '\u{e0100}'..='\u{e01ef}',
+];
+
 /// The text as one word of a shell, without characters that cannot be seen. Those need bash, zsh or a shell of POSIX 2024.
 #[must_use]
 pub fn quote(word: &str) -> String {
@@ -29,6 +42,7 @@ pub fn quote(word: &str) -> String {
 pub fn is_hidden(character: char) -> bool {
     // After a letter, an accent is not escaped.
     character.is_control()
+        || BLANKS.iter().any(|blanks| blanks.contains(&character))
         || (!character.is_ascii() && format!("a{character}").escape_debug().count() > 2)
 }
 

@@ -1,7 +1,7 @@
 //! Buckets, directories and files, and the state of their copies.
 
 use super::trail;
-use crate::limits::{CONTENT_TIMEOUT, TEXT_BYTES_MAX};
+use crate::limits::{CONTENT_TIMEOUT, PAGE_ROWS_MAX, TEXT_BYTES_MAX};
 use crate::problem::Problem;
 use crate::query::Link;
 use crate::view::{Cell, Page, Search, Section, Tone};
@@ -12,6 +12,7 @@ use synod_api::synod::files::v1::store::Condition;
 use synod_api::synod::files::v1::{
     GetRequest, ListBucketsRequest, ListRequest, LostRequest, Name, Object, StatusRequest, Store,
 };
+use synod_auth::{ALL_BUCKETS, Permission, Resource};
 use synod_port::http::Services;
 use tokio::time::timeout;
 
@@ -56,10 +57,13 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
     let search = Search::new("files", "Names that begin with", "prefix", prefix.as_bytes());
     let section = Section::new("files", "")
         .search(Search { hidden: Some(("bucket", bucket.clone())), ..search });
-    if let Err(problem @ Problem::NotFound(_)) = listed {
-        return Err(problem);
+    match listed {
+        Err(problem @ Problem::NotFound(_)) => return Err(problem),
+        Err(Problem::Forbidden) => {
+            return Ok(page_of("Files", &bucket, &prefix).with(granted(section, &visitor, &bucket)));
+        }
+        _ => {}
     }
-    // A user with the right to one directory can still search for it.
     let section = section.of(listed, |section, listed| {
         let directories = listed.prefixes.iter().map(|name| {
             vec![
@@ -89,6 +93,29 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
     });
     let command = visitor.command(&["files", "ls"], shell::name(&format!("{bucket}/{prefix}")));
     Ok(page_of("Files", &bucket, &prefix).with(section.command(command)))
+}
+
+/// Leads a user who may not list a directory to those that it may.
+fn granted(section: Section, visitor: &Visitor, bucket: &str) -> Section {
+    let accounts = visitor.access.known_accounts();
+    let user = visitor.user().and_then(|name| accounts.user(name));
+    let roles = user.into_iter().flat_map(|user| accounts.roles_of(user));
+    let grants = roles.filter_map(|name| accounts.role(name)).flat_map(|role| &role.grants);
+    let readable = grants.filter(|grant| grant.permission != Permission::Write);
+    let prefixes = readable.filter_map(|grant| match &grant.resource {
+        Resource::Files { bucket: granted, prefix }
+            if granted == bucket || granted == ALL_BUCKETS =>
+        {
+            Some(prefix)
+        }
+        _ => None,
+    });
+    let row = |prefix: &String| vec![Cell::data(prefix).link(directory(bucket, prefix.as_bytes()))];
+    section.note("Your user may not list all of this.").table(
+        &["Names that it may read begin with"],
+        prefixes.take(PAGE_ROWS_MAX).map(row),
+        "It may read nothing in this bucket.",
+    )
 }
 
 async fn buckets(visitor: &Visitor) -> Section {
@@ -154,7 +181,7 @@ fn store(store: &Store) -> Vec<Cell> {
         row.extend([
             Cell::count(store.chunks),
             Cell::size(store.bytes),
-            Cell::usage(store.total_bytes.saturating_sub(store.free_bytes), store.total_bytes),
+            Cell::disk(store.free_bytes, store.total_bytes),
             fault(store.missing, Tone::Warning),
             fault(store.damaged, Tone::Warning),
             fault(store.lost, Tone::Bad),
@@ -191,6 +218,7 @@ pub(crate) async fn one(visitor: Visitor) -> Result<Page, Problem> {
         .command(visitor.command(&["files", "ls"], path.clone()));
     let content = Section::new("content", "Content")
         .of(read, |section, ()| section.excerpt(text::excerpt(&beginning, object.size)))
-        .command(visitor.command(&["files", "get"], path));
+        // By default the command would replace a local file of the name that the uploader has chosen.
+        .command(visitor.command(&["files", "get"], [path, vec!["download".into()]].concat()));
     Ok(page_of("File", &bucket, &key).with(facts).with(content))
 }

@@ -72,6 +72,10 @@ impl Snapshot {
         Ok((keys, false))
     }
 
+    pub(crate) fn shows_all(&self) -> bool {
+        self.reader.shows(&KeyRange::all())
+    }
+
     pub(crate) fn shows(&self, key: &Bytes) -> bool {
         self.reader.shows(&KeyRange::single(key.clone()))
     }

@@ -95,16 +95,12 @@ fn level(visitor: &Visitor, snapshot: &Snapshot, prefix: Bytes) -> Result<Page, 
     };
     let section = Section::new("keys", "")
         .search(Search::new("keys", "Keys that begin with", "prefix", &prefix))
-        .note_if(
-            !snapshot.reader.shows(&with_prefix(&prefix)),
-            "Only keys that your user may read are listed.",
-        )
         .table(
             &["Name", "Value", "Size", "Version", "Revision", "Lease"],
             rows,
             "There are no such keys.",
         )
         .next("Next page", next.map(|next| link(&prefix).with_key("from", &next)))
-        .command(command);
+        .command_if(snapshot.reader.shows(&with_prefix(&prefix)), command);
     Ok(page_of(&prefix, ["Keys", "Znodes"]).with(section))
 }

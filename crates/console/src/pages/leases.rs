@@ -8,7 +8,7 @@ use crate::text;
 use crate::view::{Cell, Page, Search, Section};
 use crate::visitor::Visitor;
 use bytes::Bytes;
-use synod_mvcc::{KeyRange, LeaseId};
+use synod_mvcc::LeaseId;
 use tokio::time::timeout;
 
 /// A link to a lease; empty for a key without one.
@@ -31,7 +31,7 @@ fn key_cell(key: &Bytes) -> Cell {
 
 pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
     read(visitor, |visitor, snapshot| {
-        let (mut rows, shows_all) = (Vec::new(), snapshot.reader.shows(&KeyRange::all()));
+        let (mut rows, shows_all) = (Vec::new(), snapshot.shows_all());
         let next = snapshot.scan_leases(visitor.query.number("from")?, |lease, keys| {
             if !lease.lingering && (shows_all || !keys.is_empty()) {
                 let more = if keys.len() == LEASE_KEYS_MAX { " or more" } else { "" };
@@ -47,14 +47,13 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
         })?;
         let section = Section::new("leases", "")
             .search(Search::new("lease", "The lease with the id", "id", b""))
-            .note_if(!shows_all, "Only leases with keys that your user may read are listed.")
             .table(
                 &["Lease", "Time to live", "Keys", "First key"],
                 rows,
                 "There are no leases here.",
             )
             .next("Next page", next_page("leases", next))
-            .command(visitor.command(&["lease", "list"], Vec::new()));
+            .command_if(shows_all, visitor.command(&["lease", "list"], Vec::new()));
         Ok(Page::new("leases", "Leases").with(section))
     })
     .await
@@ -69,7 +68,7 @@ pub(crate) async fn one(visitor: Visitor) -> Result<Page, Problem> {
     read(visitor, move |visitor, snapshot| {
         let gone = || Problem::NotFound("There is no such lease. It may have expired.".into());
         let lease = snapshot.reader.lease(id)?.ok_or_else(gone)?;
-        let (keys, _) = snapshot.lease_keys(id)?;
+        let (keys, looked_at) = snapshot.lease_keys(id)?;
         let id = format!("{:x}", id.0);
         let left = match left {
             _ if lease.lingering => Cell::plain("none: its keys stay for its lock-delay"),
@@ -86,7 +85,10 @@ pub(crate) async fn one(visitor: Visitor) -> Result<Page, Problem> {
             .fact("Time to live", Cell::duration(lease.ttl_seconds.unsigned_abs()))
             .fact("Time left", left)
             .table(&["Key"], rows, "It has no keys that your user may read.")
-            .command(visitor.command(&["lease", "ttl", "--keys", &id], Vec::new()));
+            .command_if(
+                keys.len() == looked_at,
+                visitor.command(&["lease", "ttl", "--keys", &id], Vec::new()),
+            );
         Ok(Page::new("leases", "Lease").with(section))
     })
     .await

@@ -79,7 +79,7 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
                 "No lock is held here.",
             )
             .next("Next page", leases::next_page("locks", next))
-            .command(visitor.command(&["lock", "--list"], Vec::new()));
+            .command_if(snapshot.shows_all(), visitor.command(&["lock", "--list"], Vec::new()));
         Ok(Page::new("locks", "Locks").with(section))
     })
     .await

@@ -122,17 +122,15 @@ fn member(member: &MemberState) -> Vec<Cell> {
             Cell::sentence(&format!("does not answer; last known state: {time}")).tone(Tone::Bad)
         }
     };
+    let name =
+        if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
     // What follows a plus is the version of etcd's API.
     let release = member.release.split('+').next().unwrap_or_default();
-    let mut row =
-        vec![Cell::data(&member.name), state, Cell::plain(&member.role), Cell::plain(release)];
+    let mut row = vec![Cell::data(name), state, Cell::plain(&member.role), Cell::plain(release)];
     if let Some(report) = &member.report {
         let offset = member.clock_offset_milliseconds;
         row.extend([
-            Cell::usage(
-                report.disk_size_bytes.saturating_sub(report.disk_free_bytes),
-                report.disk_size_bytes,
-            ),
+            Cell::disk(report.disk_free_bytes, report.disk_size_bytes),
             Cell::usage(report.memory_bytes, report.memory_limit_bytes),
             Cell::plain(format!("{offset:+} ms")).ordered(offset),
             Cell::duration(report.uptime_seconds),

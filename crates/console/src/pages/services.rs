@@ -21,6 +21,8 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
         let (rows, next) =
             if name.is_empty() { all(visitor, snapshot) } else { named(visitor, snapshot, &name) }?;
         let last = if name.is_empty() { Vec::new() } else { shell::name(&name) };
+        let prefix = if name.is_empty() { String::new() } else { format!("{name}/") };
+        let shows_all = snapshot.reader.shows(&with_prefix(&prefix.into()));
         let section = Section::new("servers", "Servers")
             .search(Search::new("services", "The service with the name", "name", name.as_bytes()))
             .table(
@@ -29,7 +31,7 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
                 "No server is registered here.",
             )
             .next("Next page", next)
-            .command(visitor.command(&["service", "list"], last));
+            .command_if(shows_all, visitor.command(&["service", "list"], last));
         Ok(Page::new("services", "Services").with(section))
     });
     let page = page.await?;

@@ -18,7 +18,7 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     };
     let section = Section::new("slow", "")
         .search(Search::new("slow", "The request with the id", "id", id.as_bytes()))
-        .note("Queue is the wait on the member, log its disk, network the wait for other members, and apply the state machine.")
+        .note("Queue is the wait on the member, log its disk, network the wait for other members, and apply the state machine. Other is the rest, such as waiting for a processor.")
         .without(&slow.silent)
         .table(
             &["Request", "Call", "Total", "Queue", "Log", "Network", "Apply", "Other", "Member", "Key space", "Client", "Ended"],
