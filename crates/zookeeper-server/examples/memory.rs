@@ -15,6 +15,8 @@ async fn main() {
     let ports = Zookeeper::default().open_ports(vec![listener.into()]);
     let access_control = AccessControl::from(MemoryBackend::start());
     let context = Context::new(GroupId::DEFAULT);
-    let ended = ports.serve(access_control, context, std::future::pending()).await;
+    let ended = ports
+        .serve(access_control, context, synod_port::Metrics::default(), std::future::pending())
+        .await;
     println!("{ended:?}");
 }
