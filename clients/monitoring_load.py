@@ -14,6 +14,14 @@ from secure_cluster import CLIENT_PORT, ZOOKEEPER_PORT, Failed, eventually, expe
 from users.programs import started
 
 TEAM, TEAM_PORT, PROXY_PORT, SERVER_PORT = "orders", 22401, 22480, 22481
+# Few keys: a benchmark first writes all of them at full speed, which is no light load.
+WORKLOAD = """
+description = "light"
+keys = 50
+value_bytes = 256
+watchers = {watchers}
+mix = {{ read = 1, update = 1 }}
+"""
 
 
 @contextlib.contextmanager
@@ -47,9 +55,11 @@ def create_team(cluster: FilesCluster, quota: str = "1GiB") -> None:
 
 
 @contextlib.contextmanager
-def bench(cluster: FilesCluster, port: int, *flags: str) -> Iterator[None]:
+def bench(cluster: FilesCluster, port: int, *flags: str, watchers: int = 0) -> Iterator[None]:
+    (cluster.directory / f"{port}.toml").write_text(WORKLOAD.format(watchers=watchers))
     endpoints = ",".join(f"{cluster.host(name)}:{port}" for name in cluster.members)
-    command = [cluster.synod, "bench", f"--endpoints={endpoints}", "--rate=20", "--seconds=3600", *flags]
+    command = [cluster.synod, "bench", f"--endpoints={endpoints}", f"--workload={port}.toml", "--rate=20",
+               "--seconds=3600", *flags]
     with started([*command], cluster.directory / f"bench-{port}.log", cwd=cluster.directory) as process:
         yield
         expect(process.poll() is None, f"the load on port {port} has ended")
@@ -65,9 +75,9 @@ def all_protocols(cluster: FilesCluster) -> Iterator[None]:
         cluster.gateway("n2").store(f"{BUCKET}/load", content)
         webhdfs(cluster, "n3").expect_content(f"/{BUCKET}/load", content)
 
-    with (bench(cluster, CLIENT_PORT, "--workload=watched", *cluster.client_flags()),
+    with (bench(cluster, CLIENT_PORT, *cluster.client_flags(), watchers=3),
           bench(cluster, TEAM_PORT, *cluster.client_flags()),
-          bench(cluster, ZOOKEEPER_PORT, "--protocol=zookeeper", "--workload=puts"), repeating(files)):
+          bench(cluster, ZOOKEEPER_PORT, "--protocol=zookeeper"), repeating(files)):
         yield
 
 

@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. They expect one job for each cluster, with `synod` in its name.
 # The annotation `command` is what to run first. See docs/guides/monitoring.md.
+# Rates cover less time than `for`, so that a single stall of a few seconds fires no alert.
 groups:
   - name: synod-availability
     rules:
@@ -51,8 +52,8 @@ groups:
 
       - alert: SynodRequestsFail
         expr: |
-          sum by (job, keyspace, protocol) (rate(synod_request_failures_total{job=~".*synod.*"}[5m]))
-            / sum by (job, keyspace, protocol) (rate(synod_requests_total{job=~".*synod.*"}[5m])) > 0.05
+          sum by (job, keyspace, protocol) (rate(synod_request_failures_total{job=~".*synod.*"}[3m]))
+            / sum by (job, keyspace, protocol) (rate(synod_requests_total{job=~".*synod.*"}[3m])) > 0.05
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -66,7 +67,7 @@ groups:
       - alert: SynodRequestsSlow
         expr: |
           histogram_quantile(0.99, sum by (job, keyspace, protocol, le) (
-            rate(synod_request_duration_seconds_bucket{job=~".*synod.*", protocol=~"etcd|zookeeper"}[5m]))) > 0.5
+            rate(synod_request_duration_seconds_bucket{job=~".*synod.*", protocol=~"etcd|zookeeper"}[3m]))) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -75,7 +76,7 @@ groups:
           command: synod cluster slow
 
       - alert: SynodDiskSlow
-        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*synod.*"}[5m])) > 0.25
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*synod.*"}[3m])) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -83,9 +84,9 @@ groups:
           description: "Move other programs off this disk, or the data directory to a faster one."
           command: synod cluster slow
 
-      # With one ping a second, the p99 would be that of three pings.
+      # With one ping a second, the p99 would be that of two pings.
       - alert: SynodNetworkSlow
-        expr: histogram_quantile(0.9, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*synod.*"}[5m])) > 0.2
+        expr: histogram_quantile(0.9, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*synod.*"}[3m])) > 0.2
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -264,8 +265,8 @@ groups:
 
       - alert: SynodProxyRequestsFail
         expr: |
-          sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*", outcome=~"server_error|unreachable|timeout|shed"}[5m]))
-            / sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*"}[5m])) > 0.05
+          sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*", outcome=~"server_error|unreachable|timeout|shed"}[3m]))
+            / sum by (job, instance) (rate(synod_proxy_requests_total{job=~".*synod.*"}[3m])) > 0.05
         for: 5m
         labels: {severity: critical}
         annotations:
