@@ -101,7 +101,7 @@ fn single(kind: &Kind, json: &Json) -> Result<Value, Malformed> {
         Kind::String => text(json).map(|text| Value::String(text.to_owned())),
         Kind::Bytes => bytes(json),
         Kind::Int32 => integer(json).map(Value::I32),
-        Kind::Int64 => integer(json).map(Value::I64),
+        Kind::Int64 | Kind::Sint64 => integer(json).map(Value::I64),
         Kind::Uint32 => integer(json).map(Value::U32),
         Kind::Uint64 => integer(json).map(Value::U64),
         Kind::Message(descriptor) => message(descriptor, json).map(Value::Message),

@@ -132,7 +132,8 @@ mod tests {
                 let known = kind.as_message().is_some()
                     || kind.as_enum().is_some()
                     || [Kind::Bool, Kind::String, Kind::Bytes].contains(&kind)
-                    || [Kind::Int32, Kind::Int64, Kind::Uint32, Kind::Uint64].contains(&kind);
+                    || [Kind::Int32, Kind::Int64, Kind::Sint64].contains(&kind)
+                    || [Kind::Uint32, Kind::Uint64].contains(&kind);
                 known && !field.is_map()
             })
         };

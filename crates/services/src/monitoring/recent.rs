@@ -5,10 +5,13 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// The last result, and when it was complete.
+/// A result, and when it was complete.
+type Completed<T> = (Instant, Arc<T>);
+
+/// See the module's documentation.
 pub(super) struct Recent<T> {
     shared_for: Duration,
-    last: Arc<Mutex<Option<(Instant, Arc<T>)>>>,
+    last: Arc<Mutex<Option<Completed<T>>>>,
 }
 
 impl<T: Send + Sync + 'static> Recent<T> {
