@@ -135,7 +135,8 @@ def names(run: Run) -> None:
             for key in (name, b"below/" + name + b"/key"):
                 cluster.run("--hex", "put", key.hex(), f"<b>value {number}</b>".encode().hex())
         tab.open("/console/keys")
-        tab.shows("<script>\t", "<img src=x onerror=alert(1)>", "… (10,000 bytes)", r"right\u{202e}to left", r"binary\u{0}\xff")
+        tab.shows("<script>\t", "<img src=x onerror=alert(1)>", "… (10,000 bytes)",
+                  r"right\u{202e}to left", r"binary\u{0}\xff")
         tab.check(BUILD / "screenshots" / "names")
         values = set()
         links = "#keys tbody td:first-child a"
@@ -222,7 +223,7 @@ def await_verdict(tab: Tab, pattern: str) -> None:
 
 
 def failures(run: Run) -> None:
-    """an open overview reports a killed leader within 3 s, a paused member, a lost majority, and its own member's end"""
+    """an open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end"""
     with run.cluster() as cluster, browser(cluster) as tab:
         cluster.run("put", "key", "value")
         times = []

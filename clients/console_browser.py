@@ -44,7 +44,7 @@ class Tab:
         page.set_default_timeout(TIMEOUT_SECONDS / 3 * 1000)
         page.on("pageerror", lambda error: self.faults.append(f"script: {error}"))
         page.on("dialog", lambda dialog: self.faults.append(f"dialog: {dialog.message}"))
-        page.on("console", lambda line: "Content Security Policy" in line.text and self.faults.append(line.text))
+        page.on("console", lambda line: self.faults.append(line.text) if "Security Policy" in line.text else None)
         page.on("request", lambda request: self.requests.append(request.url))
 
     def origin(self, node: str, port: int = CLIENT_PORT) -> str:

@@ -51,7 +51,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
@@ -129,6 +129,8 @@ struct Shared {
     /// Tables that the writer has replaced. The last owner of a table frees its memory and deletes its files, which takes
     /// milliseconds: that must be a thread that flushes or merges, not one that answers clients.
     replaced: Mutex<Vec<Tables>>,
+    /// The size of the writer's tables. The tree knows it only under a lock that is held while its files are synced.
+    disk_bytes: AtomicU64,
     pacing: Pacing,
     /// The first error, which ended the engine.
     stopped: Mutex<Option<EngineError>>,
@@ -203,6 +205,7 @@ impl Shared {
             large_sequence: None,
         };
         Ok(Self {
+            disk_bytes: AtomicU64::new(tree.disk_space()),
             tree,
             diagnosis,
             next,
@@ -275,10 +278,10 @@ impl Shared {
             self.stop_on_error(flushed)?;
             self.count_unmerged_runs();
         }
-        self.pacing.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
         let mut writer = self.lock_writer_between_changes();
         self.replace_tables(&mut writer, None);
         drop(writer);
+        self.pacing.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
         // A merge can take minutes, and each flush leaves a memtable.
         self.drop_replaced();
         Ok(())
@@ -324,6 +327,7 @@ impl Shared {
     fn replace_tables(&self, writer: &mut Writer, sealed: Option<Arc<Memtable>>) {
         let replaced = std::mem::replace(&mut writer.tables, Tables::of(&self.tree, sealed));
         self.replaced().push(replaced);
+        self.disk_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
     }
 
     /// Lets go of the replaced tables that no view reads. Returns whether others are left.
@@ -447,7 +451,7 @@ impl Engine for LsmEngine {
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.shared.tree.disk_space()
+        self.shared.disk_bytes.load(Ordering::Relaxed)
     }
 
     fn delete(&self) -> Weak<()> {

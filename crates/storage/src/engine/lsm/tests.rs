@@ -21,6 +21,20 @@ fn rewrite(engine: &LsmEngine) -> Result<(), EngineError> {
     receiver.recv().unwrap()
 }
 
+/// Metrics and health ask for the size, and must answer while the disk stalls.
+#[test]
+fn the_size_is_known_while_the_files_change() {
+    let (_directory, engine) = engine();
+    put(&engine, "key");
+    engine.flush().unwrap();
+    let (sender, receiver) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        let _changing = engine.shared.tree.get_version_history_lock();
+        scope.spawn(|| sender.send(engine.disk_bytes()));
+        assert!(receiver.recv_timeout(std::time::Duration::from_secs(60)).unwrap() > 0);
+    });
+}
+
 /// The error of every way to read a table names it: whether its data is damaged, or its end is missing.
 #[test]
 fn an_error_names_the_damaged_table() {
