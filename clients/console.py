@@ -54,7 +54,8 @@ def fill(cluster: FilesCluster, started: list[subprocess.Popen[bytes]]) -> None:
     etcd, s3 = (",".join(f"{cluster.host(it)}:{port}" for it in cluster.members) for port in (CLIENT_PORT, S3_PORT))
     for load in (f"{etcd} --workload=puts --rate=100", f"{s3} --protocol=s3 --workload=inserts --rate=10 --objects=1"):
         started.append(subprocess.Popen([cluster.synod, "bench", "--seconds=900", "--endpoints", *load.split()],
-                                        env=settings(cluster, "n1"), stdout=subprocess.DEVNULL))
+                                        env=settings(cluster, "n1"), stdout=subprocess.DEVNULL,
+                                        stderr=subprocess.DEVNULL))
     for replicas in range(1, 4):
         run("put", "config/web", f'{{\n  "replicas": {replicas}\n}}')
     run("put", "config/database/url", "postgres://10.0.0.7/orders")
