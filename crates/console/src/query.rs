@@ -1,4 +1,4 @@
-//! The parameters of links and forms, which are bytes.
+//! The parameters of links and forms, which are bytes. `form_urlencoded` would replace those that are not UTF-8, and so name another key.
 //!
 //! A key can be longer than a URL may be. A link then has its beginning, and in a second parameter its length and checksum.
 

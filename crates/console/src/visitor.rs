@@ -18,7 +18,7 @@ use tonic::body::Body;
 use tonic::{Response, Status};
 use tower::ServiceExt;
 
-/// The address that commands use unless they are told another.
+/// The default of `--endpoints`.
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
 
 /// One request of a browser.

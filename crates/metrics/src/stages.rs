@@ -53,7 +53,7 @@ impl Stages {
 }
 
 thread_local! {
-    /// The stages of the request that this thread is polling. Between requests, it collects what nobody reads.
+    /// The stages of the request that this thread is polling. Between requests, its value is unused.
     static CURRENT: Cell<Stages> = const { Cell::new(Stages::ZERO) };
 }
 

@@ -5,7 +5,7 @@
 //!
 //! # Invariants
 //! - No call needs a majority, and none waits longer than [`REPORT_TIMEOUT`](crate::limits::REPORT_TIMEOUT) for a member.
-//! - Nothing is collected while nobody asks. Concurrent callers share one collection.
+//! - Reports are collected only on request. Concurrent callers share one collection.
 
 mod findings;
 mod machine;

@@ -210,7 +210,7 @@ pub struct BackupRecord {
     /// What it has: `cluster`, or `key space NAME`.
     #[prost(string, tag = "2")]
     pub origin: ::prost::alloc::string::String,
-    /// When it was complete, by the clock of the member that was told, since 1970.
+    /// When it was complete, by the clock of the member that recorded it, since 1970.
     #[prost(uint64, tag = "3")]
     pub time_milliseconds: u64,
     #[prost(uint64, tag = "4")]

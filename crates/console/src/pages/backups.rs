@@ -1,4 +1,4 @@
-//! The backups that the cluster was told of.
+//! The backups that the cluster has recorded.
 
 use crate::problem::Problem;
 use crate::text;

@@ -12,7 +12,7 @@ const GIVEN_BYTES_MAX: usize = 64;
 /// What is known of an id while its request runs. Few requests are slow, so it is formatted only for those.
 #[derive(Clone, Debug, Default)]
 pub enum RequestId {
-    /// Nobody has seen one yet.
+    /// The request has no id yet.
     #[default]
     None,
     /// What the client has sent, which is not checked yet.
