@@ -136,11 +136,11 @@ def elections(run: Run) -> Steps:
 
 @causes("SynodDiskSlow", "SynodRequestsSlow")
 def slow_disks(run: Run) -> Steps:
-    """strace delays every sync of the log by 600 ms."""
+    """strace delays every sync by 600 ms. A scrape that waited for one would time out."""
     with running(run, PATIENT) as cluster, puts(cluster), watching(cluster) as prometheus:
         yield cluster, prometheus
         attach = [f"--attach={process.pid}" for process in cluster.processes.values()]
-        delay = ["strace", "--follow-forks", "--trace=fdatasync", "--inject=fdatasync:delay_exit=600ms"]
+        delay = ["strace", "--follow-forks", "--trace=fdatasync,fsync", "--inject=fdatasync,fsync:delay_exit=600ms"]
         with started([*delay, *attach], cluster.directory / "strace.log"):
             yield cluster, prometheus
         yield cluster, prometheus

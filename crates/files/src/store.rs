@@ -24,7 +24,7 @@ use synod_consensus::GroupId;
 use synod_objects::Span;
 use synod_objects::limits::COMPARED_CHUNKS_MAX;
 use synod_pacer::Pacer;
-use synod_storage::{Disk, RealDisk, Space};
+use synod_storage::Space;
 use thread::Job;
 use tokio::sync::{Notify, oneshot, watch};
 
@@ -212,7 +212,7 @@ impl Common {
     fn space(&self) -> io::Result<(Space, u64)> {
         let space = match (self.reader.get(), self.directory.parent()) {
             (Some(reader), _) => reader.space()?,
-            (None, Some(parent)) => RealDisk::open(parent)?.space()?,
+            (None, Some(parent)) => Space::of(parent)?,
             (None, None) => return Err(io::ErrorKind::NotFound.into()),
         };
         let default = RESERVE_BYTES_MIN.max(space.total_bytes / RESERVE_DIVISOR);

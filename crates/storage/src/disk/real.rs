@@ -94,8 +94,15 @@ impl Disk for RealDisk {
     }
 
     fn space(&self) -> io::Result<Space> {
-        let found = rustix::fs::statvfs(&self.root)?;
-        Ok(Space {
+        Space::of(&self.root)
+    }
+}
+
+impl Space {
+    /// Returns the space of the file system with `path`. Unlike [`RealDisk::open`], it does not wait for a sync.
+    pub fn of(path: &Path) -> io::Result<Self> {
+        let found = rustix::fs::statvfs(path)?;
+        Ok(Self {
             free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
             total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
         })
