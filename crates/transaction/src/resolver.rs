@@ -59,12 +59,18 @@ pub(crate) async fn end(io: &Io, group: GroupId, transaction: TransactionId) -> 
     let is_hasty = io.has(TransactionFault::ExpireAtOnce);
     let expires = if is_hasty { io.now() } else { io.now().after(io.config.lease) };
     let give_up_at = io.now().after(RESOLVE_TIMEOUT);
+    let mut voters: Option<Voters<'_>> = None;
     for polls in 1.. {
         let has_expired = io.now() >= expires;
         let is_gone = match io.query(group, Query::Prepared(transaction)).await {
-            Ok(Found::Prepared(Some(attempt))) => {
-                try_to_end(io, group, &attempt, has_expired).await
-            }
+            Ok(Found::Prepared(Some(attempt))) => match attempt.protocol {
+                CommitProtocol::TwoPhase => try_to_end(io, group, &attempt, has_expired).await,
+                CommitProtocol::ThreePhase => {
+                    voters.take_if(|known| known.attempt != attempt);
+                    let voters = voters.get_or_insert_with(|| Voters::of(io, &attempt));
+                    has_expired && voters.try_to_end(group).await
+                }
+            },
             Ok(Found::Prepared(None)) | Err(Lost::Rejected(Rejection::NoSuchGroup)) => true,
             Ok(_) | Err(_) => false,
         };
@@ -80,26 +86,20 @@ pub(crate) async fn end(io: &Io, group: GroupId, transaction: TransactionId) -> 
     IntentResolution::GaveUp
 }
 
-/// Returns whether the intents are gone.
+/// Returns whether the intents of a two-phase attempt are gone.
 async fn try_to_end(io: &Io, group: GroupId, attempt: &Attempt, has_expired: bool) -> bool {
-    let fate = match (attempt.protocol, has_expired) {
-        (CommitProtocol::ThreePhase, false) => None,
-        (CommitProtocol::ThreePhase, true) => {
-            let Some(chosen) = Voters::of(io, attempt).decide().await else { return false };
-            return chosen.apply(io, attempt, group).await;
-        }
-        (CommitProtocol::TwoPhase, false) => {
-            let query = Query::Fate(attempt.transaction, attempt.start);
-            match io.query(GroupId::DEFAULT, query).await {
-                Ok(Found::Fate(fate)) => fate,
-                _ => None,
-            }
-        }
-        (CommitProtocol::TwoPhase, true) => settle(io, attempt).await.ok().map(|it| match it {
+    let fate = if has_expired {
+        settle(io, attempt).await.ok().map(|it| match it {
             Settlement::Committed(_) => Fate::Committed,
             // Intents that are still there were not committed.
             Settlement::Aborted | Settlement::Forgotten => Fate::Aborted,
-        }),
+        })
+    } else {
+        let query = Query::Fate(attempt.transaction, attempt.start);
+        match io.query(GroupId::DEFAULT, query).await {
+            Ok(Found::Fate(fate)) => fate,
+            _ => None,
+        }
     };
     let Some(fate) = fate else { return false };
     io.step(group, TransactionCommand::Resolve(attempt.transaction, fate)).await.is_ok()

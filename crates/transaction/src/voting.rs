@@ -9,7 +9,7 @@ use crate::{
     CALL_BACKOFF_MAX, CALL_BACKOFF_MIN, CALL_RETRY_TIMEOUT, Lost, Rejection, TransactionFault,
 };
 use std::collections::BTreeSet;
-use synod_consensus::GroupId;
+use synod_consensus::{GroupId, Instant};
 use synod_mvcc::{Attempt, Fate, TransactionCommand, TransactionReply, VoteReply, VoteStep};
 
 /// Marks the ballots whose quorum is all voters that were not deleted, because those are no majority.
@@ -17,6 +17,10 @@ const REDUCED: u64 = 1 << 63;
 
 /// A new ballot exceeds the highest known one by up to this much, so that one of two competing resolvers wins.
 const BALLOT_SPREAD: u64 = 16;
+
+/// After a ballot that has failed, a proposer waits at least this many times as long as it took. The proposer that has outbid it needs
+/// three round trips without another ballot, and every node and participant may have a resolver.
+const GIVE_WAY_FACTOR: u32 = 4;
 
 /// A decision that a quorum has accepted.
 #[derive(Clone, Copy, Debug)]
@@ -30,21 +34,26 @@ pub(crate) struct Chosen {
 /// One proposer's view of the voters of an attempt.
 pub(crate) struct Voters<'a> {
     io: &'a Io,
-    attempt: &'a Attempt,
+    pub(crate) attempt: Attempt,
     /// Those that were not deleted, as far as is known.
     left: BTreeSet<GroupId>,
     majority: usize,
     /// The highest ballot that any has promised, without [`REDUCED`].
     promised: u64,
+    /// How many ballots have failed.
+    failures: u32,
+    /// No ballot begins before this time.
+    next_ballot_at: Instant,
 }
 
 impl<'a> Voters<'a> {
-    pub(crate) fn of(io: &'a Io, attempt: &'a Attempt) -> Self {
+    pub(crate) fn of(io: &'a Io, attempt: &Attempt) -> Self {
         let mut left: BTreeSet<GroupId> = attempt.participants.iter().copied().collect();
         if left.len().is_multiple_of(2) {
             left.insert(GroupId::DEFAULT);
         }
-        Self { io, attempt, majority: left.len() / 2 + 1, left, promised: 0 }
+        let (attempt, majority) = (attempt.clone(), left.len() / 2 + 1);
+        Self { io, attempt, majority, left, promised: 0, failures: 0, next_ballot_at: io.now() }
     }
 
     /// The coordinator's proposal to commit. If no majority accepts it, finds the decision as a resolver would.
@@ -58,16 +67,45 @@ impl<'a> Voters<'a> {
     }
 
     /// Finds the decision, which is the abort unless a voter has accepted another. `None` without a quorum.
-    pub(crate) async fn decide(&mut self) -> Option<Chosen> {
-        let (give_up_at, mut tries) = (self.io.now().after(CALL_RETRY_TIMEOUT), 0);
+    async fn decide(&mut self) -> Option<Chosen> {
+        let give_up_at = self.io.now().after(CALL_RETRY_TIMEOUT);
         loop {
+            let began = self.io.now();
             let chosen = self.try_ballot().await;
             if chosen.is_some() || self.io.now() >= give_up_at {
                 return chosen;
             }
-            tries += 1;
-            self.io.sleep_until(self.io.backoff(tries, CALL_BACKOFF_MIN, CALL_BACKOFF_MAX)).await;
+            self.give_way(began);
+            self.io.sleep_until(self.next_ballot_at).await;
         }
+    }
+
+    /// Runs a ballot, unless one has failed a moment ago. Returns whether the intents in `group` are gone.
+    ///
+    /// The decision goes to all participants, so that their resolvers need no ballots of their own.
+    pub(crate) async fn try_to_end(&mut self, group: GroupId) -> bool {
+        let began = self.io.now();
+        if began < self.next_ballot_at {
+            return false;
+        }
+        if let Some(chosen) = self.try_ballot().await {
+            let (io, attempt) = (self.io, &self.attempt);
+            let apply = |&it| async move { (it, chosen.apply(io, attempt, it).await) };
+            let applying = attempt.participants.iter().map(apply).collect();
+            let ended = until(applying, |ended| ended.iter().any(|it| it.0 == group)).await;
+            if ended.contains(&(group, true)) {
+                return true;
+            }
+        }
+        self.give_way(began);
+        false
+    }
+
+    /// Postpones the next ballot, after one that `began` then has failed.
+    fn give_way(&mut self, began: Instant) {
+        self.failures += 1;
+        let least = (self.io.now().since(began) * GIVE_WAY_FACTOR).max(CALL_BACKOFF_MIN);
+        self.next_ballot_at = self.io.backoff(self.failures, least, CALL_BACKOFF_MAX);
     }
 
     async fn try_ballot(&mut self) -> Option<Chosen> {
@@ -84,7 +122,7 @@ impl<'a> Voters<'a> {
 
     /// Asks all voters at once. Returns the replies of a quorum that has taken the step.
     async fn ask(&mut self, ballot: u64, step: VoteStep, quorum: usize) -> Option<Vec<VoteReply>> {
-        let (io, attempt, mut asked) = (self.io, self.attempt, Vec::new());
+        let (io, attempt, mut asked) = (self.io, &self.attempt, Vec::new());
         for &group in &self.left {
             asked.push(async move { (group, vote(io, group, attempt, ballot, step).await) });
         }

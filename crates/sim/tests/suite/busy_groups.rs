@@ -34,6 +34,15 @@ fn many_busy_groups_keep_their_promises() {
     assert!(early >= 2 * seeds, "only {early} renewals passed an entry");
 }
 
+/// Dozens of resolvers meet the intents of one three-phase commit, and must not outbid each other without end.
+#[test]
+fn competing_resolvers_reach_a_decision() {
+    for (seed, protocol) in [(1011, Protocol::Paxos), (1057, Protocol::Raft)] {
+        let scenario = Scenario::busy_groups(seed, protocol, Scenario::stores_of(seed));
+        assert_eq!(run(scenario).violation, None, "seed {seed}");
+    }
+}
+
 #[test]
 fn locks_and_sessions_keep_their_promises_beside_long_entries() {
     let seeds = budget(12, 500);
