@@ -26,20 +26,18 @@ use crate::engines::Engines;
 use crate::failure::StopReason;
 use crate::flush_thread::FlushSignal;
 use crate::inbox::Inbox;
-use crate::limits::APPLY_THREADS_SPARE;
 use crate::queue::Queue;
 use crate::requests::Requests;
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
 use crate::timings::Timings;
 use crate::trace_point;
+use crate::tuning::Tuning;
 use keeper::SharedKeeper;
 use pool::{Next, Pool};
 use std::collections::VecDeque;
-use std::num::NonZero;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::available_parallelism;
 use synod_consensus::{GroupId, Instant, StoreId};
 use synod_mvcc::Fatal;
 
@@ -112,6 +110,7 @@ impl ApplyQueues {
 pub(crate) struct ApplyThreads {
     pub(crate) store: StoreId,
     pub(crate) clock: Clock,
+    pub(crate) tuning: Tuning,
     pub(crate) engines: Arc<Engines>,
     pub(crate) queues: Arc<ApplyQueues>,
     pub(crate) inbox: Arc<Inbox>,
@@ -125,8 +124,7 @@ pub(crate) struct ApplyThreads {
 impl ApplyThreads {
     /// Runs until the queues are closed or a state cannot be continued. Returns after all threads that it started.
     pub(crate) fn run(self) {
-        let threads_max = available_parallelism().map_or(1, NonZero::get) + APPLY_THREADS_SPARE;
-        self.queues.pool.run(self.clock, threads_max, &self);
+        self.queues.pool.run(self.clock, self.tuning.apply_threads, &self);
     }
 }
 

@@ -1,5 +1,6 @@
 //! The configuration of a host.
 
+use crate::tuning::Tuning;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_consensus::{Protocol, StoreId};
@@ -30,4 +31,6 @@ pub struct HostConfig {
     pub journal: Option<PathBuf>,
     /// How often the engines are flushed when little is written.
     pub flush_interval: Duration,
+    /// The sizes of batches and flushes, and the number of apply threads.
+    pub tuning: Tuning,
 }

@@ -19,7 +19,7 @@ use crate::clock::Clock;
 use crate::core_group::CoreGroup;
 use crate::departure::Departure;
 use crate::inbox::{Inbox, InboxBatch};
-use crate::limits::{APPLY_BATCH_BYTES, APPLY_GROUP_BYTES_MAX, APPLY_QUEUE_BYTES_MAX};
+use crate::limits::{APPLY_GROUP_BYTES_MAX, APPLY_QUEUE_BYTES_MAX};
 use crate::recording::Recording;
 use crate::trace_point;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +39,8 @@ pub(crate) struct Core {
     /// how many groups there are.
     active: BTreeSet<GroupId>,
     proposals: ProposalTurns,
+    /// The size of the batches in which commands are proposed and entries are applied.
+    batch_bytes: usize,
     router: EffectRouter,
     effects: GroupEffects,
 }
@@ -56,11 +58,12 @@ impl Core {
         inbox: Arc<Inbox>,
         groups: BTreeMap<GroupId, CoreGroup>,
         router: EffectRouter,
+        batch_bytes: usize,
     ) -> Self {
         let active = groups.keys().copied().collect();
         let (waiting, effects) = (BTreeMap::new(), GroupEffects::default());
         let proposals = ProposalTurns::default();
-        Self { clock, inbox, groups, waiting, active, proposals, router, effects }
+        Self { clock, inbox, groups, waiting, active, proposals, batch_bytes, router, effects }
     }
 
     /// Runs until the inbox reports a stop.
@@ -126,7 +129,7 @@ impl Core {
             let input = Input::Receive { from: message.from, message: message.message };
             self.handle(message.group, input);
         }
-        for (group, proposals) in self.proposals.take(batch.proposals) {
+        for (group, proposals) in self.proposals.take(batch.proposals, self.batch_bytes) {
             trace_point::record("core takes proposals");
             note_taken(&self.router.requests, proposals.iter().map(|it| it.request));
             self.handle(group, Input::Propose(proposals));
@@ -163,7 +166,7 @@ impl Core {
         let Some(mut group) = self.groups.remove(&id) else { return };
         self.active.remove(&id);
         self.waiting.remove(&id);
-        group.route(id, &mut self.effects, &self.router);
+        group.route(id, &mut self.effects, &self.router, self.batch_bytes);
         group.end_recording();
         group.recording.take().into_iter().for_each(Recording::end);
         self.router.leave(id, group.recorded.group(), removed, left);
@@ -189,10 +192,10 @@ impl Core {
     }
 
     fn route_active(&mut self) {
-        let Self { groups, waiting, active, router, effects, .. } = self;
+        let Self { groups, waiting, active, batch_bytes, router, effects, .. } = self;
         active.retain(|id| {
             let group = groups.get_mut(id).expect("only hosted groups are active");
-            let progress = group.route(*id, effects, router);
+            let progress = group.route(*id, effects, router, *batch_bytes);
             group.record();
             let replica = group.recorded.group();
             let next = Waiting { until: replica.next_timeout(), awaited: replica.awaited() };
@@ -217,6 +220,7 @@ impl CoreGroup {
         id: GroupId,
         effects: &mut GroupEffects,
         router: &EffectRouter,
+        batch_bytes: usize,
     ) -> Progress {
         let progress = loop {
             self.recorded.take_effects(effects);
@@ -228,7 +232,7 @@ impl CoreGroup {
                 self.note_blocked();
                 break Progress::Blocked;
             }
-            let committed = self.recorded.take_committed(APPLY_BATCH_BYTES);
+            let committed = self.recorded.take_committed(batch_bytes);
             if committed.is_empty() {
                 break Progress::Done;
             }

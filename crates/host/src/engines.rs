@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_consensus::GroupId;
 use synod_mvcc::KeySpaceStore;
 use synod_pacer::Pacer;
-use synod_storage::{CACHE_BYTES_DEFAULT, Engine, EngineError, LsmEngine, LsmOptions, StateStore};
+use synod_storage::{Engine, EngineError, LsmEngine, LsmOptions, StateStore};
 
 /// The groups of every cluster. They share an engine.
 pub const BOOTSTRAP_GROUPS: [GroupId; 2] = [GroupId::META, GroupId::DEFAULT];
@@ -46,9 +46,8 @@ impl OwnEngines {
 pub(crate) type UsedEngine = (Option<GroupId>, Arc<dyn Engine>);
 
 impl Engines {
-    /// Opens the engine of the groups of every cluster. All engines together keep this number of files open.
-    pub fn open(root: &Path, open_files: usize, pacer: Pacer) -> Result<Self, EngineError> {
-        let options = LsmOptions::new(CACHE_BYTES_DEFAULT, open_files);
+    /// Opens the engine of the groups of every cluster. All engines share the caches of `options`.
+    pub fn open(root: &Path, options: LsmOptions, pacer: Pacer) -> Result<Self, EngineError> {
         let paced = options.paced(&pacer, GroupId::DEFAULT);
         let common = LsmEngine::open(&root.join(ENGINE_DIRECTORY), &paced)?;
         let (root, own) = (root.to_owned(), Mutex::default());
@@ -165,7 +164,8 @@ mod tests {
     #[test]
     fn only_groups_of_every_cluster_share_an_engine() {
         let directory = tempfile::tempdir().expect("a directory");
-        let engines = Engines::open(directory.path(), 10, Pacer::default()).expect("it is new");
+        let engines = Engines::open(directory.path(), LsmOptions::default(), Pacer::default())
+            .expect("it is new");
         let of = |group| engines.of(group).expect("it can be opened");
         assert!(Arc::ptr_eq(&of(GroupId::META), &of(GroupId::DEFAULT)));
         let (one, other) = (GroupId(16), GroupId(17));

@@ -11,8 +11,7 @@ use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::{
-    ENGINE_MEMORY_BYTES_URGENT, FLUSH_BYTES, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_BYTES,
-    LARGE_FLUSH_BYTES,
+    ENGINE_MEMORY_BYTES_URGENT, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_FACTOR, LARGE_FLUSH_BYTES,
 };
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
@@ -71,14 +70,25 @@ pub(crate) struct FlushThread {
     pub(crate) signal: Arc<FlushSignal>,
     pub(crate) stop_signal: StopSignal,
     pub(crate) interval: Duration,
-    /// The size in memory at which an engine is flushed: see [`flush_bytes`].
-    pub(crate) bytes: u64,
+    pub(crate) thresholds: FlushThresholds,
 }
 
-/// The size in memory at which `store` flushes: a part of [`FLUSH_BYTES`], at least half.
-pub(crate) fn flush_bytes(store: StoreId) -> u64 {
-    const SHARES: u64 = 64;
-    FLUSH_BYTES / 2 + FLUSH_BYTES / 2 / SHARES * (store.0 % SHARES + 1)
+/// The sizes in memory at which engines are flushed, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FlushThresholds {
+    /// Of one engine.
+    engine: u64,
+    /// Of all together.
+    total: u64,
+}
+
+impl FlushThresholds {
+    /// Each store flushes an engine at its own part of `flush_bytes`, at least half.
+    pub(crate) fn of(store: StoreId, flush_bytes: u64) -> Self {
+        const SHARES: u64 = 64;
+        let engine = flush_bytes / 2 + flush_bytes / 2 / SHARES * (store.0 % SHARES + 1);
+        Self { engine, total: FLUSH_TOTAL_FACTOR * flush_bytes }
+    }
 }
 
 impl FlushThread {
@@ -118,7 +128,8 @@ impl FlushThread {
                 let bytes = engine.unflushed_bytes();
                 let since = flushed_at.entry(group).or_insert(started);
                 let is_late = since.elapsed() >= self.interval && bytes > 0;
-                let is_due = bytes >= self.bytes || is_late || total > FLUSH_TOTAL_BYTES;
+                let is_due =
+                    bytes >= self.thresholds.engine || is_late || total > self.thresholds.total;
                 let rights = self.required_rights(group);
                 let has_new_rights = flushed_rights.insert(group, rights).unwrap_or(0) < rights;
                 if !has_new_rights && (is_last || !is_due) {
@@ -176,7 +187,9 @@ mod tests {
 
     #[test]
     fn stores_flush_different_amounts_within_the_limit() {
-        let each: Vec<u64> = (0..64).map(|store| flush_bytes(StoreId(store))).collect();
+        const FLUSH_BYTES: u64 = 32 << 20;
+        let threshold = |store| FlushThresholds::of(StoreId(store), FLUSH_BYTES).engine;
+        let each: Vec<u64> = (0..64).map(threshold).collect();
         assert!(each.windows(2).all(|pair| pair[0] < pair[1]));
         assert!(each[0] > FLUSH_BYTES / 2 && each[63] == FLUSH_BYTES);
     }

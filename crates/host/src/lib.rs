@@ -65,6 +65,7 @@ mod timeline;
 mod timings;
 mod trace_point;
 mod transactions;
+mod tuning;
 mod turns;
 
 pub use auto_compaction::compact_automatically;
@@ -83,3 +84,4 @@ pub use shared_status::{CoreStatus, SharedGroup, SharedStatus};
 pub use start::OpenHost;
 pub use stop_signal::StopSignal;
 pub use transactions::{GroupLocator, Transactions};
+pub use tuning::Tuning;

@@ -24,9 +24,13 @@ pub const LOG_QUEUE_BULK_BYTES_MAX: usize = 192 << 20;
 /// several leaders fit between the two limits.
 pub const LOG_QUEUE_BYTES_MAX: usize = 2 * LOG_QUEUE_BULK_BYTES_MAX;
 
-/// The core takes about this many bytes of clients' commands of a group at a time. It sends each to all followers, which
-/// takes some milliseconds for a MiB, and heartbeats wait meanwhile.
-pub const PROPOSE_TURN_BYTES: usize = 1 << 20;
+/// The core takes about this many bytes of a group's commands at a time. It sends each to all followers, which takes some milliseconds
+/// for a MiB, and heartbeats wait meanwhile. Entries are applied in batches of the same size: readers see a batch as a whole, and clients
+/// are answered after it.
+pub const BATCH_BYTES_DEFAULT: usize = 1 << 20;
+
+/// The largest batch that can be set: what one sync covers of a group.
+pub const BATCH_BYTES_MAX: usize = LOG_TURN_BYTES;
 
 /// Records are appended to the log in batches of about this many bytes: far below a batch's limit,
 /// and large enough to make its overhead negligible.
@@ -49,11 +53,7 @@ pub const APPLY_GROUP_BYTES_MAX: usize = 32 << 20;
 /// While this many bytes wait for being applied, other groups take only one batch at a time.
 pub const APPLY_QUEUE_BYTES_MAX: usize = 4 * APPLY_GROUP_BYTES_MAX;
 
-/// Entries are applied in batches of about this many bytes. Readers see a batch as a whole, and
-/// clients are answered after it.
-pub const APPLY_BATCH_BYTES: usize = 1 << 20;
-
-/// The apply threads are at most as many as the cores, and this many more. So many groups can each apply a long entry
+/// By default, the apply threads are at most as many as the cores, and this many more. So many groups can each apply a long entry
 /// without delaying another one. With many more, the core and the log thread would get too little CPU time.
 pub const APPLY_THREADS_SPARE: usize = 8;
 
@@ -70,7 +70,10 @@ pub const BACKGROUND_STEPS: usize = 512;
 /// The engine is flushed when it holds this many bytes in memory, or fewer: each store has its own
 /// threshold, at least half of this. A flush keeps a disk busy for a moment, and if all stores
 /// flushed at once, no quorum would be fast.
-pub const FLUSH_BYTES: u64 = 32 << 20;
+pub const FLUSH_BYTES_DEFAULT: u64 = 32 << 20;
+
+/// The largest threshold that can be set: flushes must begin before they are [urgent](ENGINE_MEMORY_BYTES_URGENT).
+pub const FLUSH_BYTES_MAX: u64 = ENGINE_MEMORY_BYTES_URGENT / FLUSH_TOTAL_FACTOR;
 
 /// The engine is also flushed after this time, which limits what a restart applies again.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
@@ -81,8 +84,8 @@ pub const LARGE_FLUSH_BYTES: u64 = 4 << 20;
 /// How often the flush thread checks whether to flush.
 pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// While all engines together hold this many bytes in memory, the largest ones are flushed, whatever their size.
-pub const FLUSH_TOTAL_BYTES: u64 = 2 * FLUSH_BYTES;
+/// While all engines together hold this many times the threshold of one, the largest ones are flushed, whatever their size.
+pub const FLUSH_TOTAL_FACTOR: u64 = 2;
 
 /// Groups whose engines hold much in memory stop applying while all engines together hold more than this, so a
 /// slow flush slows writes down instead of filling the memory. Heartbeats continue.

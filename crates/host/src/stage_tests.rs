@@ -169,8 +169,12 @@ fn start_host(store: StoreId, faults: &Arc<Faults>, handles: &Handles) -> (Host,
         log_memory_bytes: 1 << 20,
         journal: None,
         flush_interval: TIMEOUT,
+        tuning: crate::Tuning::default(),
     };
-    let engines = Arc::new(Engines::open(directory.path(), 10, Pacer::default()).unwrap());
+    let engines = Arc::new(
+        Engines::open(directory.path(), synod_storage::LsmOptions::default(), Pacer::default())
+            .unwrap(),
+    );
     let logs = BOOTSTRAP_GROUPS.map(|group| (group, first.clone())).into();
     let open = OpenHost::open(config, engines, logs).unwrap();
     let (core, sender) = (CoreThread::start().unwrap(), link(store, faults, handles));

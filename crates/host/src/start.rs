@@ -7,7 +7,7 @@ use crate::core::{Core, CoreThread, EffectRouter};
 use crate::core_group::CoreGroup;
 use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::error::HostError;
-use crate::flush_thread::{FlushThread, flush_bytes};
+use crate::flush_thread::{FlushThread, FlushThresholds};
 use crate::handle::{HostHandle, HostShared};
 use crate::host::Host;
 use crate::limits::REQUESTS_IN_FLIGHT_MAX;
@@ -141,7 +141,13 @@ fn core(shared: &HostShared, groups: BTreeMap<GroupId, CoreGroup>, sender: PeerS
         snapshots: Arc::clone(&shared.snapshots),
         requests: Arc::clone(&shared.requests),
     };
-    Core::new(shared.clock, Arc::clone(&shared.inbox), groups, router)
+    Core::new(
+        shared.clock,
+        Arc::clone(&shared.inbox),
+        groups,
+        router,
+        shared.config.tuning.batch_bytes,
+    )
 }
 
 fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
@@ -161,6 +167,7 @@ fn apply_threads(host: &Host, engines: &Arc<Engines>) -> ApplyThreads {
     ApplyThreads {
         store: shared.config.store,
         clock: shared.clock,
+        tuning: shared.config.tuning,
         engines: Arc::clone(engines),
         queues: Arc::clone(&shared.apply),
         inbox: Arc::clone(&shared.inbox),
@@ -198,6 +205,6 @@ fn flush_thread(host: &Host, engines: &Arc<Engines>) -> FlushThread {
         signal: Arc::clone(&host.flush),
         stop_signal: shared.stop_signal.clone(),
         interval: shared.config.flush_interval,
-        bytes: flush_bytes(shared.config.store),
+        thresholds: FlushThresholds::of(shared.config.store, shared.config.tuning.flush_bytes),
     }
 }

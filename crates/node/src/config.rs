@@ -8,6 +8,7 @@ use std::time::Duration;
 use synod_balance::Policy;
 use synod_catalog::PlaceSettings;
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
+use synod_host::Tuning;
 use synod_mvcc::Retention;
 use synod_transport::PeerTls;
 
@@ -67,6 +68,8 @@ pub struct NodeConfig {
     pub quota_bytes: Option<u64>,
     /// The least share of the time that bulk work gets beside small writes, in percent: see [`synod_pacer`].
     pub bulk_share_percent_min: u8,
+    /// Settings that affect only speed, memory and disk space. Compression needs cluster version 3 at the start.
+    pub tuning: Tuning,
     /// How much history of the clients' groups is kept; `None` keeps all until a client compacts it.
     /// The same on every node.
     pub auto_compaction: Option<Retention>,
@@ -123,6 +126,7 @@ impl NodeConfig {
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
             bulk_share_percent_min: synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT,
+            tuning: Tuning::default(),
             auto_compaction: None,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             trailing_bytes: crate::limits::TRAILING_BYTES,

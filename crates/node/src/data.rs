@@ -7,6 +7,7 @@ pub(crate) use chunks::{LOST_AND_FOUND, check_may_found, has_chunks};
 pub(crate) use only_voter::{has_replica, make_only_voter, newest_membership};
 
 use crate::bootstrap::BootstrapRecord;
+use crate::cluster_version::ClusterVersion;
 use crate::config::NodeConfig;
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
@@ -17,7 +18,9 @@ use synod_consensus::{Ballot, GroupId, LogIndex, SnapshotMeta, StoreId};
 use synod_host::paths::LOG_DIRECTORY;
 use synod_host::{BOOTSTRAP_GROUPS, Engines, random};
 use synod_pacer::Pacer;
-use synod_storage::{DirectoryLock, Disk, GroupLog, Log, LogIdentity, LogOptions, RealDisk};
+use synod_storage::{
+    Compression, DirectoryLock, Disk, GroupLog, Log, LogIdentity, LogOptions, LsmOptions, RealDisk,
+};
 use synod_transport::ClusterId;
 
 /// An open data directory.
@@ -44,14 +47,37 @@ impl Data {
         let log_identity = LogIdentity { store: identity.identity().store, seed };
         let (log, groups) =
             Log::open(disk, LOG_DIRECTORY, options, log_identity).map_err(StartErrorCause::Log)?;
-        let engines = Engines::open(
-            root,
-            config.engine_open_files,
-            Pacer::new(config.bulk_share_percent_min),
-        );
-        let engines = Arc::new(engines.map_err(StartErrorCause::Engine)?);
+        let engines = open_engines(config, Compression::None)?;
         Ok(Self { lock, identity, log, groups, engines })
     }
+
+    /// Opens the engines again with the compression of `config`, if the directory keeps out the releases that cannot read it. A new
+    /// directory does so only after the bootstrap. The engines must have no other users yet.
+    pub(crate) fn compressed(self, config: &NodeConfig) -> Result<Self, StartErrorCause> {
+        let compression = config.tuning.compression;
+        if compression == Compression::None {
+            return Ok(self);
+        }
+        if self.identity.identity().cluster_version < ClusterVersion::V3 {
+            tracing::warn!(
+                "--compression has no effect, because older releases could not read the data: run \
+                 `synod cluster upgrade`, and restart this node"
+            );
+            return Ok(self);
+        }
+        drop(Arc::into_inner(self.engines).expect("the groups have not started"));
+        Ok(Self { engines: open_engines(config, compression)?, ..self })
+    }
+}
+
+fn open_engines(
+    config: &NodeConfig,
+    compression: Compression,
+) -> Result<Arc<Engines>, StartErrorCause> {
+    let options = LsmOptions::new(config.tuning.cache_bytes, config.engine_open_files);
+    let pacer = Pacer::new(config.bulk_share_percent_min);
+    let engines = Engines::open(&config.data_directory, options.compressed(compression), pacer);
+    engines.map(Arc::new).map_err(StartErrorCause::Engine)
 }
 
 /// Writes the first record of each group of every cluster into the log, once in a store's life. Later

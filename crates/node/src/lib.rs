@@ -67,5 +67,5 @@ pub use restore::{
 };
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
-pub use synod_host::{NodeSize, StopReason, paths};
+pub use synod_host::{NodeSize, StopReason, Tuning, paths};
 pub use synod_transport::{ClusterId, PeerTls};

@@ -39,8 +39,7 @@ use synod_host::{Engines, random};
 use synod_mvcc::KeySpace;
 use synod_pacer::Pacer;
 use synod_storage::{
-    DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, OPEN_FILES_DEFAULT, RealDisk,
-    Record,
+    DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, LsmOptions, RealDisk, Record,
 };
 use synod_transport::ClusterId;
 
@@ -126,7 +125,7 @@ impl FirstMember {
         let options = LogOptions::default();
         let (mut log, _) = Log::open(Arc::clone(&disk), LOG_DIRECTORY, options, log_identity)
             .map_err(|error| RestoreError::Log(error.to_string()))?;
-        let engines = Engines::open(&self.data_directory, OPEN_FILES_DEFAULT, Pacer::default())
+        let engines = Engines::open(&self.data_directory, LsmOptions::default(), Pacer::default())
             .map_err(RestoreError::engine)?;
         if bootstrap.cluster_version >= ClusterVersion::V3 {
             engines.allow_blobs();

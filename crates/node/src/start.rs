@@ -106,6 +106,7 @@ async fn start_member(
     )
     .await?;
     admission.cluster_version().send_replace(data.identity.identity().cluster_version);
+    let mut data = data.compressed(&config)?;
     if has_voted {
         members::wait_for_answers(&admission, &config, config.election_timeout).await?;
     } else if is_new_restore {
@@ -169,6 +170,7 @@ fn host_config(config: &NodeConfig, identity: &Identity, consensus: Protocol) ->
         log_memory_bytes: config.log_memory_bytes,
         journal: config.journal.clone(),
         flush_interval: config.flush_interval,
+        tuning: config.tuning,
     }
 }
 

@@ -8,7 +8,9 @@
 mod lsm;
 mod memory;
 
-pub use lsm::{BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, LsmEngine, LsmOptions, OPEN_FILES_DEFAULT};
+pub use lsm::{
+    BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, Compression, LsmEngine, LsmOptions, OPEN_FILES_DEFAULT,
+};
 pub use memory::MemoryEngine;
 
 use bytes::Bytes;

@@ -32,6 +32,7 @@ mod signals;
 mod timing;
 mod tls;
 mod tokens;
+mod tuning;
 mod url;
 mod zookeeper;
 

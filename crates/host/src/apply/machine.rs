@@ -5,8 +5,7 @@ use super::pool::Next;
 use super::{ApplyTask, ApplyThreads, RemovedHistory};
 use crate::departure::Leftover;
 use crate::limits::{
-    APPLY_BATCH_BYTES, BACKGROUND_STEPS, ENGINE_MEMORY_BYTES_MAX, FLUSH_BYTES, FULL_ENGINE_DELAY,
-    READER_REFRESH_INTERVAL,
+    BACKGROUND_STEPS, ENGINE_MEMORY_BYTES_MAX, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL,
 };
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
@@ -115,9 +114,9 @@ impl StateMachine {
     fn is_full(&mut self, threads: &ApplyThreads) -> bool {
         let own = self.engine.unflushed_bytes();
         // The sum visits every engine, so it is not taken for each small batch.
-        let had_room = own.abs_diff(self.bytes_with_room) < APPLY_BATCH_BYTES as u64;
+        let had_room = own.abs_diff(self.bytes_with_room) < threads.tuning.batch_bytes as u64;
         // Group 0 writes little: the default key space has filled their engine.
-        if own <= FLUSH_BYTES || had_room || self.group == GroupId::META {
+        if own <= threads.tuning.flush_bytes || had_room || self.group == GroupId::META {
             return false;
         }
         let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX;
@@ -125,10 +124,10 @@ impl StateMachine {
         is_full
     }
 
-    /// Carries out the tasks that begin within [`APPLY_BATCH_BYTES`].
+    /// Carries out the tasks that begin within one batch.
     fn carry_out_backlog(&mut self, threads: &ApplyThreads) -> Result<(), Fatal> {
         let mut bytes = 0;
-        while bytes < APPLY_BATCH_BYTES
+        while bytes < threads.tuning.batch_bytes
             && let Some(task) = self.backlog.pop_front()
         {
             bytes += task.bytes();

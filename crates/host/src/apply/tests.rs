@@ -83,7 +83,15 @@ impl Host {
         let threads = ApplyThreads {
             store: STORE,
             clock: Clock::start(),
-            engines: Arc::new(Engines::open(directory.path(), 10, Pacer::default()).unwrap()),
+            tuning: crate::Tuning::default(),
+            engines: Arc::new(
+                Engines::open(
+                    directory.path(),
+                    synod_storage::LsmOptions::default(),
+                    Pacer::default(),
+                )
+                .unwrap(),
+            ),
             queues,
             inbox,
             requests,

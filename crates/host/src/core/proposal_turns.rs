@@ -1,6 +1,5 @@
 //! Divides clients' commands into turns of the core, so that a group with large ones does not hold up heartbeats.
 
-use crate::limits::PROPOSE_TURN_BYTES;
 use std::collections::BTreeMap;
 use synod_consensus::GroupId;
 use synod_group::Proposal;
@@ -17,8 +16,8 @@ impl ProposalTurns {
         self.0.is_empty()
     }
 
-    /// Returns what each group proposes now: the oldest commands, of about [`PROPOSE_TURN_BYTES`]. `new` come last.
-    pub(super) fn take(&mut self, mut new: Proposals) -> Proposals {
+    /// Returns what each group proposes now: the oldest commands, of about `turn_bytes`. `new` come last.
+    pub(super) fn take(&mut self, mut new: Proposals, turn_bytes: usize) -> Proposals {
         for (group, mut earlier) in std::mem::take(&mut self.0) {
             let later = new.entry(group).or_default();
             earlier.append(later);
@@ -28,7 +27,7 @@ impl ProposalTurns {
             let mut bytes = 0;
             let exceeds = |proposal: &Proposal| {
                 bytes += proposal.payload.len();
-                bytes > PROPOSE_TURN_BYTES
+                bytes > turn_bytes
             };
             // A command that is larger than a turn has one of its own.
             let taken = proposals.iter().position(exceeds).map(|taken| taken.max(1));
@@ -45,6 +44,8 @@ mod tests {
     use super::*;
     use synod_consensus::Instant;
     use synod_group::RequestId;
+
+    const TURN_BYTES: usize = 1 << 20;
 
     fn proposals(group: u64, numbers: impl IntoIterator<Item = u64>, bytes: usize) -> Proposals {
         let proposal = |number| Proposal {
@@ -64,22 +65,22 @@ mod tests {
     #[test]
     fn large_commands_take_turns_in_order_and_small_ones_do_not_wait() {
         let mut turns = ProposalTurns::default();
-        let mut new = proposals(1, 1..=3, PROPOSE_TURN_BYTES / 2 + 1);
+        let mut new = proposals(1, 1..=3, TURN_BYTES / 2 + 1);
         new.append(&mut proposals(2, 4..=5, 100));
-        assert_eq!(requests(&turns.take(new)), [(1, vec![1]), (2, vec![4, 5])]);
+        assert_eq!(requests(&turns.take(new, TURN_BYTES)), [(1, vec![1]), (2, vec![4, 5])]);
         let later = proposals(1, [6], 100);
-        assert_eq!(requests(&turns.take(later)), [(1, vec![2])]);
+        assert_eq!(requests(&turns.take(later, TURN_BYTES)), [(1, vec![2])]);
         assert!(!turns.is_empty());
-        assert_eq!(requests(&turns.take(Proposals::new())), [(1, vec![3, 6])]);
+        assert_eq!(requests(&turns.take(Proposals::new(), TURN_BYTES)), [(1, vec![3, 6])]);
         assert!(turns.is_empty());
     }
 
     #[test]
     fn a_command_that_is_larger_than_a_turn_is_taken() {
         let mut turns = ProposalTurns::default();
-        let new = proposals(1, 1..=2, 2 * PROPOSE_TURN_BYTES);
-        assert_eq!(requests(&turns.take(new)), [(1, vec![1])]);
-        assert_eq!(requests(&turns.take(Proposals::new())), [(1, vec![2])]);
+        let new = proposals(1, 1..=2, 2 * TURN_BYTES);
+        assert_eq!(requests(&turns.take(new, TURN_BYTES)), [(1, vec![1])]);
+        assert_eq!(requests(&turns.take(Proposals::new(), TURN_BYTES)), [(1, vec![2])]);
         assert!(turns.is_empty());
     }
 }

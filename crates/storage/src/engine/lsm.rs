@@ -40,8 +40,9 @@ use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
 use large_batch::LARGE_BATCH_CHANGES;
+use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
-    AbstractTree, AnyTree, Cache, Config, DescriptorTable, InternalValue, SeqNo,
+    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
     SequenceNumberCounter, ValueType,
 };
 use memtable::{Direction, Entry, Memtable};
@@ -65,6 +66,16 @@ pub const CACHE_BYTES_DEFAULT: u64 = 64 << 20;
 /// read.
 pub const OPEN_FILES_DEFAULT: usize = 256;
 
+/// How the blocks of new tables are compressed. An engine reads all kinds.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum Compression {
+    /// Not at all.
+    #[default]
+    None,
+    /// With LZ4. Releases before cluster version 3 cannot read such tables.
+    Lz4,
+}
+
 /// Options of the on-disk engine. Engines that are opened with clones share the caches of blocks and files.
 #[derive(Clone)]
 pub struct LsmOptions {
@@ -73,6 +84,7 @@ pub struct LsmOptions {
     pacer: Pacer,
     group: GroupId,
     wants_blobs: bool,
+    compression: Compression,
 }
 
 impl LsmOptions {
@@ -81,7 +93,14 @@ impl LsmOptions {
     pub fn new(cache_bytes: u64, open_files: usize) -> Self {
         let blocks = Arc::new(Cache::with_capacity_bytes(cache_bytes));
         let files = Arc::new(DescriptorTable::new(open_files));
-        Self { blocks, files, pacer: Pacer::default(), group: GroupId::DEFAULT, wants_blobs: false }
+        let (pacer, compression) = (Pacer::default(), Compression::None);
+        Self { blocks, files, pacer, group: GroupId::DEFAULT, wants_blobs: false, compression }
+    }
+
+    /// The same options for an engine that compresses the tables which it writes.
+    #[must_use]
+    pub fn compressed(self, compression: Compression) -> Self {
+        Self { compression, ..self }
     }
 
     /// The same options for an engine that keeps large values in blob files, unless it exists without them. Releases before
@@ -187,7 +206,12 @@ impl Shared {
         let with_blobs = blobs.is_some().then(|| directory.to_owned());
         let filters =
             MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone(), with_blobs };
+        let compression = CompressionPolicy::all(match options.compression {
+            Compression::None => CompressionType::None,
+            Compression::Lz4 => CompressionType::Lz4,
+        });
         let tree = Config::new(directory, next.clone(), unused)
+            .data_block_compression_policy(compression)
             .with_compaction_filter_factory(Some(Arc::new(filters)))
             .with_kv_separation(blobs)
             .use_cache(Arc::clone(&options.blocks))

@@ -6,6 +6,7 @@ use super::files::FilesFlags;
 use super::logins::LoginFlags;
 use super::protocols::ProtocolFlags;
 use super::tls::TlsFlags;
+use super::tuning::TuningFlags;
 use crate::compute::ComputeFlags;
 use crate::exit::EXIT_CODES;
 use clap::{Args, ValueEnum};
@@ -175,6 +176,9 @@ pub(crate) struct StartFlags {
     #[arg(long, default_value_t = SHARE_PERCENT_MIN_DEFAULT, value_name = "PERCENT")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
     pub(crate) bulk_share_min: u8,
+
+    #[command(flatten)]
+    pub(crate) tuning: TuningFlags,
 
     /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
     /// revisions)

@@ -41,6 +41,7 @@ pub(super) fn node_config(
         relay_policy: plan.relay_policy,
         quota_bytes: plan.quota_bytes,
         bulk_share_percent_min: plan.bulk_share_percent_min,
+        tuning: plan.tuning,
         auto_compaction: plan.auto_compaction,
         journal: plan.journal.clone(),
         release: synod_etcd::published_release(env!("CARGO_PKG_VERSION")),

@@ -17,7 +17,7 @@ use synod_balance::Policy;
 use synod_consensus::Protocol;
 use synod_etcd::Limits;
 use synod_mvcc::Retention;
-use synod_node::PlaceSettings;
+use synod_node::{PlaceSettings, Tuning};
 
 /// The checked settings of a node.
 #[derive(Clone, Debug)]
@@ -62,6 +62,7 @@ pub(crate) struct Plan {
     pub(crate) consensus: Option<Protocol>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) bulk_share_percent_min: u8,
+    pub(crate) tuning: Tuning,
     pub(crate) timing: Timing,
     /// How much history is kept; `None`: all.
     pub(crate) auto_compaction: Option<Retention>,
@@ -185,6 +186,7 @@ impl Plan {
             consensus: flags.consensus,
             quota_bytes: Some(flags.quota_backend_bytes).filter(|bytes| *bytes > 0),
             bulk_share_percent_min: flags.bulk_share_min,
+            tuning: flags.tuning.tuning(),
             timing,
             auto_compaction,
             limits: limits(&flags, timing),

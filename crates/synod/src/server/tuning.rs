@@ -1,0 +1,70 @@
+//! The flags that affect only a node's speed, memory and disk space.
+
+use clap::builder::RangedU64ValueParser;
+use clap::{Args, ValueEnum, value_parser};
+use synod_node::Tuning;
+use synod_node::limits::{
+    BATCH_BYTES_DEFAULT, BATCH_BYTES_MAX, FLUSH_BYTES_DEFAULT, FLUSH_BYTES_MAX,
+};
+use synod_storage::{CACHE_BYTES_DEFAULT, Compression};
+
+/// The least size of the cache and of a flush. A smaller number is more likely meant in MiB.
+const SIZE_BYTES_MIN: u64 = 64 << 10;
+
+/// The largest cache: more than the machines for which Synod is built have.
+const CACHE_BYTES_MAX: u64 = 1 << 40;
+
+/// The most apply threads: one for each group of a node with a thousand key spaces.
+const APPLY_THREADS_MAX: u64 = 1024;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum CompressionFlag {
+    None,
+    Lz4,
+}
+
+/// Flags that `synod tune` searches.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct TuningFlags {
+    /// Size of the cache for the data on disk, in bytes; all key spaces share it
+    #[arg(long, default_value_t = CACHE_BYTES_DEFAULT, value_name = "BYTES")]
+    #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=CACHE_BYTES_MAX))]
+    cache_bytes: u64,
+
+    /// Compression of keys and values on disk, for data that is written from now on. lz4 needs
+    /// cluster version 3
+    #[arg(long, value_enum, default_value_t = CompressionFlag::None, value_name = "ALGORITHM")]
+    compression: CompressionFlag,
+
+    /// Maximum number of threads that apply writes, each to one key space at a time [default: the
+    /// number of cores, plus 8]
+    #[arg(long, value_name = "COUNT")]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..=APPLY_THREADS_MAX))]
+    apply_threads: Option<usize>,
+
+    /// Size of the batches in which writes are proposed and applied, in bytes, up to 4 MiB
+    #[arg(long, default_value_t = BATCH_BYTES_DEFAULT, value_name = "BYTES")]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..=BATCH_BYTES_MAX as u64))]
+    batch_bytes: usize,
+
+    /// Size of a key space's applied writes in memory at which they are flushed, in bytes, up to 96
+    /// MiB. They are durable in the log before that
+    #[arg(long, default_value_t = FLUSH_BYTES_DEFAULT, value_name = "BYTES")]
+    #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=FLUSH_BYTES_MAX))]
+    flush_bytes: u64,
+}
+
+impl TuningFlags {
+    pub(crate) fn tuning(&self) -> Tuning {
+        Tuning {
+            cache_bytes: self.cache_bytes,
+            compression: match self.compression {
+                CompressionFlag::None => Compression::None,
+                CompressionFlag::Lz4 => Compression::Lz4,
+            },
+            apply_threads: self.apply_threads.unwrap_or(Tuning::default().apply_threads),
+            batch_bytes: self.batch_bytes,
+            flush_bytes: self.flush_bytes,
+        }
+    }
+}
