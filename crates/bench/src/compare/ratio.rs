@@ -31,9 +31,15 @@ impl Ratio {
         let degrees = logs.len().checked_sub(1).filter(|degrees| *degrees > 0)?;
         let mean = logs.iter().sum::<f64>() / count;
         let variance = logs.iter().map(|log| (log - mean).powi(2)).sum::<f64>() / degrees as f64;
-        let t = STUDENT_T[degrees.min(STUDENT_T.len()) - 1];
-        let margin = t * (variance / count).sqrt();
-        Some(Self { mean: mean.exp(), low: (mean - margin).exp(), high: (mean + margin).exp() })
+        Some(Self::around(mean, (variance / count).sqrt(), degrees))
+    }
+
+    /// Computes the ratio from an estimate of its logarithm, whose standard error has `degrees`
+    /// degrees of freedom, at least one.
+    #[must_use]
+    pub fn around(log: f64, standard_error: f64, degrees: usize) -> Self {
+        let margin = STUDENT_T[degrees.clamp(1, STUDENT_T.len()) - 1] * standard_error;
+        Self { mean: log.exp(), low: (log - margin).exp(), high: (log + margin).exp() }
     }
 
     /// Returns whether B's figure is larger; `None` if the interval allows no verdict.
