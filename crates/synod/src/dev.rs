@@ -7,7 +7,7 @@
 mod cluster;
 mod directory;
 pub(crate) mod nodes;
-mod s3;
+pub(crate) mod s3;
 mod settings;
 mod text;
 mod tls;

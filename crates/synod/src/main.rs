@@ -19,6 +19,7 @@ mod placement;
 mod process;
 mod recover;
 mod replay;
+mod scratch;
 mod server;
 mod sim;
 mod workload;

@@ -10,9 +10,9 @@ mod group;
 mod signals;
 mod watchdog;
 
-pub(super) use child::{code_of, report_unstarted};
+pub(crate) use child::{code_of, report_unstarted};
 pub(super) use group::Group;
-use signals::Signals;
+pub(crate) use signals::{Signals, exit_code as signal_exit_code};
 pub(crate) use watchdog::EndOrphan;
 pub(super) use watchdog::Watchdog;
 

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Waits until none of these ports for S3 answers that it is unavailable.
-pub(super) async fn wait_until_available(ports: &[u16], identity: Option<&Identity>) {
+pub(crate) async fn wait_until_available(ports: &[u16], identity: Option<&Identity>) {
     for port in ports {
         while !is_available(*port, identity).await.unwrap_or(false) {
             sleep(POLL_INTERVAL).await;
