@@ -8,7 +8,9 @@ mod progress;
 mod runner;
 mod s3;
 
-pub(crate) use flags::BenchFlags;
+pub(crate) use flags::{BenchFlags, rate};
+pub(crate) use progress::ProgressLine;
+pub(crate) use runner::{SATURATING_PACE, describe_workload};
 
 use crate::client::Global;
 use crate::client::output::Format;
@@ -40,17 +42,17 @@ Exit codes:
   3  the cluster is unreachable, or does not accept writes";
 
 /// An error that prevents a result, with its exit code.
-struct Failed {
+pub(crate) struct Failed {
     code: u8,
     text: String,
 }
 
 impl Failed {
-    fn usage(text: impl ToString) -> Self {
+    pub(crate) fn usage(text: impl ToString) -> Self {
         Self { code: 2, text: text.to_string() }
     }
 
-    fn cluster(text: impl ToString) -> Self {
+    pub(crate) fn cluster(text: impl ToString) -> Self {
         Self { code: 3, text: text.to_string() }
     }
 }
@@ -77,7 +79,7 @@ async fn dispatch(flags: BenchFlags, global: &Global) -> Result<bool, Failed> {
     }
 }
 
-fn print(failed: &Failed, format: Format) -> ExitCode {
+pub(crate) fn print(failed: &Failed, format: Format) -> ExitCode {
     match format {
         Format::Json => eprintln!("{}", serde_json::json!({ "error": failed.text })),
         _ => eprintln!("synod: {}", failed.text),

@@ -22,6 +22,7 @@ mod replay;
 mod scratch;
 mod server;
 mod sim;
+mod tune;
 mod workload;
 
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -86,6 +87,9 @@ enum Command {
     /// Measure throughput and latency of a Synod or etcd cluster
     #[command(after_long_help = bench::HELP)]
     Bench(Box<bench::BenchFlags>),
+    /// Search for better settings of the nodes, on scratch clusters on this machine
+    #[command(after_long_help = tune::HELP)]
+    Tune(Box<tune::TuneFlags>),
     /// Print completions for a shell
     #[command(after_help = manual::COMPLETION_HELP)]
     Completion(manual::CompletionFlags),
@@ -97,8 +101,18 @@ enum Command {
 }
 
 /// Commands that do not connect to a running cluster. Their help omits the client flags.
-const WITHOUT_CLUSTER: [&str; 9] =
-    ["dev", "demo", "start", "recover", "placement", "replay", "sim", "completion", "manual"];
+const WITHOUT_CLUSTER: [&str; 10] = [
+    "dev",
+    "demo",
+    "start",
+    "recover",
+    "placement",
+    "replay",
+    "sim",
+    "tune",
+    "completion",
+    "manual",
+];
 
 /// Returns the definition of the command line.
 fn cli() -> clap::Command {
@@ -144,6 +158,7 @@ fn main() -> ExitCode {
         Command::Replay(flags) => replay::run(&flags),
         Command::Sim(flags) => sim::run(&flags),
         Command::Bench(flags) => bench::run(*flags, &global),
+        Command::Tune(flags) => tune::run(&flags, &global),
         Command::Completion(flags) => manual::complete(&flags, documented_cli()),
         Command::Manual(flags) => manual::write(&flags, documented_cli()),
         Command::Client(command) => client::run(command, global),

@@ -142,7 +142,7 @@ impl LoadFlags {
     }
 }
 
-fn rate(text: &str) -> Result<f64, String> {
+pub(crate) fn rate(text: &str) -> Result<f64, String> {
     let rate = text.parse().ok().filter(|rate| (0.01..=10_000_000.0).contains(rate));
     rate.ok_or_else(|| format!("`{text}` is not a number from 0.01 to 10000000"))
 }

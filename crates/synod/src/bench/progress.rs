@@ -9,13 +9,13 @@ use synod_bench::report::number;
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Prints the progress of a run.
-pub(super) struct ProgressLine {
+pub(crate) struct ProgressLine {
     terminal: bool,
     last: Instant,
 }
 
 impl ProgressLine {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { terminal: stderr().is_terminal(), last: Instant::now() }
     }
 
@@ -32,7 +32,7 @@ impl ProgressLine {
         ));
     }
 
-    pub(super) fn print(&mut self, text: &str) {
+    pub(crate) fn print(&mut self, text: &str) {
         // If this fails, only the progress is not shown.
         if self.terminal {
             let _ = write!(stderr(), "\r\x1b[K{text}");
@@ -43,7 +43,7 @@ impl ProgressLine {
     }
 
     /// Removes the line. Call this before anything else is printed.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         if self.terminal {
             let _ = write!(stderr(), "\r\x1b[K");
         }

@@ -13,7 +13,7 @@ use synod_workload::Workload;
 
 /// The load that measures maximum throughput: enough clients to fill the syncs of a small cluster,
 /// and few enough to be served at once.
-pub(super) const SATURATING_PACE: Pace = Pace::Closed { clients: 64 };
+pub(crate) const SATURATING_PACE: Pace = Pace::Closed { clients: 64 };
 
 /// Runs loads and shows their progress.
 pub(super) struct Runner<'a> {
@@ -123,7 +123,7 @@ pub(super) fn describe(target: &Target) -> String {
     format!("{system} at {}{some}", endpoints.join(", "))
 }
 
-pub(super) fn describe_workload(workload: &Workload) -> String {
+pub(crate) fn describe_workload(workload: &Workload) -> String {
     let (keys, bytes) = (number(workload.keys as f64), workload.value_bytes.longest());
     format!("{}; {keys} keys, values of up to {bytes} bytes", workload.mix_text())
 }

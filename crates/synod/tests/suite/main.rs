@@ -27,6 +27,7 @@ mod start;
 mod surroundings;
 mod tls;
 mod transactions;
+mod tune;
 mod users;
 mod without_compute;
 mod zookeeper;
