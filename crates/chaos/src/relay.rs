@@ -183,3 +183,6 @@ impl Direction {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -49,7 +49,7 @@ mod tests;
 
 use clap::{Args, Subcommand};
 use connection::Cluster;
-pub(crate) use lock_session::{EndOrphan, Signals, signal_exit_code};
+pub(crate) use lock_session::{EndOrphan, Signals, code_of, report_unstarted, signal_exit_code};
 use output::{Format, Report};
 use problem::Problem;
 use std::process::ExitCode;

@@ -8,6 +8,7 @@
 mod stderr;
 
 mod bench;
+mod chaos;
 mod client;
 mod compute;
 mod demo;
@@ -90,6 +91,9 @@ enum Command {
     /// Search for better settings of the nodes, on scratch clusters on this machine
     #[command(after_long_help = tune::HELP)]
     Tune(Box<tune::TuneFlags>),
+    /// Inject faults into a temporary cluster, check what clients saw, and run a program meanwhile
+    #[command(after_long_help = chaos::HELP)]
+    Chaos(Box<chaos::ChaosFlags>),
     /// Print completions for a shell
     #[command(after_help = manual::COMPLETION_HELP)]
     Completion(manual::CompletionFlags),
@@ -101,7 +105,7 @@ enum Command {
 }
 
 /// Commands that do not connect to a running cluster. Their help omits the client flags.
-const WITHOUT_CLUSTER: [&str; 10] = [
+const WITHOUT_CLUSTER: [&str; 11] = [
     "dev",
     "demo",
     "start",
@@ -110,6 +114,7 @@ const WITHOUT_CLUSTER: [&str; 10] = [
     "replay",
     "sim",
     "tune",
+    "chaos",
     "completion",
     "manual",
 ];
@@ -159,6 +164,7 @@ fn main() -> ExitCode {
         Command::Sim(flags) => sim::run(&flags),
         Command::Bench(flags) => bench::run(*flags, &global),
         Command::Tune(flags) => tune::run(&flags, &global),
+        Command::Chaos(flags) => chaos::run(&flags, global.output),
         Command::Completion(flags) => manual::complete(&flags, documented_cli()),
         Command::Manual(flags) => manual::write(&flags, documented_cli()),
         Command::Client(command) => client::run(command, global),

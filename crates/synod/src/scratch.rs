@@ -6,13 +6,12 @@
 //! Only files that this process created are deleted. No process and no data is left after an error, a
 //! panic or a signal that asks to end. After SIGKILL, the nodes end and their data stays.
 
-#![allow(dead_code)]
-
 mod cluster;
 mod directory;
 mod flags;
 mod ports;
 mod processes;
 
-#[allow(unused_imports)]
-pub(crate) use {cluster::ScratchCluster, directory::ScratchDirectory, flags::ScratchFlags};
+pub(crate) use cluster::ScratchCluster;
+pub(crate) use directory::ScratchDirectory;
+pub(crate) use flags::ScratchFlags;

@@ -229,9 +229,6 @@ impl ScratchCluster {
     pub(crate) fn set_network(&self, network: Network) {
         self.relay.as_ref().expect("the cluster was started with a relay").set_network(network);
     }
-
-    /// Kills the nodes and deletes their data.
-    pub(crate) fn stop(self) {}
 }
 
 impl Drop for ScratchCluster {

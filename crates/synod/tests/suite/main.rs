@@ -4,6 +4,7 @@ mod common;
 
 mod backup;
 mod broadcast;
+mod chaos;
 mod console;
 mod demo;
 mod dev;

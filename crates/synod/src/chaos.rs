@@ -1,0 +1,40 @@
+//! `synod chaos`: injects faults into a scratch cluster, checks what clients saw, and runs the user's
+//! command meanwhile. `synod-chaos` has the schedule, the load, the checker and the reports.
+
+mod command;
+mod files;
+mod flags;
+mod run;
+
+pub(crate) use flags::{ChaosFlags, HELP};
+
+use crate::client::output::{Format, print_best_effort};
+use crate::dev::Failed;
+use crate::exit::Exit;
+use crate::server::fail;
+use std::process::ExitCode;
+use synod_chaos::report::{Report, json, text};
+use synod_chaos::{KEY_PREFIX, Rule};
+
+/// Runs the cluster, prints the report, and returns the exit code.
+pub(crate) fn run(flags: &ChaosFlags, format: Format) -> ExitCode {
+    match run::run(flags, format, |report| print(report, format)) {
+        Ok(report) if !report.violations.is_empty() => Exit::Other.into(),
+        Ok(report) => report.command.map_or(0, |(_, code)| code).into(),
+        Err(Failed { exit, text }) => fail(exit, &text),
+    }
+}
+
+fn print(report: &Report, format: Format) {
+    match format {
+        Format::Json => print_best_effort(&format!("{}\n", json(report))),
+        Format::Plain | Format::Table | Format::Csv => print_best_effort(&text(report)),
+    }
+    let is_foreign = report.violations.iter().any(|it| it.rule == Rule::ForeignChange);
+    if is_foreign && report.command.is_some() {
+        eprintln!(
+            "synod: if the command changes or deletes keys below {KEY_PREFIX}, the cluster is not \
+             at fault: run it with --rate 0"
+        );
+    }
+}
