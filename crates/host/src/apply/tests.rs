@@ -16,7 +16,7 @@ use synod_consensus::{
 use synod_group::{AskId, Awaited, Committed, Evaluate, Group, GroupConfig, Input};
 use synod_mvcc::{Applied, Command, Keeper, KeySpace, LeaseId, LeaseQuestion, LeaseTime, Put};
 use synod_pacer::Pacer;
-use synod_storage::{Engine, EngineError, MemoryEngine, View, WriteBatch};
+use synod_storage::{Engine, EngineError, LsmOptions, MemoryEngine, View, WriteBatch};
 use tokio::sync::{Semaphore, oneshot};
 
 const STORE: StoreId = StoreId(1);
@@ -83,14 +83,9 @@ impl Host {
         let threads = ApplyThreads {
             store: STORE,
             clock: Clock::start(),
-            tuning: crate::Tuning::default(),
+            tuning: Tuning::default(),
             engines: Arc::new(
-                Engines::open(
-                    directory.path(),
-                    synod_storage::LsmOptions::default(),
-                    Pacer::default(),
-                )
-                .unwrap(),
+                Engines::open(directory.path(), LsmOptions::default(), Pacer::default()).unwrap(),
             ),
             queues,
             inbox,

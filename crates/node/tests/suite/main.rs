@@ -23,3 +23,4 @@ mod streams;
 mod timing;
 mod transactions;
 mod transfers;
+mod tuning;

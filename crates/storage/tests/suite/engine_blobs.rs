@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+use crate::golden::copy_directory;
 use std::path::{Path, PathBuf};
 use synod_storage::{BLOB_BYTES_MIN, Engine, LsmEngine, LsmOptions, WriteBatch};
 
@@ -80,18 +81,6 @@ fn merges_copy_no_large_value_and_a_rewrite_frees_those_that_no_view_reads() {
     drop((view, engine));
     assert_eq!(blob_files(directory.path()).len(), 1);
     assert_eq!(open(directory.path()).view().get(&[37]).unwrap().unwrap(), vec![37; VALUE_BYTES]);
-}
-
-fn copy_directory(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).unwrap();
-    for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if from.is_dir() {
-            copy_directory(&from, &to);
-        } else {
-            std::fs::copy(from, to).unwrap();
-        }
-    }
 }
 
 /// The files contain the time of their writing, so they are read, not compared.

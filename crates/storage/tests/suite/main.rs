@@ -2,9 +2,11 @@
 
 #[path = "../../../sim/tests/suite/budget.rs"]
 mod budget;
+mod golden;
 mod support;
 
 mod engine_blobs;
+mod engine_compression;
 mod engine_contract;
 mod log_crash;
 mod log_format;

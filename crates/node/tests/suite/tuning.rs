@@ -1,0 +1,45 @@
+//! Nodes with the least settings work, and compress only what no released node will open.
+
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
+
+use crate::common::{TestEnv, get, put, until};
+use std::path::Path;
+use synod_consensus::Protocol;
+use synod_node::{ClusterVersion, NodeConfig, Tuning};
+use synod_storage::Compression;
+
+/// More than a flush of [`LEAST`].
+const VALUE_BYTES: usize = 200 << 10;
+
+const LEAST: Tuning = Tuning {
+    cache_bytes: 64 << 10,
+    compression: Compression::Lz4,
+    apply_threads: 1,
+    batch_bytes: 1,
+    flush_bytes: 64 << 10,
+};
+
+fn table_bytes(data: &Path) -> u64 {
+    let tables = std::fs::read_dir(data.join("engine/tables")).unwrap();
+    tables.filter_map(|table| Some(table.ok()?.metadata().ok()?.len())).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tables_are_compressed_from_version_3_on() {
+    let value = "v".repeat(VALUE_BYTES);
+    for (founding_version, is_compressed) in
+        [(ClusterVersion::V2, false), (ClusterVersion::V3, true)]
+    {
+        let env = TestEnv::new(&["only"], Protocol::Raft);
+        let config = NodeConfig { founding_version, tuning: LEAST, ..env.config("only") };
+        let (data, flush_interval) = (env.data("only"), std::time::Duration::from_hours(1));
+        let node = env.start_with(NodeConfig { flush_interval, ..config }).await.unwrap();
+        put(&node, "key", &value).await;
+        until(|| table_bytes(&data) > 0).await;
+        node.stop().await;
+        assert_eq!(table_bytes(&data) < VALUE_BYTES as u64, is_compressed);
+        let node = env.start("only").await.unwrap();
+        assert_eq!(get(&node, "key").await.as_ref(), Some(&value));
+        node.stop().await;
+    }
+}
