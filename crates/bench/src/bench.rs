@@ -1,13 +1,13 @@
 //! The benchmark of one cluster: connects, runs loads and cleans up.
 
-use crate::host::Processes;
-use crate::load::{self, Progress, RunError, Settings};
+use crate::host::{Counters, Processes};
+use crate::load::{self, Progress, RunError, Settings, Tracker};
 use crate::record::Measurement;
 use crate::wire::{Channel, Connection, Endpoint, Failure, Protocol, ResponseStream};
 use std::fmt;
 use std::pin::Pin;
 use synod_api::etcdserverpb as pb;
-use synod_workload::{KEY_PREFIX, Workload};
+use synod_workload::{KEY_PREFIX, KEYS_MAX, Workload};
 
 /// A boxed future of this crate. Boxing compiles the load generator in this crate only, instead of
 /// again in every caller.
@@ -47,10 +47,13 @@ pub struct Target {
     pub members: Vec<Member>,
 }
 
-/// A connected benchmark client.
+/// A connected benchmark client. Dropping the future of [`Self::fill`] or [`Self::run`] stops its
+/// load.
 pub struct Bench {
     pool: Vec<Connection>,
     processes: Processes,
+    tracker: Tracker,
+    insert_offset: u64,
     target: Target,
 }
 
@@ -83,7 +86,7 @@ impl Bench {
                 [] => Processes::listening(&local_ports(&target)),
                 pids => Processes::of(pids),
             };
-            Ok(Self { pool, processes, target })
+            Ok(Self { pool, processes, tracker: Tracker::default(), insert_offset: 0, target })
         })
     }
 
@@ -91,6 +94,18 @@ impl Bench {
     #[must_use]
     pub fn target(&self) -> &Target {
         &self.target
+    }
+
+    /// Reads the CPU and disk counters of this machine, and of the members on it.
+    #[must_use]
+    pub fn counters(&self) -> Counters {
+        Counters::read(&self.processes)
+    }
+
+    /// Makes later runs insert other keys than earlier ones, which they would otherwise overwrite.
+    /// Names of keys have room for 98 calls.
+    pub fn advance_inserts(&mut self) {
+        self.insert_offset += KEYS_MAX;
     }
 
     /// Writes the workload's keys. `on_progress` receives the number of keys written so far.
@@ -103,7 +118,7 @@ impl Bench {
         on_progress: &'a mut dyn FnMut(u64),
     ) -> Work<'a, ()> {
         Box::pin(async move {
-            load::fill(&self.pool, workload, on_progress).await.map_err(|failure| {
+            load::fill(&self.pool, &self.tracker, workload, on_progress).await.map_err(|failure| {
                 if self.pool[0].is_s3() {
                     return BenchError(format!(
                         "cannot write the workload's objects: {failure}. Check the access key, \
@@ -129,7 +144,9 @@ impl Bench {
         on_progress: &'a mut dyn FnMut(Progress),
     ) -> Work<'a, Measurement> {
         Box::pin(async move {
-            let measured = load::run(&self.pool, &self.processes, settings, on_progress).await;
+            let Self { pool, processes, tracker, insert_offset, .. } = self;
+            let measured =
+                load::run(pool, processes, tracker, settings, *insert_offset, on_progress).await;
             measured.map_err(|error| match error {
                 RunError::Timer(cause) => BenchError(format!("cannot create a timer: {cause}")),
                 RunError::Watchers(failure) => BenchError(format!(
@@ -140,13 +157,14 @@ impl Bench {
         })
     }
 
-    /// Deletes every key that a benchmark wrote.
+    /// Deletes every key that a benchmark wrote, once no load has a request in flight.
     ///
     /// # Errors
     /// A request failed.
     pub fn clean<'a>(&'a self, workload: &'a Workload) -> Work<'a, ()> {
         Box::pin(async move {
-            load::clean(&self.pool[0], workload).await.map_err(|failure| {
+            self.tracker.ended().await;
+            load::clean(&self.pool[0], workload, self.insert_offset).await.map_err(|failure| {
                 if self.pool[0].is_s3() {
                     return BenchError(format!(
                         "cannot delete the benchmark's objects: {failure}. Use \

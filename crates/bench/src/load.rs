@@ -7,12 +7,14 @@ mod objects;
 mod open;
 mod precise_timer;
 mod run;
+mod tracker;
 mod watchers;
 mod znodes;
 
 pub(crate) use keys::{clean, fill};
 pub(crate) use objects::create_bucket;
 pub(crate) use run::{RunError, run};
+pub(crate) use tracker::Tracker;
 
 use std::time::Duration;
 use synod_workload::{Spacing, Workload};

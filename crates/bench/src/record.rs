@@ -4,6 +4,7 @@ mod timeline;
 mod times;
 mod validity;
 
+pub(crate) use timeline::WINDOWS;
 pub use timeline::{Timeline, Window};
 pub use times::Times;
 pub use validity::InvalidReason;
@@ -11,7 +12,7 @@ pub(crate) use validity::check_validity;
 
 use crate::host::Usage;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use synod_workload::Kind;
 
 /// Operations sent later than this after their intended time count as late.
@@ -88,7 +89,7 @@ impl Record {
         };
         let from_due = sample.lag + service;
         self.from_sending.add(service);
-        self.count(sample.kind, sample.due, from_due);
+        self.count(sample.kind, sample.due, from_due, sample.failure.is_some());
         match sample.failure {
             None => {
                 self.answered += 1;
@@ -101,13 +102,13 @@ impl Record {
     /// Adds an operation that was never sent.
     pub(crate) fn record_dropped(&mut self, kind: Kind, due: Duration) {
         self.dropped += 1;
-        self.count(kind, due, self.time_limit);
+        self.count(kind, due, self.time_limit, true);
     }
 
-    fn count(&mut self, kind: Kind, due: Duration, from_due: Duration) {
+    fn count(&mut self, kind: Kind, due: Duration, from_due: Duration, has_failed: bool) {
         self.from_due.add(from_due);
         self.kinds.entry(kind).or_default().add(from_due);
-        self.timeline.add(due, from_due);
+        self.timeline.add(due, from_due, has_failed);
     }
 
     fn fail(&mut self, text: String) {
@@ -147,6 +148,8 @@ impl Delivery {
 pub struct Measurement {
     /// The recorded operations.
     pub record: Record,
+    /// The start of the measurement, after the warm-up.
+    pub began: SystemTime,
     /// The time from the start to the last successful answer, or the duration of sending if that is
     /// longer.
     pub lasted: Duration,
@@ -192,10 +195,39 @@ impl Measurement {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     const LIMIT: Duration = Duration::from_secs(5);
+
+    /// The duration of a [`measurement`].
+    pub(crate) const RUN: Duration = Duration::from_secs(10);
+
+    /// An open loop of evenly spaced operations. `times` returns the lag and the service time of
+    /// each, in milliseconds; an operation without a service time has failed.
+    pub(crate) fn measurement(
+        operations: u32,
+        times: impl Fn(u32) -> (u64, Option<u64>),
+    ) -> Measurement {
+        let mut record = Record::new(RUN, LIMIT);
+        for number in 0..operations {
+            let (lag_ms, service_ms) = times(number);
+            let (due, lag) = (RUN * number / operations, Duration::from_millis(lag_ms));
+            let failure = service_ms.is_none().then_some("no leader");
+            record.lag.add(lag);
+            record.add(Sample { due, lag, ..sample(service_ms.unwrap_or(0), failure) });
+        }
+        Measurement {
+            invalid_reasons: check_validity(&record, None),
+            lasted: record.last_answer.max(RUN),
+            record,
+            began: SystemTime::UNIX_EPOCH,
+            busy: 0.1,
+            delivered: None,
+            usage: Vec::new(),
+            steal_time: Duration::ZERO,
+        }
+    }
 
     fn sample(service_ms: u64, failure: Option<&str>) -> Sample {
         let service = Duration::from_millis(service_ms);

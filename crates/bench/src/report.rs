@@ -5,8 +5,10 @@ mod json;
 mod plot;
 mod summary;
 
-pub use html::html;
+pub use html::{capacity_html, html, threshold_html};
 pub use json::json;
+pub(crate) use json::{FORMAT, micros, times as latency_json};
+pub(crate) use summary::{heading as latency_heading, milliseconds, row as latency_row};
 pub use summary::{number, summary};
 
 use crate::{Machine, Measurement, Settings, Target};

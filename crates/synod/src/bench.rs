@@ -1,8 +1,11 @@
 //! `synod bench`: the command line of `synod-bench`.
 
+mod capacity;
 mod cluster;
 mod compare;
 mod flags;
+mod interrupt;
+mod merge;
 mod null;
 mod progress;
 mod runner;
@@ -22,6 +25,8 @@ Examples:
   synod bench                           maximum throughput, then latency at half of it
   synod bench --rate 2000 --seconds 60  2,000 operations per second for one minute
   synod bench --clients 64              64 clients, each with one operation at a time
+  synod bench --max-p99 20ms            the highest rate whose p99 is at most 20 ms
+  synod bench --max-p99 20ms --rate 500 a threshold for CI: exits with 1 if the p99 is higher
   synod bench --workload ycsb-b         the operations of YCSB's workload B
   synod bench --html page.html          also plot latency by percentile and over time
   synod bench -o json >> results.jsonl  one line per run, with all settings
@@ -32,14 +37,16 @@ With --rate, each operation has an intended time, and its latency counts from th
 server delays every operation that was due meanwhile. With --clients, a client sends nothing while
 it waits, so a stall hardly shows (coordinated omission). docs/guides/bench.md compares both.
 
-The benchmark writes keys below `synod-bench/` and deletes them at the end. --timeout limits each
-operation; one that times out counts with that latency.
+The benchmark writes keys below `synod-bench/` and deletes them at the end, also after Ctrl-C.
+--timeout limits each operation; one that times out counts with that latency.
 
 Exit codes:
-  0  the measurement is valid
-  1  the measurement is INVALID: the load generator was too slow, or no operation succeeded
+  0  the measurement is valid; with --max-p99, a rate was found or the threshold passed
+  1  the measurement is INVALID: the load generator was too slow, or no operation succeeded; with
+     --max-p99, the limit was not kept or the result is inconclusive
   2  the command line or the workload file is wrong
-  3  the cluster is unreachable, or does not accept writes";
+  3  the cluster is unreachable, or does not accept writes
+130  interrupted by Ctrl-C";
 
 /// An error that prevents a result, with its exit code.
 pub(crate) struct Failed {
@@ -54,6 +61,10 @@ impl Failed {
 
     pub(crate) fn cluster(text: impl ToString) -> Self {
         Self { code: 3, text: text.to_string() }
+    }
+
+    fn interrupted(text: impl ToString) -> Self {
+        Self { code: 130, text: text.to_string() }
     }
 }
 
@@ -70,11 +81,12 @@ pub(crate) fn run(flags: BenchFlags, global: &Global) -> ExitCode {
     }
 }
 
-/// Runs the subcommand. Returns whether every run was valid.
+/// Runs the subcommand. Returns whether the exit code is 0.
 async fn dispatch(flags: BenchFlags, global: &Global) -> Result<bool, Failed> {
     match flags.command {
         None => cluster::run(flags.cluster, global).await,
         Some(BenchCommand::Compare(flags)) => compare::run(flags, global).await,
+        Some(BenchCommand::Merge(flags)) => merge::run(&flags, global.output),
         Some(BenchCommand::Null(flags)) => null::run(&flags).await,
     }
 }

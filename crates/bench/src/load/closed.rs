@@ -7,26 +7,26 @@ use super::run::Run;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 
 /// The interval at which the generator measures its own lag.
 const PROBE_INTERVAL: Duration = Duration::from_millis(1);
 
 pub(super) async fn run(run: Arc<Run>, clients: usize) -> io::Result<()> {
     let precise_timer = PreciseTimer::new()?;
-    let mut work = JoinSet::new();
-    for number in 0..clients {
-        work.spawn(client(run.clone(), number));
-    }
+    // They are not aborted with this task, but stop after their next response.
+    let work: Vec<_> =
+        (0..clients).map(|number| tokio::spawn(client(run.clone(), number))).collect();
     probe(&run, &precise_timer).await;
-    work.join_all().await;
+    for client in work {
+        client.await.expect("a client does not panic");
+    }
     Ok(())
 }
 
 async fn client(run: Arc<Run>, number: usize) {
     loop {
         let now = Instant::now();
-        if now >= run.ends {
+        if now >= run.ends || run.running.is_stopped() {
             return;
         }
         run.execute(run.draw(), now, number).await;

@@ -1,6 +1,7 @@
 //! Writes a workload's keys before the runs, and deletes them after the last one.
 
 use super::executor::{Executor, keys_end, operation};
+use super::tracker::{Running, Tracker};
 use super::{PROGRESS_INTERVAL, objects, znodes};
 use crate::wire::{Channel, Connection, Failure};
 use std::ops::Range;
@@ -8,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::request_op::Request;
-use synod_workload::{KEY_PREFIX, Kind, Operation, Workload, key_name};
-use tokio::task::JoinSet;
+use synod_workload::{KEY_PREFIX, KEYS_MAX, Kind, Operation, Workload, key_name};
+use tokio::sync::mpsc;
 use tokio::time::interval;
 
 /// The maximum number of keys and bytes written by one transaction: at most half of etcd's default
@@ -28,6 +29,7 @@ const DELETE_KEYS: usize = 1_000;
 
 /// The remaining keys to write, shared by concurrent writers.
 struct Batches {
+    running: Running,
     executor: Executor,
     next: AtomicU64,
     keys: u64,
@@ -37,19 +39,20 @@ struct Batches {
 }
 
 impl Batches {
-    fn new(workload: &Workload, pool: &[Connection]) -> Self {
+    fn new(workload: &Workload, pool: &[Connection], running: Running) -> Self {
         let value_bytes = workload.value_bytes.longest();
         let pair_bytes = (workload.key_bytes + value_bytes) as u64;
         let batch = (BATCH_BYTES / pair_bytes).clamp(1, BATCH_KEYS);
         let (executor, next) = (Executor::new(workload, pool), AtomicU64::new(0));
         let (keys, key_bytes) = (workload.keys, workload.key_bytes);
-        Self { executor, next, keys, batch, value_bytes, key_bytes }
+        Self { running, executor, next, keys, batch, value_bytes, key_bytes }
     }
 
-    /// Returns the next keys to write, or `None` if all are taken.
+    /// Returns the next keys to write, or `None` if all are taken or the load is stopped.
     fn take(&self) -> Option<Range<u64>> {
         let first = self.next.fetch_add(self.batch, Ordering::Relaxed);
-        Some(first..self.keys.min(first + self.batch)).filter(|keys| !keys.is_empty())
+        Some(first..self.keys.min(first + self.batch))
+            .filter(|keys| !keys.is_empty() && !self.running.is_stopped())
     }
 
     fn txn(&self, keys: Range<u64>) -> pb::TxnRequest {
@@ -65,7 +68,7 @@ impl Batches {
                     znodes::fill(&channel, keys, self.key_bytes, &value).await?;
                 }
                 channel @ Channel::S3(_) => {
-                    for key in keys {
+                    for key in keys.take_while(|_| !self.running.is_stopped()) {
                         let (kind, value_bytes) = (Kind::Update, self.value_bytes);
                         let put = Operation { kind, key, keys: 1, value_bytes };
                         self.executor.execute(&channel, put).await?;
@@ -85,22 +88,28 @@ async fn first_channel(pool: &[Connection]) -> Option<Channel> {
 /// Writes all keys of a workload. `on_progress` receives the number of keys written so far.
 pub(crate) async fn fill(
     pool: &[Connection],
+    tracker: &Tracker,
     workload: &Workload,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<(), Failure> {
     if let Some(Channel::Zookeeper(channel)) = first_channel(pool).await {
         znodes::prepare(&channel).await?;
     }
-    let batches = Arc::new(Batches::new(workload, pool));
+    let (_stop, running) = tracker.begin();
+    let batches = Arc::new(Batches::new(workload, pool, running));
     let writers = if pool.iter().any(Connection::is_s3) { OBJECT_WRITERS } else { WRITERS };
-    let pool = pool.iter().cycle().take(writers);
-    let mut writers: JoinSet<_> =
-        pool.map(|connection| batches.clone().write(connection.clone())).collect();
+    let (sender, mut results) = mpsc::channel(writers);
+    for connection in pool.iter().cycle().take(writers) {
+        let (writing, sender) = (batches.clone().write(connection.clone()), sender.clone());
+        // It is not aborted with this future, but stops after its next response.
+        tokio::spawn(async move { sender.send(writing.await).await });
+    }
+    drop(sender);
     let mut ticks = interval(PROGRESS_INTERVAL);
     loop {
         tokio::select! {
-            ended = writers.join_next() => match ended {
-                Some(ended) => ended.expect("a writer does not panic")?,
+            ended = results.recv() => match ended {
+                Some(ended) => ended?,
                 None => return Ok(()),
             },
             _ = ticks.tick() => on_progress(batches.next.load(Ordering::Relaxed).min(workload.keys)),
@@ -108,8 +117,12 @@ pub(crate) async fn fill(
     }
 }
 
-/// Deletes the keys of all workloads.
-pub(crate) async fn clean(connection: &Connection, workload: &Workload) -> Result<(), Failure> {
+/// Deletes the keys of all workloads. `insert_offset` is that of the last run.
+pub(crate) async fn clean(
+    connection: &Connection,
+    workload: &Workload,
+    insert_offset: u64,
+) -> Result<(), Failure> {
     let channel = connection.channel().await;
     if let Channel::Zookeeper(channel) = &channel {
         return znodes::clean(channel).await;
@@ -117,11 +130,19 @@ pub(crate) async fn clean(connection: &Connection, workload: &Workload) -> Resul
     if let Channel::S3(channel) = &channel {
         return objects::clean(channel).await;
     }
-    let bounds = (0..workload.keys).step_by(DELETE_KEYS).skip(1);
-    let bounds = bounds.map(|number| key_name(number, workload.key_bytes).into());
-    for range_end in bounds.chain([keys_end()]) {
-        let key = KEY_PREFIX.into();
-        channel.call(&pb::DeleteRangeRequest { key, range_end, ..Default::default() }).await?;
+    let delete = async |key, range_end| {
+        let request = pb::DeleteRangeRequest { key, range_end, ..Default::default() };
+        channel.call(&request).await.map(|response| response.deleted)
+    };
+    let name = |number| key_name(number, workload.key_bytes).into();
+    let inserted = (1..=insert_offset / KEYS_MAX).map(|run| workload.keys + run * KEYS_MAX);
+    for first in std::iter::once(0).chain(inserted) {
+        // Keys have consecutive numbers, however far an interrupted load has come.
+        for from in (first..).step_by(DELETE_KEYS) {
+            if delete(name(from), name(from + DELETE_KEYS as u64)).await? == 0 {
+                break;
+            }
+        }
     }
-    Ok(())
+    delete(KEY_PREFIX.into(), keys_end()).await.map(drop)
 }

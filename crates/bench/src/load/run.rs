@@ -1,16 +1,18 @@
 //! A run: the parts that open and closed loops share.
 
 use super::executor::Executor;
+use super::tracker::{Running, Tracker};
 use super::watchers::Watchers;
 use super::{PROGRESS_INTERVAL, Pace, Progress, Settings, closed, open};
-use crate::host::{Processes, steal_time};
+use crate::host::{CpuTimes, Processes};
 use crate::record::{Measurement, Record, Sample, check_validity};
 use crate::wire::{Connection, Failure};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use synod_workload::{Operation, Operations};
 use tokio::runtime::Handle;
+use tokio::task::JoinSet;
 use tokio::time::{interval, sleep_until, timeout};
 
 /// The time before the measurement, in which connections and caches fill.
@@ -22,6 +24,9 @@ pub(super) struct Run {
     /// Operations due before this time are warm-up.
     pub(super) begins: Instant,
     pub(super) ends: Instant,
+    pub(super) running: Running,
+    /// Added to the numbers of inserted keys.
+    insert_offset: u64,
     executor: Executor,
     pool: Vec<Connection>,
     operations: Mutex<Operations>,
@@ -29,7 +34,12 @@ pub(super) struct Run {
 }
 
 impl Run {
-    fn new(pool: Vec<Connection>, settings: Settings) -> Self {
+    fn new(
+        pool: Vec<Connection>,
+        settings: Settings,
+        insert_offset: u64,
+        running: Running,
+    ) -> Self {
         let executor = Executor::new(&settings.workload, &pool);
         // Large objects take longer than a warm-up: their cost would count, and they would not.
         let warm_up = if pool.iter().any(Connection::is_s3) { Duration::ZERO } else { WARM_UP };
@@ -37,6 +47,8 @@ impl Run {
         Self {
             begins,
             ends: begins + settings.lasts,
+            running,
+            insert_offset,
             executor,
             pool,
             operations: Mutex::new(Operations::new(&settings.workload, settings.seed)),
@@ -46,7 +58,11 @@ impl Run {
     }
 
     pub(super) fn draw(&self) -> Operation {
-        self.operations.lock().expect("drawing does not panic").draw()
+        let mut drawn = self.operations.lock().expect("drawing does not panic").draw();
+        if drawn.key >= self.settings.workload.keys {
+            drawn.key += self.insert_offset;
+        }
+        drawn
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
@@ -114,24 +130,30 @@ impl From<Failure> for RunError {
 pub(crate) async fn run(
     pool: &[Connection],
     processes: &Processes,
+    tracker: &Tracker,
     settings: &Settings,
+    insert_offset: u64,
     on_progress: &mut dyn FnMut(Progress),
 ) -> Result<Measurement, RunError> {
     let watchers = Watchers::start(pool, settings.workload.watchers).await?;
-    let run = Arc::new(Run::new(pool.to_vec(), settings.clone()));
-    let mut load = match settings.pace {
+    let (_stop, running) = tracker.begin();
+    let run = Arc::new(Run::new(pool.to_vec(), settings.clone(), insert_offset, running));
+    let began = SystemTime::now() + run.begins.saturating_duration_since(Instant::now());
+    // A set, because it aborts its task when it is dropped.
+    let mut load = JoinSet::new();
+    match settings.pace {
         Pace::Open { per_second, spacing } => {
-            tokio::spawn(open::run(run.clone(), per_second, spacing))
+            load.spawn(open::run(run.clone(), per_second, spacing))
         }
-        Pace::Closed { clients } => tokio::spawn(closed::run(run.clone(), clients)),
+        Pace::Closed { clients } => load.spawn(closed::run(run.clone(), clients)),
     };
     sleep_until(run.begins.into()).await;
-    let (before, busy_before, steal_before) = (processes.usage(), busy(), steal_time());
+    let (before, busy_before, steal_before) = (processes.usage(), busy(), CpuTimes::read().steal);
     let delivered_before = (watchers.delivered(), Instant::now());
     let mut ticks = interval(PROGRESS_INTERVAL);
     let loaded = loop {
         tokio::select! {
-            ended = &mut load => break ended.expect("a load does not panic"),
+            Some(ended) = load.join_next() => break ended.expect("a load does not panic"),
             _ = ticks.tick() => on_progress(run.progress()),
         }
     };
@@ -148,7 +170,8 @@ pub(crate) async fn run(
         invalid_reasons: check_validity(&record, closed.then_some(busy)),
         lasted: record.last_answer.max(settings.lasts),
         usage: processes.since(&before),
-        steal_time: steal_time().saturating_sub(steal_before),
+        steal_time: CpuTimes::read().steal.saturating_sub(steal_before),
+        began,
         busy,
         delivered,
         record,

@@ -1,8 +1,9 @@
-//! Formats runs as a self-contained HTML page: the summary, and latency by percentile and over
-//! time.
+//! Formats runs as a self-contained HTML page: the summary, and latency by percentile, over time
+//! and over the rate.
 
-use super::plot::{HorizontalAxis, Series, plot};
-use super::{Report, json, summary};
+use super::plot::{HorizontalAxis, Series, plot, scatter};
+use super::{Report, json, milliseconds, number, summary};
+use crate::capacity::{self, Search, Threshold, Trial, Verdict};
 use crate::record::{Record, Times, Window};
 use std::time::Duration;
 
@@ -13,12 +14,39 @@ body{font:15px/1.5 system-ui,sans-serif;max-width:900px;margin:2em auto;padding:
 pre{overflow-x:auto;font-size:13px}svg{width:100%;height:auto}\
 svg text{font-size:12px;fill:currentColor}.grid{stroke:currentColor;opacity:.15;fill:none}\
 .line{fill:none;stroke-width:2}.c0{stroke:var(--a)}.c1{stroke:var(--b)}.c2{stroke:var(--c)}\
+.dot{fill:Canvas;stroke-width:2}.verdict{font-weight:600;white-space:pre-line}\
 .invalid{border:2px solid #c0392b;padding:0 1em}";
 
 /// Returns a page with a section for each run.
 #[must_use]
 pub fn html(reports: &[Report]) -> String {
-    let sections: String = reports.iter().map(section).collect();
+    page(&reports.iter().map(section).collect::<String>())
+}
+
+/// Returns the page of a run with a latency limit.
+#[must_use]
+pub fn threshold_html(report: &Report, threshold: &Threshold) -> String {
+    page(&(paragraph(&threshold.text()) + &section(report)))
+}
+
+/// Returns the page of a search. `table` has its runs as text. `last` is its last run, whose
+/// details are shown.
+#[must_use]
+pub fn capacity_html(search: &Search, verdict: &Verdict, table: &str, last: &Report) -> String {
+    let verdict_text = paragraph(&capacity::text(search, verdict));
+    let (plot, table) = (over_rate(search, verdict), escape(table));
+    page(&format!(
+        "{verdict_text}<h2>Over the rate</h2>\n{plot}\n<pre>{table}</pre>\n\
+         <details><summary>The last run</summary>\n{}</details>\n",
+        section(last)
+    ))
+}
+
+fn paragraph(verdict: &str) -> String {
+    format!("<p class=\"verdict\">{}</p>\n", escape(verdict.trim_end()))
+}
+
+fn page(sections: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\">\n<title>synod bench</title>\n\
@@ -46,8 +74,36 @@ fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-fn milliseconds(time: Duration) -> f64 {
-    time.as_secs_f64() * 1e3
+/// Plots the latency of each run of a search by its rate.
+fn over_rate(search: &Search, verdict: &Verdict) -> String {
+    let dots = |name, latency: fn(&Trial) -> Duration| {
+        let point = |trial: &Trial| (trial.per_second, milliseconds(latency(trial)));
+        Series { name, points: search.trials().iter().map(point).collect() }
+    };
+    let dots = [dots("p50", |trial| trial.p50), dots("p99", |trial| trial.p99)];
+    let highest = search.trials().iter().map(|trial| trial.per_second).fold(1.0, f64::max);
+    let found = match verdict {
+        Verdict::Found { per_second, .. } => Some(*per_second),
+        Verdict::NoRate | Verdict::Inconclusive(_) => None,
+    };
+    scatter(&rate_axis(highest), &dots, milliseconds(search.limit()), found)
+}
+
+/// Returns an axis with round ticks that ends a little above `highest`.
+fn rate_axis(highest: f64) -> HorizontalAxis {
+    const TICKS_MAX: f64 = 10.0;
+    let end = highest * 1.05;
+    let power = 10f64.powf((end / TICKS_MAX).log10().floor());
+    let step =
+        [1.0, 2.0, 5.0].map(|it| it * power).into_iter().find(|step| end / step <= TICKS_MAX);
+    let step = step.unwrap_or(power * 10.0);
+    // The text of a tick at the very end would not fit.
+    let ticks = (0..).map(|at| f64::from(at) * step).take_while(|at| *at < end * 0.99);
+    HorizontalAxis {
+        title: "operations per second",
+        end,
+        ticks: ticks.map(|at| (at, number(at))).collect(),
+    }
 }
 
 /// Plots latency by percentile. The axis is logarithmic in the number of nines, to show the tail.

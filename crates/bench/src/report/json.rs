@@ -9,7 +9,7 @@ use std::time::Duration;
 use synod_workload::{Kind, Sizes, Spacing};
 
 /// The version of the format. It is incremented when a field is removed or changes its meaning.
-const FORMAT: u32 = 1;
+pub(crate) const FORMAT: u32 = 1;
 
 /// Returns the object, one line of a results file.
 #[must_use]
@@ -116,12 +116,12 @@ fn result(measurement: &Measurement) -> Value {
     })
 }
 
-fn times(times: &Times) -> Value {
+pub(crate) fn times(times: &Times) -> Value {
     let percentiles = PERCENTILES.iter().map(|(name, share)| (*name, micros(times.at(*share))));
     let pairs = percentiles.chain([("max", micros(times.max())), ("count", times.count())]);
     pairs.map(|(name, value)| (name.to_owned(), json!(value))).collect::<Map<_, _>>().into()
 }
 
-fn micros(time: Duration) -> u64 {
+pub(crate) fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

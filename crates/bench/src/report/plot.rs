@@ -35,6 +35,44 @@ pub(super) fn plot(across: &HorizontalAxis, lines: &[Series]) -> String {
     out + "</svg>"
 }
 
+/// Draws a dot for each point, and a line through the highest dots from left to right. Dashed lines
+/// mark the `limit` and, if there is one, the position `found`.
+pub(super) fn scatter(
+    across: &HorizontalAxis,
+    dots: &[Series],
+    limit: f64,
+    found: Option<f64>,
+) -> String {
+    let limit_line = Series { name: "limit", points: vec![(0.0, limit), (across.end, limit)] };
+    let scale = Scale::new(across.end, dots.iter().chain([&limit_line]));
+    let mut out = format!(r#"<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img">"#);
+    out += &grid(across, &scale);
+    for (number, series) in dots.iter().enumerate() {
+        out += &legend(number, series.name);
+        out += &polyline(number, &highest(series), &scale);
+        out.extend(series.points.iter().map(|(across, time)| {
+            let (x, y) = (scale.x(*across), scale.y(*time));
+            format!(r#"<circle class="dot c{number}" cx="{x:.1}" cy="{y:.1}" r="3"/>"#)
+        }));
+    }
+    out += r#"<g stroke-dasharray="6 4">"#;
+    out += &legend(dots.len(), if found.is_some() { "limit, and rate found" } else { "limit" });
+    out += &polyline(dots.len(), &limit_line, &scale);
+    if let Some(x) = found.map(|across| scale.x(across)) {
+        let (number, bottom) = (dots.len(), HEIGHT - BOTTOM);
+        out += &format!(r#"<path class="line c{number}" d="M{x:.1} {TOP}V{bottom}"/>"#);
+    }
+    out + "</g></svg>"
+}
+
+/// Returns the highest point at each horizontal position, from left to right.
+fn highest(series: &Series) -> Series {
+    let mut points = series.points.clone();
+    points.sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.total_cmp(&a.1)));
+    points.dedup_by_key(|point| point.0);
+    Series { name: series.name, points }
+}
+
 /// Maps values to positions in the image.
 struct Scale {
     end: f64,
@@ -44,8 +82,8 @@ struct Scale {
 }
 
 impl Scale {
-    fn new(end: f64, lines: &[Series]) -> Self {
-        let times = lines.iter().flat_map(|line| &line.points).map(|point| point.1);
+    fn new<'a>(end: f64, lines: impl IntoIterator<Item = &'a Series>) -> Self {
+        let times = lines.into_iter().flat_map(|line| &line.points).map(|point| point.1);
         let (low, high) = times.fold((1.0_f64, 1.0_f64), |(low, high), time| {
             (low.min(time.max(MILLISECONDS_MIN)), high.max(time))
         });

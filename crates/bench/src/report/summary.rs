@@ -44,11 +44,16 @@ fn pace(settings: &Settings) -> String {
     }
 }
 
-fn table(settings: &Settings, record: &Record) -> String {
+/// Returns the heading of a table of [`row`]s.
+pub(crate) fn heading() -> String {
     let mut out = format!("  {:<NAME_WIDTH$}", "latency, ms");
     let names = PERCENTILES.iter().map(|(name, _)| *name).chain(["max"]);
     names.for_each(|name| write!(out, "{name:>CELL_WIDTH$}").expect("writing cannot fail"));
-    out.push('\n');
+    out + "\n"
+}
+
+fn table(settings: &Settings, record: &Record) -> String {
+    let mut out = heading();
     if let Pace::Open { .. } = settings.pace {
         out += &row("from the intended time", &record.from_due);
     }
@@ -62,13 +67,13 @@ fn table(settings: &Settings, record: &Record) -> String {
     out + &row("the generator's own lag", &record.lag)
 }
 
-fn row(name: &str, times: &Times) -> String {
+pub(crate) fn row(name: &str, times: &Times) -> String {
     let cells = PERCENTILES.iter().map(|(_, share)| times.at(*share)).chain([times.max()]);
     let cells = cells.map(|time| format!("{:>CELL_WIDTH$.2}", milliseconds(time)));
     format!("  {name:<NAME_WIDTH$}{}\n", cells.collect::<String>())
 }
 
-fn milliseconds(time: Duration) -> f64 {
+pub(crate) fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 

@@ -2,6 +2,7 @@
 
 use super::Failed;
 use super::flags::CompareFlags;
+use super::interrupt::Interrupt;
 use super::runner::{Runner, SATURATING_PACE, describe, describe_workload, half};
 use crate::client::Global;
 use crate::client::output::{Format, print_best_effort};
@@ -19,16 +20,17 @@ pub(super) async fn run(flags: CompareFlags, global: &Global) -> Result<bool, Fa
     let mut runner = Runner::new(flags.load.clone(), &flags.s3, global)?;
     let a = runner.connect(&flags.a, &[]).await?;
     let b = runner.connect(&flags.b, &[]).await?;
+    let (mut interrupt, workload) = (Interrupt::listen()?, runner.workload.clone());
+    let benches = [&a, &b];
+    interrupt.fill(&mut runner, &benches, false).await?;
     if global.output != Format::Json {
         let (a, b) = (describe(a.target()), describe(b.target()));
         print_best_effort(&format!("A: {a}\nB: {b}\n{}\n\n", describe_workload(&runner.workload)));
     }
     let lasts = flags.load.seconds.unwrap_or(RUN_DURATION);
     let mut turns = Turns { runner, format: global.output, lasts, paces: Vec::new(), invalid: 0 };
-    let compared = turns.compare(&a, &b, &flags).await;
-    for bench in [&a, &b] {
-        bench.clean(&turns.runner.workload).await.map_err(Failed::cluster)?;
-    }
+    let compared = interrupt.cancels(turns.compare(&a, &b, &flags)).await;
+    interrupt.clean(&benches, &workload).await?;
     let (compared, invalid) = (compared?, turns.invalid);
     match global.output {
         Format::Json => {

@@ -2,7 +2,8 @@
 
 use super::s3::S3Flags;
 use crate::client::seconds;
-use clap::{Args, Subcommand, ValueEnum};
+use crate::server::parse_duration;
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,6 +24,9 @@ pub(super) enum BenchCommand {
     /// Measure two clusters in turn and test whether they differ
     #[command(after_help = COMPARE_HELP)]
     Compare(CompareFlags),
+    /// Add up the results that several generators have written with --save
+    #[command(after_help = MERGE_HELP)]
+    Merge(MergeFlags),
     /// Run a server that returns an empty response to every call, to measure the client's limit
     #[command(after_help = NULL_HELP)]
     Null(NullFlags),
@@ -36,6 +40,14 @@ Without --rate and --clients, each turn measures a cluster's maximum throughput,
 latency at half of the slower cluster's throughput. A difference is reported only if it is
 statistically significant.";
 
+const MERGE_HELP: &str = "\
+Example, on one machine or on several whose clocks agree:
+  synod bench --rate 20000 --seconds 60 --keep-keys --seed 1 --save a.json &
+  synod bench --rate 20000 --seconds 60 --keep-keys --seed 2 --save b.json; wait
+  synod bench merge a.json b.json
+
+Histograms are added, not percentiles, and only for the time in which all generators ran.";
+
 const NULL_HELP: &str = "\
 Example:
   synod bench null &
@@ -46,6 +58,13 @@ Example:
 pub(super) struct ClusterFlags {
     #[command(flatten)]
     pub(super) load: LoadFlags,
+    /// Search the highest rate whose p99 latency is within this limit, such as 20ms. With --rate:
+    /// exit with 1 unless that rate keeps it
+    #[arg(long, value_name = "DURATION", value_parser = latency, conflicts_with = "clients", group = "open_loop")]
+    pub(super) max_p99: Option<Duration>,
+    /// With --rate or --clients: also write the result, with its histograms, for `synod bench merge`
+    #[arg(long, value_name = "FILE")]
+    pub(super) save: Option<PathBuf>,
     /// Print the workload as a TOML file, as a template for your own, and exit
     #[arg(long)]
     pub(super) show_workload: bool,
@@ -80,6 +99,16 @@ pub(super) struct CompareFlags {
 }
 
 #[derive(Args, Clone, Debug)]
+pub(super) struct MergeFlags {
+    /// Files of `synod bench --save`, one for each generator
+    #[arg(required = true, num_args = 2.., value_name = "FILE")]
+    pub(super) files: Vec<PathBuf>,
+    /// Exit with 1 unless the p99 latency of all generators together is within this limit
+    #[arg(long, value_name = "DURATION", value_parser = latency)]
+    pub(super) max_p99: Option<Duration>,
+}
+
+#[derive(Args, Clone, Debug)]
 pub(super) struct NullFlags {
     /// Address to listen on
     #[arg(long, default_value = "127.0.0.1:2399", value_name = "ADDRESS:PORT")]
@@ -88,6 +117,7 @@ pub(super) struct NullFlags {
 
 /// The load on a cluster.
 #[derive(Args, Clone, Debug)]
+#[command(group(ArgGroup::new("open_loop").multiple(true)))]
 pub(super) struct LoadFlags {
     /// Operations to send: a preset (mixed, puts, reads, inserts, deletes, lists, transactions,
     /// watched, locks, everything, ycsb-a to ycsb-f) or a TOML file
@@ -95,16 +125,17 @@ pub(super) struct LoadFlags {
     pub(super) workload: String,
     /// Open loop: operations per second; each is sent at its intended time, however slow the
     /// cluster is
-    #[arg(long, value_name = "PER_SECOND", value_parser = rate, conflicts_with = "clients")]
+    #[arg(long, value_name = "PER_SECOND", value_parser = rate, conflicts_with = "clients", group = "open_loop")]
     rate: Option<f64>,
-    /// With --rate: send at random times, like many independent clients (a Poisson process)
-    #[arg(long, requires = "rate")]
+    /// With --rate or --max-p99: send at random times, like many independent clients (a Poisson
+    /// process)
+    #[arg(long, requires = "open_loop")]
     poisson: bool,
     /// Closed loop: number of clients; each sends its next operation after the last response
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     clients: Option<u32>,
     /// Duration of each run in seconds, after one second of warm-up [default: 10; 4 without --rate
-    /// and --clients; 2 for `compare`]
+    /// and --clients; 3 or more in a search; 2 for `compare`]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub(super) seconds: Option<Duration>,
     /// Seed for the random choice of operations and times
@@ -136,10 +167,21 @@ pub(super) enum ProtocolFlag {
 impl LoadFlags {
     /// Returns the load that `--rate` or `--clients` asks for.
     pub(super) fn pace(&self) -> Option<Pace> {
-        let spacing = if self.poisson { Spacing::Poisson } else { Spacing::Constant };
-        let open = self.rate.map(|per_second| Pace::Open { per_second, spacing });
+        let open = self.rate.map(|per_second| self.open_loop(per_second));
         open.or(self.clients.map(|clients| Pace::Closed { clients: clients as usize }))
     }
+
+    /// Returns an open loop with the spacing that the flags ask for.
+    pub(super) fn open_loop(&self, per_second: f64) -> Pace {
+        let spacing = if self.poisson { Spacing::Poisson } else { Spacing::Constant };
+        Pace::Open { per_second, spacing }
+    }
+}
+
+fn latency(text: &str) -> Result<Duration, String> {
+    let range = Duration::from_micros(1)..=Duration::from_secs(3_600);
+    let limit = parse_duration(text).ok().filter(|limit| range.contains(limit));
+    limit.ok_or_else(|| format!("`{text}` is not a latency from 1us to 1h, such as 20ms or 1.5s"))
 }
 
 pub(crate) fn rate(text: &str) -> Result<f64, String> {

@@ -42,6 +42,13 @@ impl ProgressLine {
         }
     }
 
+    /// Prints a line that stays, on a terminal only.
+    pub(super) fn announce(&self, text: &str) {
+        if self.terminal {
+            let _ = writeln!(stderr(), "\r\x1b[K{text}");
+        }
+    }
+
     /// Removes the line. Call this before anything else is printed.
     pub(crate) fn clear(&mut self) {
         if self.terminal {

@@ -42,9 +42,8 @@ impl<'a> Runner<'a> {
         Ok(Self { workload, progress_line: ProgressLine::new(), flags, protocol, global })
     }
 
-    /// Connects to a cluster and writes the workload's keys.
     pub(super) async fn connect(
-        &mut self,
+        &self,
         addresses: &[String],
         pids: &[u32],
     ) -> Result<Bench, Failed> {
@@ -59,16 +58,20 @@ impl<'a> Runner<'a> {
         };
         let endpoints: Vec<Endpoint> = members.into_iter().map(endpoint).collect();
         let bench = Bench::connect(&endpoints, self.flags.connections.into(), pids).await;
-        let bench = bench.map_err(Failed::cluster)?;
+        bench.map_err(Failed::cluster)
+    }
+
+    /// Writes the workload's keys.
+    pub(super) async fn fill(&mut self, bench: &Bench) -> Result<(), Failed> {
         if self.flags.reuse_keys {
-            return Ok(bench);
+            return Ok(());
         }
         let (progress_line, keys) = (&mut self.progress_line, self.workload.keys);
         let mut on_progress =
             |written: u64| progress_line.print(&format!("writing keys: {written} of {keys}"));
         bench.fill(&self.workload, &mut on_progress).await.map_err(Failed::cluster)?;
         self.progress_line.clear();
-        Ok(bench)
+        Ok(())
     }
 
     pub(super) async fn run(

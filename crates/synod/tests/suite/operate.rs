@@ -136,6 +136,22 @@ fn a_benchmarks_watchers_are_told_of_every_write() {
     assert!((3.5..14.0).contains(&for_one_write), "{said}");
 }
 
+#[test]
+fn a_latency_limit_decides_a_benchmarks_exit_code() {
+    let cluster = Cluster::start(PROTOCOLS[0]);
+    let directory = tempfile::tempdir().unwrap();
+    let workload = directory.path().join("few.toml");
+    std::fs::write(&workload, "keys = 100\nmix = { update = 1 }\n").unwrap();
+    let load = ["--workload", workload.to_str().unwrap(), "--rate=400", "--seconds=0.5"];
+    for (limit, code) in [("--max-p99=50s", 0), ("--max-p99=1us", 1), ("--max-p99=60s", 2)] {
+        let arguments = [&["--timeout=60", "bench", limit], &load[..]].concat();
+        let output = synod(&cluster, &cluster.endpoints(), &arguments);
+        let said: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        assert_eq!(output.status.code(), Some(code), "{limit}: {said}");
+        assert_eq!(said["threshold"]["verdict"] == "passed", code == 0, "{limit}: {said}");
+    }
+}
+
 /// Whoever pipes a benchmark into `head` has seen enough; the keys that it wrote must go all the same.
 #[test]
 fn a_benchmark_that_nobody_listens_to_tidies_up() {
