@@ -8,6 +8,7 @@ mod open;
 mod precise_timer;
 mod run;
 mod tracker;
+mod values;
 mod watchers;
 mod znodes;
 

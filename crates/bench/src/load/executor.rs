@@ -1,6 +1,7 @@
 //! Executes the operations of a workload.
 
 use super::objects::Objects;
+use super::values::Values;
 use super::znodes;
 use crate::wire::{Channel, Connection, Failure};
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::request_op::Request;
 use synod_api::v3lockpb::LockRequest;
-use synod_workload::{KEY_PREFIX, Kind, Operation, Random, Workload, key_name};
+use synod_workload::{KEY_PREFIX, Kind, Operation, Workload, key_name};
 
 /// The time to live of leases, in seconds. Operations revoke their leases; this limits how long
 /// those of a killed run remain.
@@ -17,8 +18,7 @@ const LEASE_SECONDS: i64 = 60;
 /// Creates and sends the requests of a workload.
 pub(super) struct Executor {
     key_bytes: usize,
-    /// The longest value. All values are prefixes of it. It is random and so not compressible.
-    value: Bytes,
+    values: Values,
     /// With S3, this creates the requests instead.
     objects: Option<Objects>,
 }
@@ -27,16 +27,13 @@ impl Executor {
     pub(super) fn new(workload: &Workload, pool: &[Connection]) -> Self {
         let objects = pool.iter().any(Connection::is_s3).then(|| Objects::new(workload));
         let longest = if objects.is_some() { 0 } else { workload.value_bytes.longest() };
-        let mut random = Random::new(0);
-        let value = (0..longest).map(|_| random.draw().to_le_bytes()[0]);
-        Self { key_bytes: workload.key_bytes, value: value.collect(), objects }
+        Self { key_bytes: workload.key_bytes, values: Values::new(longest), objects }
     }
 
     /// Executes an operation, and returns after its last answer.
     pub(super) async fn execute(&self, channel: &Channel, asked: Operation) -> Result<(), Failure> {
         if let Channel::Zookeeper(channel) = channel {
-            let value = self.value.slice(..asked.value_bytes);
-            return znodes::execute(channel, asked, self.key_bytes, value).await;
+            return znodes::execute(channel, asked, self.key_bytes, &self.values).await;
         }
         if let (Channel::S3(channel), Some(objects)) = (channel, &self.objects) {
             // Boxed, so that the futures of other protocols stay small.
@@ -62,8 +59,8 @@ impl Executor {
         Ok(())
     }
 
-    pub(super) fn value(&self) -> &Bytes {
-        &self.value
+    pub(super) fn values(&self) -> &Values {
+        &self.values
     }
 
     fn key(&self, number: u64) -> Bytes {
@@ -75,7 +72,7 @@ impl Executor {
     }
 
     pub(super) fn put(&self, key: u64, value_bytes: usize) -> pb::PutRequest {
-        let (key, value) = (self.key(key), self.value.slice(..value_bytes));
+        let (key, value) = (self.key(key), self.values.next(value_bytes));
         pb::PutRequest { key, value, ..pb::PutRequest::default() }
     }
 

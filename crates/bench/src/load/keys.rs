@@ -64,8 +64,8 @@ impl Batches {
         while let Some(keys) = self.take() {
             match connection.channel().await {
                 Channel::Zookeeper(channel) => {
-                    let value = self.executor.value().slice(..self.value_bytes);
-                    znodes::fill(&channel, keys, self.key_bytes, &value).await?;
+                    let value = || self.executor.values().next(self.value_bytes);
+                    znodes::fill(&channel, keys, self.key_bytes, value).await?;
                 }
                 channel @ Channel::S3(_) => {
                     for key in keys.take_while(|_| !self.running.is_stopped()) {

@@ -1,5 +1,6 @@
 //! The operations of a workload on the tree of a ZooKeeper. Each key is a znode.
 
+use super::values::Values;
 use crate::wire::{Failure, ZookeeperChannel};
 use bytes::Bytes;
 use synod_workload::{KEY_PREFIX, Kind, Operation, key_name};
@@ -30,11 +31,12 @@ pub(super) async fn execute(
     channel: &ZookeeperChannel,
     asked: Operation,
     key_bytes: usize,
-    value: Bytes,
+    values: &Values,
 ) -> Result<(), Failure> {
     let path = |number| path(number, key_bytes);
+    let value = || values.next(asked.value_bytes);
     let write = |path, version| {
-        let data = Some(value.clone());
+        let data = Some(value());
         Request::SetData(SetData { path, data, version })
     };
     let read = Request::GetData(WatchedPath { path: path(asked.key), watch: false });
@@ -42,7 +44,7 @@ pub(super) async fn execute(
         // A server answers from what it knows, which is as new as what this client has seen.
         Kind::Read | Kind::StaleRead => channel.call(&read).await.map(drop),
         Kind::Update => channel.call(&write(path(asked.key), ANY)).await.map(drop),
-        Kind::Insert => match channel.ask(&create(path(asked.key), value.clone())).await? {
+        Kind::Insert => match channel.ask(&create(path(asked.key), value())).await? {
             Err(code) if ErrorCode::of(code) != Some(ErrorCode::NodeExists) => {
                 Err(Failure::Refused(format!("error {code}")))
             }
@@ -63,7 +65,7 @@ pub(super) async fn execute(
             multi(channel, parts.collect()).await
         }
         Kind::InsertDelete => {
-            channel.call(&create(path(asked.key), value.clone())).await?;
+            channel.call(&create(path(asked.key), value())).await?;
             let delete = PathVersion { path: path(asked.key), version: ANY };
             channel.call(&Request::Delete(delete)).await.map(drop)
         }
@@ -103,18 +105,18 @@ pub(super) async fn fill(
     channel: &ZookeeperChannel,
     numbers: impl Iterator<Item = u64>,
     key_bytes: usize,
-    value: &Bytes,
+    value: impl Fn() -> Bytes,
 ) -> Result<(), Failure> {
     let paths: Vec<Text> = numbers.map(|number| path(number, key_bytes)).collect();
-    let creates = paths.iter().map(|path| create(path.clone(), value.clone()));
+    let creates = paths.iter().map(|path| create(path.clone(), value()));
     // A multi fails as a whole if one of its znodes exists.
     if multi(channel, creates.collect()).await.is_ok() {
         return Ok(());
     }
     for path in paths {
-        let created = channel.ask(&create(path.clone(), value.clone())).await?;
+        let created = channel.ask(&create(path.clone(), value())).await?;
         if created.is_err() {
-            let data = Some(value.clone());
+            let data = Some(value());
             channel.call(&Request::SetData(SetData { path, data, version: ANY })).await?;
         }
     }
