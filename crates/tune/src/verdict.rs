@@ -38,7 +38,7 @@ pub enum Doubt {
     },
     /// Equal runs differ too much.
     Noise {
-        /// Their standard deviation, as a share of their mean.
+        /// Their standard deviation as a share of their mean, on the side that varies more.
         spread: f64,
     },
     /// A run was invalid for this reason, and the goal allows no other metric.
@@ -88,12 +88,13 @@ pub(crate) fn judge(pairs: &[Pair], goal: Goal, judged_by: Goal) -> Verdict {
     if let Some(reason) = invalid.filter(|_| judged_by != Goal::Cpu) {
         return Verdict::Inconclusive(Doubt::Invalid(reason));
     }
+    let a = spread(pairs.iter().map(|pair| &pair.start), judged_by);
+    let b = spread(pairs.iter().map(|pair| &pair.candidate), judged_by);
     // Bad settings can be erratic by themselves; a noisy machine affects both sides.
-    let spread = spread(pairs.iter().map(|pair| &pair.start), judged_by)
-        .min(spread(pairs.iter().map(|pair| &pair.candidate), judged_by));
+    let is_noisy = a.min(b) > SPREAD_MAX;
     let is_gain = judged.is_larger() == Some(true);
-    if spread > SPREAD_MAX || (!is_gain && judged.high > judged.mean.max(1.0) * MARGIN_MAX) {
-        return Verdict::Inconclusive(Doubt::Noise { spread });
+    if is_noisy || (!is_gain && judged.high > judged.mean.max(1.0) * MARGIN_MAX) {
+        return Verdict::Inconclusive(Doubt::Noise { spread: a.max(b) });
     }
     match (is_gain, gain(&compared, goal).and_then(Ratio::is_larger)) {
         (false, _) => Verdict::NoGain,
