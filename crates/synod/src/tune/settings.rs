@@ -174,7 +174,8 @@ fn check(arguments: &[String]) -> Result<(), String> {
             .trim_start_matches("error: ")
             .to_owned()
     };
-    Plan::of_flags(flags.map_err(first_line)?).map(drop)
+    let plan = Plan::of_flags(flags.map_err(first_line)?)?;
+    plan.objections.into_iter().next().map_or(Ok(()), Err)
 }
 
 #[cfg(test)]
