@@ -24,6 +24,8 @@ TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target")
 # The release that the cluster begins with.
 RELEASED = "61394d7"
 EXISTING = "--initial-cluster-state=existing"
+# These nodes write tables often, and may compress them only once the released binary cannot come back.
+TUNED_NODES, TUNING = ("n1", "n3", "n5"), ("--compression=lz4", "--flush-bytes=65536")
 # Exit codes of a node or of `synod recover`.
 CANNOT_START, UNKNOWN_FORMAT = 6, 8
 
@@ -66,7 +68,8 @@ class Lifecycle:
 
     def start(self, binary: str, *names: str) -> None:
         for name in names:
-            self.cluster.launch(name, binary)
+            is_tuned = binary == self.new and name in TUNED_NODES
+            self.cluster.launch(name, binary, *(TUNING if is_tuned else ()))
         self.cluster.await_ready(*names)
 
     def exchange(self, binary: str, *names: str) -> None:
