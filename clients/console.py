@@ -123,6 +123,7 @@ def pages(run: Run) -> None:
         visit("key-spaces", "/console/key-spaces", (), "orders\tok", "of 1.0 GiB")
         visit("users", "/console/users", (), "read the keys that begin with “app/”")
         visit("backups", "/console/backups", (), str(cluster.directory))
+        visit("doctor", "/console/doctor", (), "Observed members")
         visit("slow", "/console/slow", (), "etcd ")
         visit("not-found", "/no/such/page", (), "Go to the overview", status=404)
         visit("overview", "/", (), "The cluster is well.", "leader", "orders", "Latency, p99", "etcd", "s3")
@@ -290,7 +291,7 @@ def logins(run: Run) -> None:
         tab.check_commands(APP[1])
         menu = tab.page.locator("header nav a").evaluate_all("links => links.map(it => it.pathname)")
         for path in menu:
-            tab.open(path, "n4", 403 if path.endswith(("slow", "backups")) else 200)
+            tab.open(path, "n4", 403 if path.endswith(("doctor", "slow", "backups")) else 200)
             expect("secret" not in tab.text() and "root" not in tab.text(), f"{path} shows {tab.text()}")
             tab.check_commands(APP[1])
         tab.open("/console/files", "n4")

@@ -5,6 +5,7 @@ use crate::{
     KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView,
     Overview, PinnedCluster, PlacementPlan, Route, Transactions,
 };
+use std::time::Duration;
 use tokio::sync::broadcast;
 
 /// The members, version, key spaces and placement of a cluster, through one of its nodes.
@@ -67,6 +68,9 @@ pub trait Administration: Send + Sync + 'static {
 
     /// This node's replicas, and the ports that it cannot open.
     fn local_groups(&self) -> Vec<LocalGroup>;
+
+    /// Measures the round trips to the other members more often, for this long.
+    fn observe_links(&self, period: Duration);
 
     /// The records of backups as this node knows them, the newest first.
     fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure>;

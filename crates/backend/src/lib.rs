@@ -78,6 +78,7 @@ pub use status::{
     StateMetrics, Status,
 };
 pub use synod_catalog::BackupRecord;
+pub use synod_metrics::Histogram;
 pub use synod_transport::{InboundStream, LinkMetrics, Service, Stream};
 pub use tokens::TokenKind;
 pub use transactions::Transactions;

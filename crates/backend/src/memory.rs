@@ -491,6 +491,8 @@ impl Administration for MemoryBackend {
         Vec::new()
     }
 
+    fn observe_links(&self, _period: Duration) {}
+
     fn backup_records(&self) -> Result<Vec<crate::BackupRecord>, Failure> {
         Err(NO_CLUSTER)
     }

@@ -20,6 +20,8 @@ pub struct KnownMember {
     pub member: Member,
     /// What can fail together with it.
     pub zone: String,
+    /// Its weight when replicas and leaders are placed.
+    pub capacity: u32,
     /// Whether its node was ever started.
     pub has_joined: bool,
     /// Whether this node is connected to it, or is it.

@@ -1,5 +1,6 @@
 //! What a node reports about itself, its groups and its cluster.
 
+use std::time::Duration;
 use synod_metrics::Histogram;
 use synod_transport::LinkMetrics;
 
@@ -92,6 +93,8 @@ pub struct NodeMetrics {
     pub bulk_wait_seconds: f64,
     /// The duration of the log's syncs, in seconds.
     pub log_syncs: Histogram,
+    /// How long the oldest write that the log is busy with has waited.
+    pub log_delay: Duration,
     /// The time to apply each batch of entries, in seconds.
     pub applies: Histogram,
     /// The stages of the node's requests, in all groups.

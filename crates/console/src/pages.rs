@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod backups;
+pub(crate) mod doctor;
 pub(crate) mod files;
 pub(crate) mod jobs;
 pub(crate) mod key;

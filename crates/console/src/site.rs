@@ -148,6 +148,7 @@ async fn not_found(Extension(visitor): Extension<Visitor>) -> Response {
 static ROUTES: LazyLock<Router> = LazyLock::new(|| {
     let pages = [
         ("", page("Overview", pages::overview::show)),
+        ("doctor", page("Doctor", pages::doctor::show)),
         ("slow", page("Slow requests", pages::slow::show)),
         ("keys", page("Keys", keys::keys)),
         ("znodes", page("Znodes", keys::znodes)),

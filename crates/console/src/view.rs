@@ -11,8 +11,9 @@ use http::StatusCode;
 use synod_auth::Need;
 
 /// The menu: page, title, and whether the port of a team's key space has it.
-const MENU: [(&str, &str, bool); 12] = [
+const MENU: [(&str, &str, bool); 13] = [
     ("", "Overview", false),
+    ("doctor", "Doctor", false),
     ("slow", "Slow requests", false),
     ("keys", "Keys", true),
     ("znodes", "Znodes", false),

@@ -11,8 +11,9 @@ use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::range_stream::{self, Chunks};
 use crate::service_base::ServiceBase;
+use crate::usage;
 use crate::validate;
-use synod_mvcc::{Command, RangeEnd, Reader, Reply, Revision, Txn};
+use synod_mvcc::{Command, RangeEnd, Reader, Reply, Revision, Txn, TxnReply};
 use tonic::{Request, Response, Status};
 
 /// The service.
@@ -112,17 +113,23 @@ pub(crate) async fn txn(call: &Call, request: pb::TxnRequest) -> Result<pb::TxnR
     let serializable = convert::is_serializable(&request);
     let txn = convert::txn(request);
     txn.check_duplicates().map_err(refusal)?;
-    if txn.is_read_only() {
-        read_txn(call, txn, serializable).await
+    let recorded = call.usage.is_recorded().then(|| Box::new(txn.clone()));
+    let (reply, revision) = if txn.is_read_only() {
+        read_txn(call, txn, serializable).await?
     } else {
-        write_txn(call, txn).await
+        write_txn(call, txn).await?
+    };
+    if let Some(txn) = recorded {
+        usage::record_txn(call, &txn, &reply);
     }
+    Ok(convert::txn_reply(reply, revision, header::at(call, revision)))
 }
 
 async fn read_range(call: &Call, request: pb::RangeRequest) -> Result<pb::RangeResponse, Status> {
     let serializable = request.serializable;
     let range = convert::range(request);
     let small = range.range.end == RangeEnd::Single;
+    let recorded = (!small && call.usage.is_recorded()).then(|| Box::new(range.clone()));
     let (reply, revision) = if serializable {
         let read = move |reader: &Reader| (reader.range_stale(&range), reader.revision());
         let (reply, revision) = call.read(small, read).await?;
@@ -130,22 +137,28 @@ async fn read_range(call: &Call, request: pb::RangeRequest) -> Result<pb::RangeR
     } else {
         call.read_newest(small, range, |reader, range| reader.range(range)).await?
     };
+    if let Some(range) = recorded {
+        usage::record_range(call, &range, &reply);
+    }
     Ok(convert::range_reply(reply, header::at(call, revision)))
 }
 
-async fn read_txn(call: &Call, txn: Txn, serializable: bool) -> Result<pb::TxnResponse, Status> {
-    let (reply, revision) = if serializable {
+async fn read_txn(
+    call: &Call,
+    txn: Txn,
+    serializable: bool,
+) -> Result<(TxnReply, Revision), Status> {
+    if serializable {
         let read = move |reader: &Reader| (reader.read_only_txn_stale(&txn), reader.revision());
         let (reply, revision) = call.read(false, read).await?;
-        (reply.map_err(|error| call.read_error(error))?, revision)
+        Ok((reply.map_err(|error| call.read_error(error))?, revision))
     } else {
-        call.read_newest(false, txn, |reader, txn| reader.read_only_txn(txn)).await?
-    };
-    Ok(convert::txn_reply(reply, revision, header::at(call, revision)))
+        call.read_newest(false, txn, |reader, txn| reader.read_only_txn(txn)).await
+    }
 }
 
-async fn write_txn(call: &Call, txn: Txn) -> Result<pb::TxnResponse, Status> {
+async fn write_txn(call: &Call, txn: Txn) -> Result<(TxnReply, Revision), Status> {
     let (reply, revision) = call.propose(Command::Txn(txn)).await?;
     let Reply::Txn(reply) = reply else { unreachable!("a txn is answered as a txn") };
-    Ok(convert::txn_reply(reply, revision, header::at(call, revision)))
+    Ok((reply, revision))
 }

@@ -44,6 +44,7 @@ mod range_stream;
 mod server;
 mod service_base;
 mod snapshot;
+mod usage;
 mod validate;
 mod version;
 mod watch;

@@ -9,6 +9,7 @@ use crate::convert;
 use crate::header;
 use crate::limits::FIRST_CHUNK_KEYS;
 use crate::proto::etcdserverpb as pb;
+use crate::usage;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{BoxStream, once, try_unfold};
@@ -83,6 +84,9 @@ impl List {
         let ((mut reply, is_last), revision) = base
             .read_unblocked(confirmed, small, self.clone(), |reader, list| list.read(reader))
             .await?;
+        if base.usage.is_recorded() {
+            usage::record_range(base, &self.rest, &reply);
+        }
         let newest = *self.newest.get_or_insert(revision);
         if is_last {
             reply.count += self.sent;

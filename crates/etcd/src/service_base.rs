@@ -7,6 +7,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use synod_backend::{Access, AccessControl, Context};
+use synod_port::usage::Usage;
 use synod_port::{Frontend, ShutdownSignal};
 use tokio::sync::Semaphore;
 use tonic::{Request, Status};
@@ -29,6 +30,8 @@ pub struct Shared {
     pub closing: ShutdownSignal,
     /// See [`CONCURRENT_SNAPSHOTS_MAX`].
     pub snapshots: Arc<Semaphore>,
+    /// Gets what clients do, for a diagnosis.
+    pub usage: Usage,
     pub(crate) scans: Arc<Semaphore>,
     /// Whether this member has known a leader since it started.
     pub(crate) had_leader: AtomicBool,
@@ -49,6 +52,7 @@ impl ServiceBase {
             limits,
             closing: frontend.closing.clone(),
             snapshots: Arc::new(Semaphore::new(CONCURRENT_SNAPSHOTS_MAX)),
+            usage: frontend.metrics.usage(),
             scans: Arc::new(Semaphore::new(CONCURRENT_SCANS_MAX)),
             had_leader: AtomicBool::new(false),
         };

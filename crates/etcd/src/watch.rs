@@ -10,6 +10,7 @@ use crate::errors::{Error, failure, fatal};
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::service_base::ServiceBase;
+use crate::usage::WatchProgress;
 use bytes::Bytes;
 use futures::stream::{BoxStream, unfold};
 use pb::watch_request::RequestUnion;
@@ -66,6 +67,7 @@ struct Session {
     /// Whether the client is still sending.
     client_sends: bool,
     progress: Interval,
+    sent: WatchProgress,
     leader: LeaderCheck,
     /// The shutdown signal. It is kept because a new wait costs more than resuming one.
     closing: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -88,6 +90,7 @@ impl Session {
             has_messages: false,
             client_sends: true,
             progress: progress_ticks(base.limits.watch_progress_interval),
+            sent: WatchProgress::follow(&base)?,
             leader: LeaderCheck::new(demands_leader, base.limits.leaderless_grace),
             closing: Box::pin(base.closing.clone().signal()),
             base,
@@ -173,6 +176,9 @@ impl Session {
                     let cancel = pb::WatchCancelRequest { watch_id: id };
                     self.audit_refusal(RequestUnion::CancelRequest(cancel));
                 }
+                if let WatchMessage::Events { id, revision, .. } = message {
+                    self.sent.events(id, &self.stream, revision);
+                }
                 let header = |revision| header::at(&self.base, revision);
                 return Ok(Some(convert::response(
                     message,
@@ -182,7 +188,10 @@ impl Session {
                 )));
             }
             WatchPoll::Busy => {}
-            WatchPoll::Idle => self.has_messages = false,
+            WatchPoll::Idle => {
+                self.has_messages = false;
+                self.sent.everything(reader.revision());
+            }
         }
         Ok(None)
     }

@@ -11,7 +11,7 @@ use crate::requests::Requests;
 use crate::shared_status::{CoreStatus, SharedGroup, SharedStatus};
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
-use crate::timings::Timings;
+use crate::timings::{Kind, Timings};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use synod_backend::{Failure, Leadership, NodeMetrics, Refused, StateMetrics};
@@ -192,6 +192,7 @@ impl HostHandle {
             bulk_share: self.shared.pacer.share(),
             bulk_wait_seconds: self.shared.pacer.waited().as_secs_f64(),
             log_syncs: self.shared.timings.log_syncs.histogram(),
+            log_delay: self.shared.timings.log_delay(Kind::Write),
             applies: self.shared.timings.applies.histogram(),
             stages: self.shared.timings.stages(),
             peers: Vec::new(),

@@ -189,6 +189,14 @@ impl Range {
             create_revision: RevisionFilter::default(),
         }
     }
+
+    /// Whether the limit can be applied only after all keys are read.
+    #[must_use]
+    pub fn needs_everything(&self) -> bool {
+        let filtered = self.mod_revision != RevisionFilter::default()
+            || self.create_revision != RevisionFilter::default();
+        !self.count_only && (filtered || self.descending || self.sort_by != SortBy::Key)
+    }
 }
 
 /// Bounds on a revision, both inclusive; `None` is unbounded.

@@ -55,6 +55,20 @@ impl KeyRange {
         Self { start: [prefix, &[0]].concat().into(), end }
     }
 
+    /// The longest beginning that all keys of the range have in common.
+    #[must_use]
+    pub fn common_prefix(&self) -> &[u8] {
+        let end = match &self.end {
+            RangeEnd::Single => return &self.start,
+            RangeEnd::Unbounded => return &[],
+            RangeEnd::Before(end) => end,
+        };
+        let equal = self.start.iter().zip(end).take_while(|(one, other)| one == other).count();
+        let successor = self.start.get(equal).and_then(|byte| byte.checked_add(1));
+        let ends_prefix = successor.is_some_and(|byte| end[equal..] == [byte]);
+        &self.start[..equal + usize::from(ends_prefix)]
+    }
+
     /// Whether a key is in both ranges.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
@@ -127,5 +141,23 @@ impl Event {
             Self::Put(kv) => kv.mod_revision,
             Self::Delete { revision, .. } => *revision,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_common_prefix_of_a_range_is_that_of_its_keys() {
+        let of = |start: &'static str, end: &'static str| {
+            KeyRange::from(Bytes::from(start)..Bytes::from(end)).common_prefix().to_vec()
+        };
+        assert_eq!(of("/pods/", "/pods0"), b"/pods/");
+        assert_eq!(of("/pods/b\0", "/pods0"), b"/pods/");
+        assert_eq!(of("/pods/a", "/pods/c"), b"/pods/");
+        assert_eq!(of("/pods/a", "/pods/b1"), b"/pods/");
+        assert_eq!(of("ab", "a"), b"a");
+        assert_eq!(KeyRange::all().common_prefix(), b"");
     }
 }

@@ -5,6 +5,7 @@ use crate::handle::NodeHandle;
 use crate::roster::Roster;
 use crate::streams::open_stream;
 use std::future::Future;
+use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_backend::{
     Administration, AlarmChange, Answer, Backend, BackupRecord, BackupSource, BroadcastMessage,
@@ -278,6 +279,10 @@ impl Administration for NodeHandle {
 
     fn local_groups(&self) -> Vec<LocalGroup> {
         self.describe_local_groups()
+    }
+
+    fn observe_links(&self, period: Duration) {
+        self.shared.transport.observe_links(period);
     }
 
     fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure> {

@@ -19,8 +19,10 @@ impl NodeHandle {
         let (roster, records) = (self.roster().map_err(unreadable)?, self.group_records()?);
         let known = |member: Member| {
             let store = StoreId(member.id);
+            let place = records.places().settings(store);
             KnownMember {
-                zone: records.places().settings(store).zone,
+                zone: place.zone,
+                capacity: place.capacity,
                 has_joined: roster.members[&store].has_joined(),
                 is_connected: self.reaches(store),
                 last_connected: self.shared.neighbours.last_connected(store),

@@ -41,6 +41,7 @@ mod relay;
 pub mod reply;
 mod shutdown;
 mod site;
+pub mod usage;
 
 pub use accept::Accepted;
 pub use client::{Client, Requests};

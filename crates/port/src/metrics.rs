@@ -27,6 +27,7 @@ mod slow;
 mod tests;
 pub(crate) mod traffic;
 
+use crate::usage::Usage;
 use activity::NodeActivity;
 use calls::Calls;
 use checks::Checks;
@@ -109,6 +110,12 @@ impl Metrics {
         let mut requests = self.shared.node.slow_requests();
         requests.retain(|request| self.covers(&request.key_space));
         requests
+    }
+
+    /// Where the protocols of this key space report what their clients do.
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        self.shared.node.usage.in_key_space(&self.shared.key_space)
     }
 
     fn covers(&self, key_space: &str) -> bool {

@@ -105,8 +105,15 @@ impl Pages {
         }
     }
 
-    /// Writes the metrics on a blocking thread, because it reads files of the system.
     async fn metrics(self: Arc<Self>) -> Response<Body> {
+        match self.metrics_text().await {
+            Some(page) => reply::of(StatusCode::OK, METRICS, page),
+            None => reply::error(StatusCode::SERVICE_UNAVAILABLE, "synod: stopping"),
+        }
+    }
+
+    /// The text of `/metrics`; `None` if the node stops. It is written on a blocking thread, because it reads files of the system.
+    pub async fn metrics_text(self: Arc<Self>) -> Option<String> {
         let node = self.frontend.as_node();
         // The port of a key space knows no others.
         let key_spaces = node.key_spaces().await.unwrap_or_default();
@@ -118,10 +125,7 @@ impl Pages {
             };
             page::write(&self.frontend.metrics, member, &key_spaces)
         };
-        match tokio::task::spawn_blocking(write).await {
-            Ok(page) => reply::of(StatusCode::OK, METRICS, page),
-            Err(_) => reply::error(StatusCode::SERVICE_UNAVAILABLE, "synod: stopping"),
-        }
+        tokio::task::spawn_blocking(write).await.ok()
     }
 }
 

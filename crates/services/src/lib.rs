@@ -30,5 +30,5 @@ mod tree;
 
 pub use cluster::ProtocolPorts;
 pub use files::add_file_metrics;
-pub use monitoring::Monitor;
+pub use monitoring::{Monitor, NodeFacts};
 pub use server::{serve, serve_with};

@@ -61,6 +61,34 @@ pub(crate) const OBSERVATION_GAP_MAX: Duration = Duration::from_secs(60);
 /// How many slow requests a response has: what a person looks through.
 pub(crate) const SLOW_REQUESTS_MAX: usize = 100;
 
+/// How long the members measure for a diagnosis, unless the caller says otherwise: a hundred round trips on each link.
+pub(crate) const DIAGNOSIS_SECONDS_DEFAULT: u8 = 10;
+
+/// What a caller may say. A link is pinged at least once in each half, and nobody waits for much more than a minute.
+pub(crate) const DIAGNOSIS_SECONDS: std::ops::RangeInclusive<u8> = 2..=60;
+
+/// How much longer than that a member may take. One that pauses for seconds is to be diagnosed, not taken for dead.
+pub(crate) const MEASUREMENT_GRACE: Duration = Duration::from_secs(5);
+
+/// How long a diagnosis waits for a member's state: four round trips of a slow link. Half of it is the error of a clock's offset,
+/// which must stay below the threshold of that finding.
+pub(crate) const PATIENT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How many diagnoses a member measures for at once: a console at each of five members, and some operators. Each takes a thread.
+pub(crate) const MEASUREMENTS_MAX: usize = 8;
+
+/// How long the console's diagnosis is shown. An open page gets a new one long before.
+pub(crate) const LATEST_DIAGNOSIS_AGE_MAX: Duration = Duration::from_secs(60);
+
+/// The leases and keys that a member looks at to find the queues of locks, in all its key spaces: about 0.1 s of work.
+pub(crate) const LOCK_SCAN_KEYS_MAX: usize = 50_000;
+
+/// How many locks and how many lagging clients a member reports. A diagnosis shows only the worst few.
+pub(crate) const MEASURED_ENTRIES_MAX: usize = 64;
+
+/// How much of a member's metrics a description has, in bytes. It fits into a report.
+pub(crate) const DESCRIBED_METRICS_BYTES_MAX: usize = 3 << 20;
+
 /// The longest name in the record of a backup, in bytes: that of a file.
 pub(crate) const BACKUP_NAME_BYTES_MAX: usize = 255;
 

@@ -3,26 +3,35 @@
 //! `monitor.rs` collects and responds, `reports.rs` has the messages between members, `observation.rs` combines their states, and
 //! `findings.rs` judges the result. `traffic.rs` merges the counts of requests.
 //!
+//! For a diagnosis (`monitor/doctor.rs`), each member measures itself for some seconds (`measure.rs`), and sends the messages of
+//! `measurements.rs`. `findings/diagnosis.rs` judges them.
+//!
 //! # Invariants
-//! - No call needs a majority, and none waits longer than [`REPORT_TIMEOUT`](crate::limits::REPORT_TIMEOUT) for a member.
-//! - Reports are collected only on request. Concurrent callers share one collection.
+//! - No call needs a majority, and each waits for a member only for a bounded time. None writes.
+//! - Reports are collected only on request. Concurrent callers share one collection, except that each diagnosis has its own period.
+//! - Only the fields `client` and `key` of a finding name clients and keys, so that a bug report can leave them out.
 
 mod findings;
+mod locks;
 mod machine;
+mod measure;
+mod measurements;
 mod metrics;
 mod monitor;
 mod observation;
+mod pauses;
 mod recent;
 mod reports;
 mod traffic;
 
+pub use measure::NodeFacts;
 pub use monitor::Monitor;
 
 use crate::files::errors::not_here;
-use crate::limits::SLOW_REQUESTS_MAX;
+use crate::limits::{DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, SLOW_REQUESTS_MAX};
 use synod_api::synod::monitoring::v1 as pb;
 use synod_auth::Need;
-use synod_etcd::errors::failure;
+use synod_etcd::errors::{Error, failure};
 use synod_etcd::extension::{ServiceBase, header};
 use tonic::{Request, Response, Status};
 
@@ -86,4 +95,42 @@ impl pb::monitoring_server::Monitoring for Monitoring {
             silent: all.silent.clone(),
         }))
     }
+
+    async fn diagnose(
+        &self,
+        request: Request<pb::DiagnoseRequest>,
+    ) -> Result<Response<pb::DiagnoseResponse>, Status> {
+        let (call, pb::DiagnoseRequest { seconds, latest }) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let (monitor, seconds) = (self.monitor()?, diagnosis_seconds(seconds)?);
+        let diagnosis = if latest {
+            monitor.latest_diagnosis()
+        } else {
+            tokio::select! {
+                diagnosis = monitor.diagnose(seconds) => diagnosis.map_err(failure)?,
+                () = call.closing.clone().signal() => return Err(Error::Stopped.into()),
+            }
+        };
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::DiagnoseResponse { header, ..diagnosis }))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<pb::DescribeRequest>,
+    ) -> Result<Response<pb::DescribeResponse>, Status> {
+        let (call, pb::DescribeRequest {}) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let described = self.monitor()?.describe().await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::DescribeResponse { header, ..described }))
+    }
+}
+
+fn diagnosis_seconds(asked: u32) -> Result<u8, Status> {
+    let seconds = if asked == 0 { Some(DIAGNOSIS_SECONDS_DEFAULT) } else { asked.try_into().ok() };
+    seconds.filter(|it| DIAGNOSIS_SECONDS.contains(it)).ok_or_else(|| {
+        let (least, most) = DIAGNOSIS_SECONDS.into_inner();
+        Status::invalid_argument(format!("synod: a diagnosis takes {least} to {most} seconds"))
+    })
 }

@@ -1,5 +1,5 @@
 //! The client commands: `synod put`, `get`, `del`, `txn`, `watch`, `lease`, `lock`, `elect`,
-//! `status`, `member`, `cluster`, `keyspace`, `files`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
+//! `status`, `doctor`, `member`, `cluster`, `keyspace`, `files`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
 //! `mapreduce` and `job`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; the last three use
@@ -13,6 +13,7 @@ mod cluster;
 mod connection;
 pub(crate) mod credentials;
 mod del;
+mod doctor;
 mod elect;
 mod etcd_data;
 mod files;
@@ -122,6 +123,9 @@ pub(crate) enum Command {
     /// Show the health, role and log position of each endpoint
     #[command(after_help = status::HELP)]
     Status(status::Status),
+    /// Observe the cluster for ten seconds, and name what makes it slow or puts it at risk
+    #[command(after_help = doctor::HELP)]
+    Doctor(doctor::Doctor),
     /// List, add, remove and replace the members of the cluster, or transfer leadership
     #[command(subcommand)]
     Member(member::Member),
@@ -229,6 +233,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Lock(command) => command.run(&cluster, global).await,
         Command::Elect(command) => command.run(global).await,
         Command::Status(command) => command.run(&cluster).await,
+        Command::Doctor(command) => command.run(&cluster).await,
         Command::Member(command) => command.run(&cluster, global).await,
         Command::Cluster(command) => command.run(&cluster, global.output).await,
         Command::Keyspace(command) => command.run(&cluster).await,

@@ -19,6 +19,7 @@ mod logging;
 mod logins;
 mod members;
 mod node_config;
+mod node_facts;
 mod notify;
 mod open_files;
 mod plan;

@@ -3,10 +3,10 @@
 
 use crate::backoff::Backoff;
 use crate::limits::{
-    CONNECT_TIMEOUT, FRAME_BODY_BYTES_MAX, HANDSHAKE_TIMEOUT, HELLO_BODY_BYTES_MAX, PING_INTERVAL,
-    REFUSED_DELAY, WRITE_BYTES_TARGET,
+    CONNECT_TIMEOUT, FRAME_BODY_BYTES_MAX, HANDSHAKE_TIMEOUT, HELLO_BODY_BYTES_MAX,
+    OBSERVED_PING_INTERVAL, PING_INTERVAL, REFUSED_DELAY, WRITE_BYTES_TARGET,
 };
-use crate::links::{Link, Pings};
+use crate::links::{Link, Links, Pings};
 use crate::secure;
 use crate::stream::{
     Disconnect, FrameReceiver, read_hello, send_refusal, write_frame, write_with_timeout,
@@ -79,7 +79,7 @@ async fn run<L: LocalPeer>(
     shared.add_route(hello.store, &peer.outbox);
     let (link, pings) = (shared.links.to(hello.store), Pings::default());
     let ended = tokio::select! {
-        ended = write_frames(peer, write_half, &link, &pings) => ended,
+        ended = write_frames(peer, write_half, &shared.links, &link, &pings) => ended,
         ended = read_pongs(shared, incoming, hello.version, || pings.answered(&link)) => ended,
         _ = hello_changes.changed() => Disconnect::HelloChanged,
     };
@@ -189,10 +189,11 @@ fn check_hello<L: LocalPeer>(
     shared.local.admit(Some(&peer.name), hello)
 }
 
-/// Writes queued frames in batches, and pings the peer every [`PING_INTERVAL`].
+/// Writes queued frames in batches, and pings the peer every [`PING_INTERVAL`], or more often while the links are observed.
 async fn write_frames(
     peer: &Peer,
     mut socket: WriteHalf,
+    links: &Links,
     link: &Link,
     pings: &Pings,
 ) -> Disconnect {
@@ -205,6 +206,9 @@ async fn write_frames(
             _ = ping.tick() => {
                 Frame::without_group(FrameKind::Ping, Bytes::new()).encode_into(&mut raw);
                 pings.sent();
+                if links.are_observed() {
+                    ping.reset_after(OBSERVED_PING_INTERVAL);
+                }
             }
         }
         while peer.outbox.drain_into(&mut raw) || !raw.is_empty() {

@@ -74,6 +74,9 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval of pings.
 pub const PING_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The interval of pings while the links are observed: enough samples in a few seconds to tell a lossy link from one late ping.
+pub const OBSERVED_PING_INTERVAL: Duration = Duration::from_millis(100);
+
 /// A connection is closed after this long without data from the other side. It spans several pings,
 /// so that a short stall does not close a connection.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -96,5 +99,5 @@ pub const REPORTS_REMEMBERED_MAX: usize = 256;
 /// of the peers without a connection are dropped.
 pub const LINKS_MAX: usize = 1024;
 
-/// The maximum number of unanswered pings that are timed. [`IDLE_TIMEOUT`] ends a connection long before.
+/// The maximum number of unanswered pings that are timed. [`IDLE_TIMEOUT`] ends a connection before.
 pub const PINGS_MAX: usize = 64;

@@ -32,7 +32,10 @@ pub struct LinkMetrics {
 
 /// The links to all peers.
 #[derive(Debug, Default)]
-pub(crate) struct Links(Mutex<BTreeMap<StoreId, Arc<Link>>>);
+pub(crate) struct Links {
+    by_store: Mutex<BTreeMap<StoreId, Arc<Link>>>,
+    observed_until: Mutex<Option<Instant>>,
+}
 
 /// The counters behind [`LinkMetrics`]. They outlive connections.
 #[derive(Debug)]
@@ -53,11 +56,21 @@ pub(crate) struct Pings(Mutex<VecDeque<Instant>>);
 
 impl Links {
     pub(crate) fn to(&self, store: StoreId) -> Arc<Link> {
-        let mut links = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.by_store.lock().unwrap_or_else(PoisonError::into_inner);
         if links.len() >= LINKS_MAX && !links.contains_key(&store) {
             links.retain(|_, link| Arc::strong_count(link) > 1);
         }
         Arc::clone(links.entry(store).or_default())
+    }
+
+    pub(crate) fn observe_until(&self, end: Instant) {
+        let mut until = self.observed_until.lock().unwrap_or_else(PoisonError::into_inner);
+        *until = until.max(Some(end));
+    }
+
+    pub(crate) fn are_observed(&self) -> bool {
+        let until = self.observed_until.lock().unwrap_or_else(PoisonError::into_inner);
+        until.is_some_and(|until| Instant::now() < until)
     }
 }
 
@@ -133,7 +146,7 @@ mod tests {
         let connected = links.to(StoreId(1));
         connected.dropped.add(7);
         (2..3 * LINKS_MAX as u64).for_each(|store| drop(links.to(StoreId(store))));
-        assert!(links.0.lock().unwrap().len() <= LINKS_MAX);
+        assert!(links.by_store.lock().unwrap().len() <= LINKS_MAX);
         assert_eq!(links.to(StoreId(1)).dropped.get(), 7);
     }
 }

@@ -347,6 +347,12 @@ impl<L: LocalPeer> Transport<L> {
         self.shared.links.to(store).metrics(store, self.is_connected(store))
     }
 
+    /// Pings the peers every [`OBSERVED_PING_INTERVAL`](crate::limits::OBSERVED_PING_INTERVAL), from the next ping until `period`
+    /// has passed.
+    pub fn observe_links(&self, period: std::time::Duration) {
+        self.shared.links.observe_until(std::time::Instant::now() + period);
+    }
+
     /// Closes every connection and stops accepting. Queued frames are dropped.
     pub fn close(&self) {
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);

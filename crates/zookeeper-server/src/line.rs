@@ -5,11 +5,12 @@ use crate::meter::Meter;
 use crate::user::{Login, User};
 use bytes::{Bytes, BytesMut};
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_backend::{Access, AuditedRequest};
-use synod_mvcc::LeaseId;
+use synod_mvcc::{LeaseId, TREE_PREFIX};
+use synod_port::usage::{Backlog, Lag, Unit, Usage, client_name};
 use synod_zookeeper::wire::Operation;
 use synod_zookeeper::{Asked, Outlet};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
@@ -37,6 +38,7 @@ struct Shared {
     /// `None` closes the connection.
     frames: mpsc::UnboundedSender<Option<Bytes>>,
     waiting_bytes: AtomicUsize,
+    written_bytes: AtomicU64,
     /// The client does not read what it gets.
     stuck: Notify,
     closing: Notify,
@@ -63,6 +65,7 @@ impl Line {
         let shared = Shared {
             frames,
             waiting_bytes: AtomicUsize::new(0),
+            written_bytes: AtomicU64::new(0),
             stuck: Notify::new(),
             closing: Notify::new(),
             woken: Notify::new(),
@@ -83,6 +86,10 @@ impl Line {
 
     pub(crate) fn meter(&self) -> &Meter {
         &self.0.meter
+    }
+
+    fn usage(&self) -> &Usage {
+        self.0.meter.usage()
     }
 
     fn user(&self) -> MutexGuard<'_, User> {
@@ -115,6 +122,7 @@ impl Line {
 
     /// Writes frames until the connection is to be closed, or breaks.
     pub(crate) async fn write_all(&self, outgoing: Outgoing, socket: impl AsyncWrite + Unpin) {
+        let _followed = self.usage().follow(Arc::clone(&self.0));
         tokio::select! {
             () = self.write_frames(outgoing, socket) => {}
             () = self.0.stuck.notified() => {}
@@ -145,6 +153,7 @@ impl Line {
             if socket.write_all(&buffer).await.is_err() || socket.flush().await.is_err() {
                 return;
             }
+            self.0.written_bytes.fetch_add(buffer.len() as u64, Ordering::Relaxed);
             let waited = waiting.fetch_sub(buffer.len(), Ordering::Relaxed);
             if (waited - buffer.len()..waited).contains(&ANSWERS_BYTES_MAX) {
                 self.wake();
@@ -152,6 +161,27 @@ impl Line {
             buffer.clear();
         }
         let _ = socket.shutdown().await;
+    }
+}
+
+impl Shared {
+    fn client(&self) -> String {
+        let user = self.user.lock().unwrap_or_else(PoisonError::into_inner);
+        client_name(Some(self.address), user.access.user())
+    }
+}
+
+impl Backlog for Shared {
+    fn lag(&self) -> Option<Lag> {
+        let waiting = self.waiting_bytes.load(Ordering::Relaxed) as u64;
+        let sent = self.written_bytes.load(Ordering::Relaxed);
+        (waiting > 0).then(|| Lag {
+            client: self.client(),
+            prefix: Vec::new(),
+            unit: Unit::Bytes,
+            sent,
+            newest: sent + waiting,
+        })
     }
 }
 
@@ -189,7 +219,7 @@ impl Outlet for Line {
     }
 
     fn may_read(&self, path: &str) -> bool {
-        let may_read = self.user().access.may_read(&[synod_mvcc::TREE_PREFIX, path.as_bytes()]);
+        let may_read = self.user().access.may_read(&[TREE_PREFIX, path.as_bytes()]);
         if !may_read {
             // Otherwise the client would miss an event without knowing.
             self.close_if_outdated();
@@ -204,6 +234,19 @@ impl Outlet for Line {
 
     fn ended(&self, request: Asked, session: Option<LeaseId>, error: Option<i32>) {
         self.0.meter.count(request, session, error);
+    }
+
+    fn listed(&self, path: &[u8], children: u64, bytes: usize) {
+        if self.usage().is_recorded() {
+            let prefix = [TREE_PREFIX, path].concat();
+            self.usage().range_read(&self.0.client(), &prefix, children, bytes as u64);
+        }
+    }
+
+    fn compared(&self, path: &[u8], has_succeeded: bool) {
+        if self.usage().is_recorded() {
+            self.usage().conditional_write(&[TREE_PREFIX, path].concat(), has_succeeded);
+        }
     }
 
     fn is_encrypted(&self) -> bool {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use synod_metrics::Stages;
 use synod_mvcc::LeaseId;
+use synod_port::usage::Usage;
 use synod_port::{
     Metrics, OpenConnection, Outcome, ProtocolCounters, RequestCounters, RequestDetails, RequestId,
 };
@@ -22,6 +23,7 @@ pub(crate) struct Counters {
     operations: Vec<OnceLock<Arc<RequestCounters>>>,
     /// The start of the clock that says when a request arrived.
     started: Instant,
+    usage: Usage,
 }
 
 /// See the module's documentation.
@@ -43,7 +45,8 @@ pub(crate) struct Wait {
 impl Counters {
     pub(crate) fn new(metrics: &Metrics, started: Instant) -> Arc<Self> {
         let operations = Operation::ALL.iter().map(|_| OnceLock::new()).collect();
-        Arc::new(Self { protocol: metrics.add_protocol(PROTOCOL), operations, started })
+        let (protocol, usage) = (metrics.add_protocol(PROTOCOL), metrics.usage());
+        Arc::new(Self { protocol, operations, started, usage })
     }
 
     pub(crate) fn connect(self: &Arc<Self>, client: IpAddr) -> Meter {
@@ -58,6 +61,10 @@ impl Counters {
 }
 
 impl Meter {
+    pub(crate) fn usage(&self) -> &Usage {
+        &self.counters.usage
+    }
+
     /// The wait of the requests that end next. A retry adds to it.
     pub(crate) fn wait(&self) -> MutexGuard<'_, Option<Wait>> {
         self.wait.lock().unwrap_or_else(PoisonError::into_inner)

@@ -13,16 +13,16 @@ mod refusal;
 mod session;
 mod watching;
 
-use crate::hub::SharedHub;
+use crate::hub::{Outlet, SharedHub};
 use crate::traffic::Exchange;
 use crate::watches::ConnectionId;
 use crate::wire::{
-    Auth, Buffer, ErrorCode, FRAME_BYTES_MAX, Field, Operation, Request, RequestHead, ResponseHead,
-    Text, response,
+    Auth, Buffer, ErrorCode, FRAME_BYTES_MAX, Field, Operation, PathVersion, Request, RequestHead,
+    ResponseHead, SetData, Text, response,
 };
 use crate::{Options, SessionFault, answer};
 use batch::Batch;
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use session::{Attaching, Session};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -431,7 +431,37 @@ impl Conversation {
         if body == Err(ErrorCode::NoAuth) {
             self.report_refusal(node, request, request);
         }
+        self.report_usage(node, request, &body);
         self.respond(node, asked, zxid, body);
+    }
+
+    /// Tells the outlet of long lists, and of writes that expected a version.
+    fn report_usage<S: SharedHub>(
+        &self,
+        node: &Node<'_, S>,
+        request: &Request,
+        body: &Result<BytesMut, ErrorCode>,
+    ) {
+        /// Shorter lists of children are not worth a lock of the hub.
+        const LIST_BYTES_MIN: usize = 4 << 10;
+
+        let report = |call: &dyn Fn(&S::Outlet)| node.hub.lock().outlet(self.connection).map(call);
+        match (request, body) {
+            (Request::GetChildren(asked) | Request::GetChildrenAndStat(asked), Ok(body))
+                if body.len() >= LIST_BYTES_MIN =>
+            {
+                let children = (&body[..]).get_u32();
+                report(&|outlet| outlet.listed(&asked.path.0, children.into(), body.len()));
+            }
+            (
+                Request::SetData(SetData { path, version, .. })
+                | Request::Delete(PathVersion { path, version }),
+                Ok(_) | Err(ErrorCode::BadVersion),
+            ) if *version != -1 => {
+                report(&|outlet| outlet.compared(&path.0, body.is_ok()));
+            }
+            _ => {}
+        }
     }
 
     fn respond<S: SharedHub>(

@@ -46,6 +46,12 @@ pub trait Outlet {
     /// Reports the end of a request in a session, with the error number of its response; `None` if it gets no response.
     fn ended(&self, _request: Asked, _session: Option<LeaseId>, _error: Option<i32>) {}
 
+    /// Reports a response with the names of many children, and its length.
+    fn listed(&self, _path: &[u8], _children: u64, _bytes: usize) {}
+
+    /// Reports a write that expected a version of its znode, and whether the znode had it.
+    fn compared(&self, _path: &[u8], _has_succeeded: bool) {}
+
     /// Whether the connection uses TLS.
     fn is_encrypted(&self) -> bool {
         false
@@ -432,6 +438,10 @@ impl<O: Outlet> Hub<O> {
         if let Some(connection) = self.connections.get(&connection) {
             connection.outlet.refused(operation, resource);
         }
+    }
+
+    pub(crate) fn outlet(&self, connection: ConnectionId) -> Option<&O> {
+        self.connections.get(&connection).map(|it| &it.outlet)
     }
 
     /// Whether the user of a connection may read a znode.

@@ -41,6 +41,81 @@ pub struct Finding {
     /// The arguments of `synod` that fix it, or else show more. They are not quoted.
     #[prost(string, repeated, tag = "6")]
     pub command: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Name of the member that is at fault, or where it shows most; empty if there is none.
+    #[prost(string, tag = "7")]
+    pub member: ::prost::alloc::string::String,
+    /// What was measured, in one sentence; empty if `text` has all of it.
+    #[prost(string, tag = "8")]
+    pub evidence: ::prost::alloc::string::String,
+    /// The address and user of the client that is concerned, if there is one. No other field names a client.
+    #[prost(string, tag = "9")]
+    pub client: ::prost::alloc::string::String,
+    /// The key, prefix or lock that is concerned, if there is one; at most 256 bytes of it. No other field names a key.
+    #[prost(bytes = "bytes", optional, tag = "10")]
+    pub key: ::core::option::Option<::prost::bytes::Bytes>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DiagnoseRequest {
+    /// How long the members measure: 2 to 60; 0 for 10.
+    #[prost(uint32, tag = "1")]
+    pub seconds: u32,
+    /// Do not wait: respond with what such a request has begun within the last minute, and begin the next diagnosis of 10 s.
+    #[prost(bool, tag = "2")]
+    pub latest: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DiagnoseResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The worst first, and a cause before its symptoms. They include those of `Health`.
+    #[prost(message, repeated, tag = "2")]
+    pub findings: ::prost::alloc::vec::Vec<Finding>,
+    /// Names of the members that have measured.
+    #[prost(string, repeated, tag = "3")]
+    pub observed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Names of those that have not: they are down, of an older release, or busy with other diagnoses.
+    #[prost(string, repeated, tag = "4")]
+    pub unobserved: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint32, tag = "5")]
+    pub seconds: u32,
+    /// When it ended, by the asked member's clock, since 1970; 0 if `latest` has no result yet.
+    #[prost(uint64, tag = "6")]
+    pub time_milliseconds: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DescribeRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DescribeResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// By name.
+    #[prost(message, repeated, tag = "2")]
+    pub members: ::prost::alloc::vec::Vec<MemberDescription>,
+    /// Names of the members that are missing.
+    #[prost(string, repeated, tag = "3")]
+    pub silent: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MemberDescription {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The text of its `/metrics`, up to 3 MiB.
+    #[prost(string, tag = "2")]
+    pub metrics: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "3")]
+    pub settings: ::prost::alloc::vec::Vec<Setting>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Setting {
+    /// A flag of `synod start` without its dashes, or a fact such as `cores`.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberState {
@@ -398,6 +473,56 @@ pub mod monitoring_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Lets every member measure for some seconds, and names what makes the cluster slow or puts it at risk.
+        pub async fn diagnose(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DiagnoseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DiagnoseResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.monitoring.v1.Monitoring/Diagnose",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.monitoring.v1.Monitoring", "Diagnose"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// The metrics and the settings of each member, for a bug report. They have no keys, values, clients or secrets.
+        pub async fn describe(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DescribeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.monitoring.v1.Monitoring/Describe",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.monitoring.v1.Monitoring", "Describe"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -429,6 +554,22 @@ pub mod monitoring_server {
             request: tonic::Request<super::SlowRequestsRequest>,
         ) -> std::result::Result<
             tonic::Response<super::SlowRequestsResponse>,
+            tonic::Status,
+        >;
+        /// Lets every member measure for some seconds, and names what makes the cluster slow or puts it at risk.
+        async fn diagnose(
+            &self,
+            request: tonic::Request<super::DiagnoseRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DiagnoseResponse>,
+            tonic::Status,
+        >;
+        /// The metrics and the settings of each member, for a bug report. They have no keys, values, clients or secrets.
+        async fn describe(
+            &self,
+            request: tonic::Request<super::DescribeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeResponse>,
             tonic::Status,
         >;
     }
@@ -627,6 +768,96 @@ pub mod monitoring_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SlowRequestsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.monitoring.v1.Monitoring/Diagnose" => {
+                    #[allow(non_camel_case_types)]
+                    struct DiagnoseSvc<T: Monitoring>(pub Arc<T>);
+                    impl<
+                        T: Monitoring,
+                    > tonic::server::UnaryService<super::DiagnoseRequest>
+                    for DiagnoseSvc<T> {
+                        type Response = super::DiagnoseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DiagnoseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Monitoring>::diagnose(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DiagnoseSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.monitoring.v1.Monitoring/Describe" => {
+                    #[allow(non_camel_case_types)]
+                    struct DescribeSvc<T: Monitoring>(pub Arc<T>);
+                    impl<
+                        T: Monitoring,
+                    > tonic::server::UnaryService<super::DescribeRequest>
+                    for DescribeSvc<T> {
+                        type Response = super::DescribeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DescribeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Monitoring>::describe(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DescribeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

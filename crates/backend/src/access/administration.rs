@@ -2,14 +2,16 @@
 
 use super::{Access, Listener, denied};
 use crate::{
-    Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Failure,
-    KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView,
-    Overview, PinnedCluster, PlacementPlan, Route,
+    Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
+    Failure, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange,
+    NodeView, Overview, PinnedCluster, PlacementPlan, Route,
 };
+use std::time::Duration;
 #[cfg(doc)]
 use synod_auth::Denied;
 use synod_auth::Need;
-use synod_mvcc::KeyRange;
+use synod_consensus::GroupId;
+use synod_mvcc::{KeyRange, Reader};
 
 /// For rights, a topic of broadcasts counts as the key of this prefix and its name.
 const TOPIC_PREFIX: &str = "broadcast:";
@@ -136,6 +138,24 @@ impl Access {
     /// [`Denied`] in addition.
     pub fn local_groups(&self) -> Result<Vec<LocalGroup>, Failure> {
         Ok(self.administration_for(&Need::Login)?.local_groups())
+    }
+
+    /// The same for [`Administration::observe_links`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub fn observe_links(&self, period: Duration) -> Result<(), Failure> {
+        self.administration_for(&Need::Root)?.observe_links(period);
+        Ok(())
+    }
+
+    /// The whole state of this node's replica of any group, for a diagnosis.
+    ///
+    /// # Errors
+    /// Those of [`Backend::reader`](crate::Backend::reader), and [`Denied`] for all but administrators of the cluster.
+    pub fn replica(&self, group: GroupId) -> Result<Reader, Failure> {
+        self.administration_for(&Need::Root)?;
+        self.backend().reader(&Context::new(group))
     }
 
     /// The same for [`Administration::backup_records`].

@@ -55,11 +55,11 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     })
 }
 
-fn tone(finding: &Finding) -> Tone {
+pub(super) fn tone(finding: &Finding) -> Tone {
     if finding.is_critical { Tone::Bad } else { Tone::Warning }
 }
 
-fn command(visitor: &Visitor, finding: &Finding) -> Option<String> {
+pub(super) fn command(visitor: &Visitor, finding: &Finding) -> Option<String> {
     (!finding.command.is_empty()).then(|| visitor.command(&[], finding.command.clone()))
 }
 

@@ -196,6 +196,8 @@ const ROUTES: &[Route] = &[
     ("synod.lock.v1.Locks/Release", &[("sequencer", SEQUENCER)], Both),
     ("synod.monitoring.v1.BackupRecords/Add", &[], Root),
     ("synod.monitoring.v1.BackupRecords/List", &[], RootReads),
+    ("synod.monitoring.v1.Monitoring/Describe", &[], RootReads),
+    ("synod.monitoring.v1.Monitoring/Diagnose", &[], RootReads),
     ("synod.monitoring.v1.Monitoring/Health", &[], Login),
     ("synod.monitoring.v1.Monitoring/SlowRequests", &[], RootReads),
     ("synod.monitoring.v1.Monitoring/Traffic", &[], Login),

@@ -28,7 +28,7 @@ impl Selection<'_> {
         if range.range.end == RangeEnd::Single {
             return Ok(select(self.single(&range.range, at)?, range));
         }
-        if needs_everything(range) {
+        if range.needs_everything() {
             return Ok(select(self.all(&range.range, at)?, range));
         }
         self.first(range, at)
@@ -183,13 +183,6 @@ impl Page<'_> {
         let more = !self.range.count_only && self.count > self.keys.len() as u64;
         RangeReply { keys: self.keys, more, count: self.count }
     }
-}
-
-/// Whether the limit can be applied only after all keys are known.
-pub(crate) fn needs_everything(range: &Range) -> bool {
-    let filtered = range.mod_revision != RevisionFilter::default()
-        || range.create_revision != RevisionFilter::default();
-    !range.count_only && (filtered || range.descending || range.sort_by != SortBy::Key)
 }
 
 /// The reply for all keys of a range, given in key order.

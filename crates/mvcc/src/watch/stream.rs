@@ -5,7 +5,7 @@ use super::message::{
 };
 use super::synced::{Advance, AdvanceLimits, SyncedWatches};
 use crate::read::{Cursor, EventFilter, EventsRead, ReadBudget};
-use crate::{Fatal, KeySet, Reader, Revision};
+use crate::{Fatal, KeyRange, KeySet, Reader, Revision};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -80,6 +80,12 @@ impl WatchStream {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.watches.is_empty() && self.answers.is_empty()
+    }
+
+    /// The keys of a watch; `None` if it does not exist.
+    #[must_use]
+    pub fn range_of(&self, id: i64) -> Option<&KeyRange> {
+        self.watches.get(&id).map(|watch| &watch.filter.range)
     }
 
     /// Whether the host may pass in requests. If not, too many answers wait to be polled.

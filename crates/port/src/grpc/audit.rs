@@ -12,7 +12,7 @@ use synod_backend::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 12] = [
+pub(super) const ONLY_SHOWING: [&str; 14] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
@@ -24,6 +24,8 @@ pub(super) const ONLY_SHOWING: [&str; 12] = [
     "/synod.files.v1.Files/Lost",
     "/synod.files.v1.Files/Status",
     "/synod.monitoring.v1.BackupRecords/List",
+    "/synod.monitoring.v1.Monitoring/Describe",
+    "/synod.monitoring.v1.Monitoring/Diagnose",
     "/synod.monitoring.v1.Monitoring/SlowRequests",
 ];
 

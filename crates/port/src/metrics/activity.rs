@@ -6,6 +6,7 @@ use super::request_id::RequestId;
 use super::slow::Slowest;
 use super::traffic::{Traffic, TrafficStep};
 use super::{add, lock, read, whole_microseconds};
+use crate::usage::Usage;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -24,6 +25,7 @@ pub(super) struct NodeActivity {
     protocols: Mutex<BTreeMap<&'static str, Arc<Recent>>>,
     /// By key space and protocol. One ends with the port of its key space.
     activities: Mutex<BTreeMap<(String, &'static str), Weak<Activity>>>,
+    pub(super) usage: Usage,
 }
 
 /// The recent requests of one protocol, in all key spaces.

@@ -5,6 +5,7 @@
 //! People copy a finding's command without reading on. So it never removes members or data: only the remedy names such commands.
 
 mod backups;
+pub(super) mod diagnosis;
 mod files;
 mod groups;
 mod members;
@@ -35,7 +36,7 @@ const CHECKS: [fn(&Observation) -> Vec<Finding>; 12] = [
 ];
 
 /// Something that is wrong. See [`pb::Finding`] for the fields.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Finding {
     kind: &'static str,
     /// Tells findings of one kind apart, while their texts change.
@@ -45,21 +46,24 @@ pub(super) struct Finding {
     since_milliseconds: Option<u64>,
     remedy: &'static str,
     command: Vec<String>,
+    member: String,
+    evidence: String,
+    client: String,
+    key: Option<Vec<u8>>,
 }
 
 impl Finding {
     /// A warning without a remedy yet.
     fn new(kind: &'static str, subject: impl Into<String>, text: String) -> Self {
-        let (subject, command) = (subject.into(), Vec::new());
-        Self {
-            kind,
-            subject,
-            is_critical: false,
-            text,
-            since_milliseconds: None,
-            remedy: "",
-            command,
-        }
+        Self { kind, subject: subject.into(), text, ..Self::default() }
+    }
+
+    fn on(self, member: String) -> Self {
+        Self { member, ..self }
+    }
+
+    fn evidence(self, evidence: String) -> Self {
+        Self { evidence, ..self }
     }
 
     fn critical(self) -> Self {
@@ -87,6 +91,10 @@ impl Finding {
             since_milliseconds: self.since_milliseconds.unwrap_or(0),
             remedy: self.remedy.to_owned(),
             command: self.command.clone(),
+            member: self.member.clone(),
+            evidence: self.evidence.clone(),
+            client: self.client.clone(),
+            key: self.key.clone().map(Into::into),
         }
     }
 }

@@ -1,23 +1,28 @@
 //! Collects reports from the members, and sends them this member's.
 
+mod doctor;
+
 use super::findings::{self, Finding};
+use super::measure::{Meter, NodeFacts};
+use super::measurements::Measurements;
 use super::observation::{Observation, ObservedMember};
 use super::recent::Recent;
 use super::reports::{ChunkReport, Received, Report, Slow, State, Traffic, ask, respond};
 use super::{machine, metrics, traffic};
-use crate::limits::{OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR};
+use crate::limits::{
+    MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
+};
 use crate::time::now_milliseconds;
 use futures::future::join_all;
 use std::cmp::Reverse;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 use synod_api::synod::monitoring::v1 as pb;
 use synod_backend::{Access, Failure, InboundStream, KnownMember, Overview, Peers, Service};
 use synod_consensus::StoreId;
 use synod_files::{Condition, Files, Problems};
-use synod_port::{Frontend, Metrics};
+use synod_port::{Metrics, Pages};
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
@@ -31,11 +36,29 @@ struct Shared {
     peers: Arc<dyn Peers>,
     files: Files,
     metrics: Metrics,
-    data_directory: PathBuf,
+    pages: Arc<Pages>,
+    meter: Meter,
     started: Instant,
     health: Recent<Health>,
     traffic: Recent<pb::TrafficResponse>,
     slow_requests: Recent<pb::SlowRequestsResponse>,
+    latest: Mutex<doctor::Latest>,
+}
+
+/// How the others are asked for a report.
+#[derive(Clone, Copy)]
+struct Asking<'a> {
+    /// The bytes after the question.
+    arguments: &'a [u8],
+    timeout: Duration,
+}
+
+impl Asking<'_> {
+    const QUICKLY: Self = Self::within(REPORT_TIMEOUT);
+
+    const fn within(timeout: Duration) -> Self {
+        Self { arguments: &[], timeout }
+    }
 }
 
 /// The result of one collection of the members' states.
@@ -59,16 +82,12 @@ impl fmt::Debug for Monitor {
 }
 
 impl Monitor {
-    /// The monitor of the node behind `frontend`, which is that of the default key space. Adds the metrics of the disk and of
+    /// The monitor of the node behind `pages`, which are those of the default key space. Adds the metrics of the disk and of
     /// backups to its page.
     #[must_use]
-    pub fn new(
-        frontend: &Frontend,
-        peers: Arc<dyn Peers>,
-        files: Files,
-        data_directory: PathBuf,
-    ) -> Self {
-        let (node, directory) = (frontend.as_node(), data_directory.clone());
+    pub fn new(pages: Pages, peers: Arc<dyn Peers>, files: Files, facts: NodeFacts) -> Self {
+        let frontend = pages.frontend.clone();
+        let (node, directory) = (frontend.as_node(), facts.data_directory.clone());
         frontend.metrics.add_families(move |text| {
             metrics::write_disk(text, &directory);
             // If group 0 cannot be read, the other metrics matter all the more.
@@ -79,11 +98,13 @@ impl Monitor {
             peers,
             files,
             metrics: frontend.metrics.clone(),
-            data_directory,
+            pages: Arc::new(pages),
+            meter: Meter::new(frontend.as_node(), frontend.metrics.usage(), facts),
             started: Instant::now(),
             health: Recent::shared_for(REPORTS_SHARED_FOR),
             traffic: Recent::shared_for(TRAFFIC_SHARED_FOR),
             slow_requests: Recent::shared_for(REPORTS_SHARED_FOR),
+            latest: Mutex::default(),
         }))
     }
 
@@ -92,7 +113,7 @@ impl Monitor {
         let mut streams = self.0.peers.take_streams(Service::REPORTS);
         while let Some((_, stream)) = streams.recv().await {
             // The member that asked notices a failure.
-            tokio::spawn(timeout(REPORT_TIMEOUT, Arc::clone(&self.0).respond_to(stream)));
+            tokio::spawn(Arc::clone(&self.0).respond_to(stream));
         }
     }
 
@@ -113,10 +134,21 @@ impl Monitor {
 
 impl Shared {
     async fn respond_to(self: Arc<Self>, mut stream: InboundStream) -> io::Result<()> {
-        match stream.read_u8().await? {
+        let question = timeout(MEASUREMENT_GRACE, stream.read_u8()).await??;
+        if question != Measurements::QUESTION {
+            return timeout(MEASUREMENT_GRACE, self.respond_at_once(question, stream)).await?;
+        }
+        let seconds = timeout(MEASUREMENT_GRACE, stream.read_u8()).await??;
+        let measurements = self.meter.measure(seconds).await;
+        timeout(MEASUREMENT_GRACE, respond(stream, measurements)).await?
+    }
+
+    async fn respond_at_once(&self, question: u8, stream: InboundStream) -> io::Result<()> {
+        match question {
             State::QUESTION => respond(stream, self.own_state().map_err(io::Error::other)?).await,
             Traffic::QUESTION => respond(stream, traffic::report(&self.metrics)).await,
             Slow::QUESTION => respond(stream, self.own_slow_requests()).await,
+            pb::MemberDescription::QUESTION => respond(stream, self.own_description().await).await,
             _ => Err(io::ErrorKind::Unsupported.into()),
         }
     }
@@ -124,7 +156,7 @@ impl Shared {
     fn own_state(&self) -> Result<State, Failure> {
         let reached = self.node.overview()?.members.into_iter().filter(|it| it.is_connected);
         let (disk_size_bytes, disk_free_bytes) =
-            machine::disk_bytes(&self.data_directory).unwrap_or_default();
+            machine::disk_bytes(&self.meter.facts.data_directory).unwrap_or_default();
         let store = self.files.own_status();
         let Problems { missing, damaged, lost, .. } = store.problems;
         Ok(State {
@@ -152,11 +184,15 @@ impl Shared {
     }
 
     /// Asks all other members at once. Returns an outcome for each of `members`; this member's is `Silent`.
-    async fn ask_others<R: Report>(&self, members: &[KnownMember]) -> Vec<Outcome<R>> {
-        join_all(members.iter().map(|known| self.ask_other(known))).await
+    async fn ask_others<R: Report>(
+        &self,
+        members: &[KnownMember],
+        asking: Asking<'_>,
+    ) -> Vec<Outcome<R>> {
+        join_all(members.iter().map(|known| self.ask_other(known, asking))).await
     }
 
-    async fn ask_other<R: Report>(&self, known: &KnownMember) -> Outcome<R> {
+    async fn ask_other<R: Report>(&self, known: &KnownMember, asking: Asking<'_>) -> Outcome<R> {
         let store = StoreId(known.member.id);
         if store == self.peers.store() || !known.is_connected {
             return Outcome::Silent;
@@ -164,8 +200,10 @@ impl Shared {
         if !known.can_report {
             return Outcome::Unsupported;
         }
-        let asked = async { ask(self.peers.open_stream(store, Service::REPORTS).await?).await };
-        match timeout(REPORT_TIMEOUT, asked).await {
+        let asked = async {
+            ask(self.peers.open_stream(store, Service::REPORTS).await?, asking.arguments).await
+        };
+        match timeout(asking.timeout, asked).await {
             Ok(Ok(received)) => Outcome::Reported(received),
             Ok(Err(error)) if error.kind() == io::ErrorKind::Unsupported => Outcome::Unsupported,
             Ok(Err(_)) | Err(_) => Outcome::Silent,
@@ -176,10 +214,11 @@ impl Shared {
     async fn collect<R: Report + Clone>(
         &self,
         own: R,
+        asking: Asking<'_>,
     ) -> Result<Vec<(String, Option<R>)>, Failure> {
         let mut members = self.node.overview()?.members;
         members.retain(|known| known.has_joined);
-        let outcomes = self.ask_others(&members).await;
+        let outcomes = self.ask_others(&members, asking).await;
         let report = |(known, outcome): (KnownMember, _)| match outcome {
             _ if known.member.id == self.peers.store().0 => (known.member.name, Some(own.clone())),
             Outcome::Reported(received) => (known.member.name, Some(received.report)),
@@ -191,12 +230,12 @@ impl Shared {
     async fn collect_traffic(self: Arc<Self>) -> Result<pb::TrafficResponse, Failure> {
         let own = traffic::report(&self.metrics);
         let bounds = own.bounds_microseconds.clone();
-        Ok(traffic::merge(&bounds, self.collect(own).await?))
+        Ok(traffic::merge(&bounds, self.collect(own, Asking::QUICKLY).await?))
     }
 
     async fn collect_slow_requests(self: Arc<Self>) -> Result<pb::SlowRequestsResponse, Failure> {
         let mut all = pb::SlowRequestsResponse::default();
-        for (name, report) in self.collect(self.own_slow_requests()).await? {
+        for (name, report) in self.collect(self.own_slow_requests(), Asking::QUICKLY).await? {
             let named = |request| pb::SlowRequest { member: name.clone(), ..request };
             match report {
                 Some(Slow { requests }) => all.requests.extend(requests.into_iter().map(named)),
@@ -208,7 +247,8 @@ impl Shared {
     }
 
     async fn collect_health(self: Arc<Self>, last: Option<Arc<Health>>) -> Result<Health, Failure> {
-        let observation = self.observe(last.as_ref().map(|last| &last.observation)).await?;
+        let observation =
+            self.observe(last.as_ref().map(|last| &last.observation), Asking::QUICKLY).await?;
         let (mut findings, now) = (findings::find(&observation), observation.time_milliseconds);
         let gap = |last: &Health| now.abs_diff(last.observation.time_milliseconds);
         if let Some(last) = last.filter(|it| Duration::from_millis(gap(it)) <= OBSERVATION_GAP_MAX)
@@ -218,9 +258,13 @@ impl Shared {
         Ok(Health { observation, findings })
     }
 
-    async fn observe(&self, last: Option<&Observation>) -> Result<Observation, Failure> {
+    async fn observe(
+        &self,
+        last: Option<&Observation>,
+        asking: Asking<'_>,
+    ) -> Result<Observation, Failure> {
         let Overview { members, groups } = self.node.overview()?;
-        let outcomes = self.ask_others(&members).await;
+        let outcomes = self.ask_others(&members, asking).await;
         let (own_id, own) = (self.peers.store().0, self.own_state()?);
         let time_milliseconds = own.machine.time_milliseconds;
         let observed = |(known, outcome): (KnownMember, _)| {

@@ -1,5 +1,6 @@
 //! The reports that members send each other, each on a byte stream of its own. `docs/format/peer.md` has the bytes.
 
+use super::measurements::Measurements;
 use crate::limits::REPORT_BYTES_MAX;
 use crate::time::now_milliseconds;
 use prost::Message;
@@ -111,6 +112,15 @@ impl Report for Slow {
     const QUESTION: u8 = 3;
 }
 
+/// The question has one more byte: for how many seconds to measure.
+impl Report for Measurements {
+    const QUESTION: u8 = 4;
+}
+
+impl Report for pb::MemberDescription {
+    const QUESTION: u8 = 5;
+}
+
 impl From<LocalGroup> for GroupReport {
     fn from(LocalGroup { id, replica, port_problem }: LocalGroup) -> Self {
         let report = |LocalReplica { leadership, voters, bytes, quota_bytes }| ReplicaReport {
@@ -134,9 +144,10 @@ pub(super) struct Received<R> {
 /// Asks for a report on an open stream.
 pub(super) async fn ask<R: Report>(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    arguments: &[u8],
 ) -> io::Result<Received<R>> {
     let (asked, mut bytes) = (now_milliseconds(), Vec::new());
-    stream.write_u8(R::QUESTION).await?;
+    stream.write_all(&[&[R::QUESTION], arguments].concat()).await?;
     stream.flush().await?;
     stream.take(REPORT_BYTES_MAX).read_to_end(&mut bytes).await?;
     let time_milliseconds = asked.midpoint(now_milliseconds());
@@ -161,7 +172,7 @@ mod tests {
         let (near, mut far) = tokio::io::duplex(1024);
         far.write_all(response).await.unwrap();
         far.shutdown().await.unwrap();
-        let received = ask::<State>(near).await;
+        let received = ask::<State>(near, &[]).await;
         assert_eq!(far.read_u8().await.unwrap(), 1);
         received.map(|it| it.report)
     }

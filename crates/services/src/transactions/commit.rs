@@ -38,12 +38,27 @@ impl Client {
             Outcome::IdTaken => return Err(id_taken(&request.id)),
             Outcome::Aborted(..) | Outcome::Unknown => return Err(unknown(&request.id)),
         };
+        if self.call.usage.is_recorded() && !is_repeated {
+            self.record_conditions(&request, failed_condition);
+        }
         Ok(pb::CommitResponse {
             header: Some(header::at(&self.call, revision)),
             committed: failed_condition.is_none(),
             failed_condition: failed_condition.unwrap_or(0),
             is_repeated,
         })
+    }
+
+    /// Reports the condition that has failed, or else all that held.
+    fn record_conditions(&self, request: &pb::CommitRequest, failed: Option<u32>) {
+        for (number, condition) in (0..).zip(&request.conditions) {
+            if let Some(compare) = &condition.compare
+                && failed.is_none_or(|failed| failed == number)
+            {
+                let usage = self.call.usage.in_key_space(&condition.key_space);
+                usage.conditional_write(&compare.key, failed.is_none());
+            }
+        }
     }
 
     /// After an error, this request has certainly written nothing.

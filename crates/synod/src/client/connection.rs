@@ -157,8 +157,12 @@ impl Cluster {
             .await?)
     }
 
+    /// The same for the member at this place among the endpoints.
+    pub(super) async fn working_channel_at(&self, index: usize) -> Result<UserChannel, Problem> {
+        self.at(index, checked).await
+    }
+
     /// The number of members.
-    #[cfg(feature = "compute")]
     pub(super) fn members(&self) -> usize {
         self.members.len()
     }
@@ -167,7 +171,7 @@ impl Cluster {
     #[cfg(feature = "compute")]
     pub(super) async fn one(&self, index: usize) -> Result<UserChannel, Problem> {
         if self.user.is_some() {
-            return self.at(index, checked).await;
+            return self.working_channel_at(index).await;
         }
         let connected =
             |attempt: synod_client::Call| async move { Ok(Response::new(attempt.user_channel())) };

@@ -16,7 +16,7 @@ use synod_consensus::GroupId;
 use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
-use synod_services::{Monitor, ProtocolPorts};
+use synod_services::{Monitor, NodeFacts, ProtocolPorts};
 use synod_tls::ServerTls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -44,6 +44,8 @@ pub(super) struct ClientPorts {
     pub(super) descriptors: DescriptorLimit,
     /// The counters of all of them.
     pub(super) counters: Metrics,
+    /// What a diagnosis needs to know.
+    pub(super) facts: NodeFacts,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     pub(super) root_password: Option<RootPassword>,
     /// For the line that tells that the node is ready.
@@ -87,8 +89,8 @@ pub(super) async fn serve_clients(
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     synod_services::add_file_metrics(&frontend.metrics, files.clone());
     compute.add_metrics(&frontend.metrics);
-    let (peers, data_directory) = (Arc::new(node.clone()), plan.data_directory.clone());
-    let monitor = Monitor::new(&frontend, peers, files.clone(), data_directory);
+    let pages = synod_etcd::pages(frontend.clone(), &plan.limits);
+    let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);
     tasks.spawn(monitor.clone().serve_peers());
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(files);

@@ -40,17 +40,24 @@ impl PortTls {
 
     /// The metrics of a new node, with the expiry of the certificates that are in use at each request.
     pub(super) fn metrics(&self) -> Metrics {
-        let (metrics, client, peer) = (Metrics::default(), self.client.clone(), self.peer.clone());
+        let (metrics, expiries) = (Metrics::default(), self.expiries());
         metrics.add_families(move |text| {
             let name = "synod_certificate_expiry_timestamp_seconds";
             text.family(name, "gauge", "When this member's certificate expires, since 1970.");
-            let clients = client.as_ref().and_then(ServerTls::expiry_seconds);
-            let peers = peer.as_ref().and_then(PeerTls::expiry_seconds);
-            for (port, expiry) in [("clients", clients), ("peers", peers)] {
-                expiry.into_iter().for_each(|at| text.sample(name, &[("port", port)], at));
-            }
+            expiries().into_iter().for_each(|(port, at)| text.sample(name, &[("port", port)], at));
         });
         metrics
+    }
+
+    /// Tells when the certificate of each port expires that is in use at the time, in seconds since 1970.
+    pub(super) fn expiries(&self) -> impl Fn() -> Vec<(&'static str, i64)> + Send + Sync + use<> {
+        let (client, peer) = (self.client.clone(), self.peer.clone());
+        move || {
+            let clients = client.as_ref().and_then(ServerTls::expiry_seconds);
+            let peers = peer.as_ref().and_then(PeerTls::expiry_seconds);
+            let ports = [("clients", clients), ("peers", peers)];
+            ports.into_iter().filter_map(|(port, expiry)| Some((port, expiry?))).collect()
+        }
     }
 }
 

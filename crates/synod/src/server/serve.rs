@@ -6,6 +6,7 @@ use super::bound::Bound;
 use super::clients::{ClientPorts, Services, serve_clients};
 use super::files::{FilesThreads, stop_on_failure};
 use super::node_config::node_config;
+use super::node_facts::node_facts;
 use super::notify::print_state;
 use super::open_files::OpenFiles;
 use super::plan::Plan;
@@ -131,6 +132,7 @@ fn open_ports(
     config.peer_tls = tls.peer.clone();
     config.engine_open_files = files.of_engine();
     let (client_urls, counters) = (client.urls.clone(), tls.metrics());
+    let facts = node_facts(plan, &tls);
     let mut api = client.into_ports(tls.client.as_ref(), descriptors)?;
     api.extend(http.into_ports(tls.client.as_ref(), descriptors)?);
     let ports = ClientPorts {
@@ -139,6 +141,7 @@ fn open_ports(
         protocols,
         advertised,
         counters,
+        facts,
         tls: tls.client,
         anonymous_tls: tls.anonymous,
         descriptors,

@@ -8,6 +8,7 @@ mod chaos;
 mod console;
 mod demo;
 mod dev;
+mod doctor;
 mod etcdctl_cluster;
 mod events;
 mod files_commands;

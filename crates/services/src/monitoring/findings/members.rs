@@ -10,21 +10,25 @@ const CLOCK_OFFSET_MILLISECONDS_MAX: u64 = 1000;
 pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
     let finding = |member: &ObservedMember| {
         let (name, id) = (member.name(), format!("{:x}", member.id()));
-        if !member.known.has_joined {
+        let finding = if !member.known.has_joined {
             let text = format!("Member {name} was added, but its node has never started.");
             let remedy = "Start its node, or withdraw it with `synod member remove`.";
             Finding::new("member-not-started", id, text).remedy(remedy, &["member", "list"])
         } else if member.known.is_connected {
             let remedy = "Check whether its process hangs, or its machine is overloaded.";
             Finding::new("member-down", id, format!("Member {name} does not respond."))
+                .evidence("Its connection is open, but it has sent no report in time.".to_owned())
                 .remedy(remedy, &["cluster", "nodes"])
         } else {
+            let others = list(cluster.reports().map(|(it, _)| it.name())).unwrap_or_default();
             let remedy = "Start its node again, or repair the network. Only if its disk is lost, \
                           use `synod member replace`.";
             Finding::new("member-down", id, format!("Member {name} is down."))
                 .since(member.disconnected_since())
+                .evidence(format!("There is no connection to it from {others}."))
                 .remedy(remedy, &["cluster", "events"])
-        }
+        };
+        finding.on(name)
     };
     cluster.members.iter().filter(|member| !cluster.is_up(member.id())).map(finding).collect()
 }
@@ -35,7 +39,7 @@ pub(super) fn unreachable(cluster: &Observation) -> Vec<Finding> {
         let (name, others) = (member.name(), list(others.map(|(other, _)| other.name()))?);
         let text = format!("Member {name} runs, but {others} cannot reach it.");
         let remedy = "Check its peer URL, and the network and firewalls between these members.";
-        let finding = Finding::new("member-unreachable", name, text);
+        let finding = Finding::new("member-unreachable", &name, text).on(name);
         Some(finding.since(member.disconnected_since()).remedy(remedy, &["cluster", "nodes"]))
     };
     cluster.members.iter().filter(|member| cluster.is_up(member.id())).filter_map(finding).collect()
@@ -55,7 +59,7 @@ pub(super) fn clocks(cluster: &Observation) -> Vec<Finding> {
             format!("The clock of {name} is {seconds:.1} s {side} the other members' clocks.");
         let remedy = "Synchronize the machines' clocks with NTP: certificates, S3's signatures and \
                       the retention of deleted files depend on them.";
-        Finding::new("clock-offset", name, text).remedy(remedy, &["cluster", "health"])
+        Finding::new("clock-offset", &name, text).on(name).remedy(remedy, &["cluster", "health"])
     };
     offsets.retain(|(offset, _)| offset.abs_diff(median) > CLOCK_OFFSET_MILLISECONDS_MAX);
     offsets.into_iter().map(finding).collect()

@@ -48,6 +48,7 @@ fn quota(cluster: &Observation, group: &KnownGroup) -> Option<Finding> {
     } else {
         return None;
     };
+    let finding = finding.on(member);
     Some(match &group.content {
         GroupContent::KeySpace(name) => finding.remedy(
             "Raise the quota, or run `etcdctl compaction` and `etcdctl defrag` on the key space's port.",
@@ -67,8 +68,9 @@ pub(super) fn disks(cluster: &Observation) -> Vec<Finding> {
         let text = format!("The disk of {name} is {used}% full, with {} MiB free.", free >> 20);
         let remedy = "Delete files, compact the history of keys, or enlarge the disk: a node stops \
                       when its disk is full.";
-        let finding =
-            Finding::new("disk-nearly-full", name, text).remedy(remedy, &["files", "status"]);
+        let finding = Finding::new("disk-nearly-full", &name, text)
+            .on(name)
+            .remedy(remedy, &["files", "status"]);
         (used >= USED_PERCENT_MAX && free < AMPLE_FREE_BYTES).then_some(finding)
     };
     cluster.reports().filter_map(finding).collect()

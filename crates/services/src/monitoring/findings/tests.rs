@@ -12,7 +12,7 @@ const GIB: u64 = 1 << 30;
 const ORDERS: usize = 3;
 
 /// Five members that n1 observes. n2 leads every group, and the key space `orders` is on n2, n3 and n4.
-fn healthy() -> Observation {
+pub(super) fn healthy() -> Observation {
     let (all, orders) = (vec![1, 2, 3, 4, 5], GroupContent::KeySpace("orders".into()));
     let group = |id, content, hosts| KnownGroup { id, content, hosts, alarms: [].into() };
     let groups = vec![
@@ -57,6 +57,7 @@ fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
             release,
         },
         zone: String::new(),
+        capacity: 1,
         has_joined: true,
         is_connected: true,
         last_connected: Some(UNIX_EPOCH + Duration::from_millis(NOW)),
@@ -70,16 +71,16 @@ fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
 }
 
 impl Observation {
-    fn state(&mut self, id: usize) -> &mut State {
+    pub(super) fn state(&mut self, id: usize) -> &mut State {
         &mut self.members[id - 1].state.as_mut().unwrap().report
     }
 
-    fn replica(&mut self, id: usize, group: usize) -> &mut ReplicaReport {
+    pub(super) fn replica(&mut self, id: usize, group: usize) -> &mut ReplicaReport {
         self.state(id).groups[group].replica.as_mut().unwrap()
     }
 
     /// n1 loses its connection to a member.
-    fn disconnect(&mut self, id: usize, time: u64) {
+    pub(super) fn disconnect(&mut self, id: usize, time: u64) {
         let member = &mut self.members[id - 1];
         (member.answers, member.known.is_connected) = (false, false);
         member.known.last_connected = Some(UNIX_EPOCH + Duration::from_millis(time));
@@ -87,7 +88,7 @@ impl Observation {
         self.state(1).reached.retain(|it| *it != id as u64);
     }
 
-    fn kill(&mut self, id: usize, time: u64) {
+    pub(super) fn kill(&mut self, id: usize, time: u64) {
         self.disconnect(id, time);
         (1..=5).for_each(|other| self.state(other).reached.retain(|it| *it != id as u64));
     }

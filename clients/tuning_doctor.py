@@ -1,0 +1,342 @@
+#!/usr/bin/env python3
+"""Produces each cause that `synod doctor` knows on real nodes, and expects it as the first finding."""
+
+import contextlib
+import functools
+import itertools
+import json
+import os
+import pathlib
+import signal
+import struct
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import scenarios
+from files_cluster import FilesCluster, Run
+from files_http import KIB, MIB
+from files_tools import TARGET
+from installs import release
+from lifecycle import RELEASED
+from monitoring_load import TEAM, TEAM_PORT, create_team, puts, repeating
+from monitoring_prometheus import fetch
+from secure_cluster import CLIENT_PORT, NAMES, ROOT_USER, ZOOKEEPER_PORT, SecureCluster, eventually, expect
+from tuning_doctor_faults import (ADD_WATCH, EPHEMERAL_SEQUENTIAL, GET_CHILDREN, PERSISTENT_RECURSIVE, ZooKeeper,
+                                  behind_relay, call, encoded, pausing, starving)
+from users.programs import started
+
+# The exit code of a command for which no member was available.
+UNAVAILABLE = 3
+# Where the clients of this program come from.
+CLIENT = "127.0.0.1"
+
+
+def doctor(cluster: SecureCluster, *flags: str, **options: Any) -> Any:
+    """The report. With Multi-Paxos the period is half as long, which saves time and tries the thresholds with fewer samples."""
+    period = ["--seconds=5"] if cluster.consensus == "paxos" else []
+    ended = cluster.attempt("--output=json", "doctor", *period, *flags, **options)
+    expect(ended.stdout != "", f"`synod doctor`: {ended.returncode}, {ended.stderr}")
+    report = json.loads(ended.stdout)
+    expect(ended.returncode == bool(report["findings"]), f"the exit code is {ended.returncode} for {report}")
+    return report
+
+
+def expect_finding(run: Run, report: Any, kinds: str, member: str, place: int = 0, **fields: str) -> None:
+    """`kinds` may have alternatives, separated by spaces."""
+    findings = report["findings"]
+    expect(len(findings) > place, f"{kinds} is not found: {findings}")
+    found = findings[place]
+    expect(found["kind"] in kinds.split() and all(found.get(name) == value for name, value in fields.items())
+           and found["member"] == member, f"finding {place + 1} is not {kinds} on {member} with {fields}: {findings}")
+    expect(bool(found["evidence"] and found["remedy"]), f"evidence or remedy is missing: {found}")
+    run.say(f"{found['text']} {found['evidence']}")
+
+
+def expect_first(run: Run, cluster: FilesCluster, kinds: str, member: str, **fields: str) -> None:
+    expect_finding(run, doctor(cluster, at="n1", user=None), kinds, member, 0, **fields)
+
+
+def expect_none(report: Any, when: str) -> None:
+    expect(not report["findings"] and not report["unobserved"], f"{when}: {report}")
+
+
+@contextlib.contextmanager
+def running(run: Run, *flags: str) -> Iterator[FilesCluster]:
+    with run.nodes(*flags) as cluster:
+        for name in cluster.members:
+            cluster.launch(name, run.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
+        cluster.await_ready(*cluster.members)
+        yield cluster
+
+
+def lead(cluster: FilesCluster, name: str) -> None:
+    eventually(lambda: cluster.run("member", "lead", name, user=None))
+
+
+def with_raft_only(scenario: Callable[[Run], None]) -> Callable[[Run], None]:
+    """For causes in which the consensus protocol has no part."""
+    @functools.wraps(scenario)
+    def once(run: Run) -> None:
+        if run.consensus == "raft":
+            scenario(run)
+        else:
+            run.say("runs only with Raft")
+
+    return once
+
+
+def healthy(run: Run) -> None:
+    """Five runs on each protocol find nothing: two on new, idle nodes, and three at half of the highest rate."""
+    with running(run) as cluster:
+        before = cluster.read("get", "", "--prefix", "--count-only", user=None)
+        for name in ("n1", "n2"):
+            expect_none(doctor(cluster, at=name, user=None), "idle")
+        expect(cluster.read("get", "", "--prefix", "--count-only", user=None) == before, "doctor has written")
+        measured = cluster.read("bench", "--clients=64", "--seconds=2", "--keep-keys", user=None)
+        rate = round(measured["result"]["per_second"] / 2)
+        load = cluster.command("bench", f"--rate={rate}", "--seconds=600", "--reuse-keys", user=None)
+        with started([*load], cluster.directory / "bench.log") as bench:
+            for name in cluster.members:
+                expect_none(doctor(cluster, at=name, user=None), f"at {rate} requests per second")
+            expect(bench.poll() is None, "the load has ended")
+        run.say(f"no findings when idle, and at {rate} requests per second")
+
+
+def down(run: Run) -> None:
+    """The leader is killed. Its endpoint is the first that doctor tries."""
+    with running(run) as cluster:
+        lead(cluster, "n1")
+        command = cluster.command("--output=json", "doctor", user=None)
+        cluster.kill("n1")
+        report = json.loads(subprocess.run(command, capture_output=True).stdout)
+        expect_finding(run, report, "member-down", "n1")
+        expect(report["observed"] == ["n2", "n3"], f"the others are not observed: {report}")
+
+
+def fsync(run: Run) -> None:
+    """strace delays every sync of the leader by 100 ms."""
+    with running(run) as cluster, puts(cluster):
+        lead(cluster, "n2")
+        delay = ["strace", "--follow-forks", "--trace=fdatasync", "--inject=fdatasync:delay_exit=100ms",
+                 f"--attach={cluster.processes['n2'].pid}"]
+        with started([*delay], cluster.directory / "strace.log"):
+            expect_first(run, cluster, "fsync-slow", "n2")
+
+
+def paused(run: Run) -> None:
+    """The leader's process is stopped and continued, which causes elections and late pings."""
+    with running(run) as cluster, puts(cluster):
+        lead(cluster, "n3")
+        with pausing(cluster, "n3"):
+            expect_first(run, cluster, "process-paused", "n3")
+
+
+@with_raft_only
+def starved(run: Run) -> None:
+    """Another program takes a follower's CPU under load."""
+    with running(run) as cluster:
+        lead(cluster, "n1")
+        load = cluster.command("bench", "--workload=inserts", "--rate=500", "--seconds=600", at="n1", user=None)
+        with started([*load], cluster.directory / "bench.log"), starving(cluster, "n2"):
+            expect_first(run, cluster, "process-starved process-paused", "n2")
+
+
+def links(run: Run) -> None:
+    """The connections to a node are slow, then lose 10% of their packets, and then are refused."""
+    with run.nodes() as cluster, behind_relay(cluster, "n3") as relay:
+        cluster.start("n1", "n2")
+        cluster.await_ready("n3")
+        relay.delay_seconds = 0.08
+        expect_first(run, cluster, "link-slow", "n3")
+        relay.delay_seconds, relay.loss = 0, 0.1
+        expect_first(run, cluster, "link-lossy", "n3")
+        relay.is_closed = True
+        expect_first(run, cluster, "link-one-way", "n3")
+
+
+def election_timeout(run: Run) -> None:
+    """Three zones are 70 ms apart, and one member has kept the default timeout."""
+    with run.nodes() as cluster, contextlib.ExitStack() as stack:
+        timeouts = {"n1": 2000, "n2": 500, "n3": 2000}
+        relays = [stack.enter_context(behind_relay(cluster, name, f"--zone={name}", f"--election-timeout={timeout}"))
+                  for name, timeout in timeouts.items()]
+        cluster.await_ready(*cluster.members)
+        for relay in relays:
+            relay.delay_seconds = 0.07
+        expect_first(run, cluster, "election-timeout-short", "n2")
+
+
+def console_text(cluster: FilesCluster, text: str) -> str:
+    page = fetch(f"http://{cluster.host('n1')}:{CLIENT_PORT}/console/doctor").decode()
+    expect(text in page, f"the console does not show {text}: {page}")
+    return page
+
+
+@with_raft_only
+def range_reads(run: Run) -> None:
+    """A client keeps listing 4,000 keys of a team's key space. The console shows it too."""
+    with running(run) as cluster:
+        create_team(cluster)
+        for first in range(0, 4000, 100):
+            writes = [{"request_put": {"key": encoded(f"pods/{first + it}")}} for it in range(100)]
+            call(cluster, "n1", "txn", {"success": writes}, TEAM_PORT)
+        everything = {"key": encoded("pods/"), "range_end": encoded("pods0")}
+        with repeating(lambda: call(cluster, "n2", "range", everything, TEAM_PORT), pause_seconds=0.05):
+            console_text(cluster, "The members measure")
+            report = doctor(cluster, at="n1", user=None)
+            expect_finding(run, report, "range-reads-expensive", "n2", client=CLIENT, key="pods/")
+            page = eventually(lambda: console_text(cluster, report["findings"][0]["text"]))
+            expect(TEAM in page and "pods" in page, f"the console lacks key space or prefix: {page}")
+
+
+@with_raft_only
+def contention(run: Run) -> None:
+    """Six clients increment one key by compare-and-swap. Then twelve want one lock."""
+    with running(run) as cluster:
+        key = encoded("counter")
+
+        def increment() -> None:
+            revision = call(cluster, "n3", "range", {"key": key})["kvs"][0]["mod_revision"]
+            time.sleep(0.02)
+            call(cluster, "n3", "txn", {"compare": [{"key": key, "target": "MOD", "mod_revision": revision}],
+                                        "success": [{"request_put": {"key": key}}]})
+
+        call(cluster, "n3", "put", {"key": key})
+        with contextlib.ExitStack() as clients:
+            for _ in range(6):
+                clients.enter_context(repeating(increment, pause_seconds=0.005))
+            expect_first(run, cluster, "key-contended", "n3", key="counter")
+        lead(cluster, "n2")
+        with contextlib.ExitStack() as clients:
+            # The candidates of an election wait by design.
+            for words in 12 * [("lock", "jobs")] + 14 * [("elect", "boss", "me")]:
+                clients.enter_context(started([*cluster.command(*words, user=None)], cluster.directory / "lock.log"))
+            expect_first(run, cluster, "lock-contended", "n2", key="jobs")
+
+
+@with_raft_only
+def watcher(run: Run) -> None:
+    """Of two watchers, one is stopped."""
+    with running(run) as cluster:
+        put = {"key": encoded("events/a"), "value": encoded("x" * 100 * KIB)}
+        fast, slow = (cluster.command("watch", "events/", "--prefix", at=name, user=None) for name in ("n2", "n3"))
+        with (started([*fast], pathlib.Path(os.devnull)), started([*slow], cluster.directory / "watched") as stopped,
+              repeating(lambda: call(cluster, "n1", "put", put), pause_seconds=0.03)):
+            eventually(lambda: expect((cluster.directory / "watched").stat().st_size > 100 * KIB, "no event arrives"))
+            stopped.send_signal(signal.SIGSTOP)
+            report = doctor(cluster, at="n1", user=None)
+            expect_finding(run, report, "watcher-lagging", "n3", client=CLIENT, key="events/")
+            expect(len(report["findings"]) == 1, f"the other watcher does not lag: {report}")
+
+
+@with_raft_only
+def zookeeper(run: Run) -> None:
+    """ZooKeeper's clients list many children, lose against a version, queue for a lock, and read no events."""
+    with running(run) as cluster, contextlib.ExitStack() as stack:
+        def session(name: str) -> ZooKeeper:
+            return stack.enter_context(contextlib.closing(ZooKeeper(cluster, name)))
+
+        lead(cluster, "n1")
+        lister, loser, writer, sleeper = session("n2"), session("n3"), session("n1"), session("n2")
+        long_path = "/events/" + "x" * 20 * KIB
+        writer.create("/many", "/counter", "/lock", "/events", long_path)
+        for first in range(0, 3000, 100):
+            writer.create(*(f"/many/{first + it}" for it in range(100)))
+        for _ in range(10):
+            session("n3").create("/lock/guid-lock-", flags=EPHEMERAL_SEQUENTIAL)
+        sleeper.ask(ADD_WATCH, ["/events"], struct.pack(">i", PERSISTENT_RECURSIVE))
+        for _ in range(50):
+            writer.set_data(10 * [long_path])
+        with (repeating(lambda: lister.ask(GET_CHILDREN, ["/many"], b"\0"), pause_seconds=0.05),
+              repeating(lambda: loser.set_data(["/counter"], version=7), pause_seconds=0.02)):
+            report = doctor(cluster, at="n1", user=None)
+        expect_finding(run, report, "range-reads-expensive", "n2", 0, client=CLIENT, key="zk:/many")
+        expect_finding(run, report, "key-contended", "n3", 1, key="zk:/counter")
+        expect_finding(run, report, "lock-contended", "n1", 2, key="zk:/lock")
+        expect_finding(run, report, "watcher-lagging", "n2", 3, client=CLIENT)
+
+
+@with_raft_only
+def history(run: Run) -> None:
+    """One key is overwritten until its history exceeds the quota."""
+    with running(run, f"--quota-backend-bytes={4 * MIB}") as cluster:
+        lead(cluster, "n3")
+        while cluster.attempt("put", "a", os.urandom(60 * KIB).hex(), user=None).returncode == 0:
+            pass
+        report = doctor(cluster, at="n1", user=None)
+        expect_finding(run, report, "history-uncompacted", "n3")
+        expect(report["findings"][1]["kind"] == "quota-exceeded", f"the symptom is missing: {report}")
+
+
+@with_raft_only
+def leaders(run: Run) -> None:
+    """Two members get as much capacity as the one that leads all key spaces. The remedy helps."""
+    with run.nodes() as cluster:
+        cluster.launch("n2", run.synod, "--capacity=100")
+        cluster.start("n1", "n3")
+        cluster.await_ready("n2")
+        for number in range(6):
+            eventually(lambda: cluster.run("keyspace", "create", f"team-{number}", f"--port={TEAM_PORT + number}"))
+        cluster.flags = ["--capacity=100"]
+        for name in ("n1", "n3"):
+            cluster.stop(name)
+            cluster.start(name)
+
+        def has_leaders(count: int) -> None:
+            groups = json.loads(cluster.attempt("--output=json", "cluster", "health").stdout)["groups"]
+            led = [it for it in groups if it["name"].startswith("team-") and it["leader"] == "n2"]
+            expect(len(led) == count, f"n2 does not lead {count} key spaces: {groups}")
+
+        eventually(lambda: has_leaders(6))
+        expect_first(run, cluster, "leaders-unbalanced", "n2")
+        cluster.run("cluster", "apply")
+        eventually(lambda: has_leaders(2))
+        expect_none(doctor(cluster, "--seconds=2", user=None), "after the rebalance")
+
+
+@with_raft_only
+def disk(run: Run) -> None:
+    """Another program writes 5 MiB per second to the small disk of a node."""
+    with run.nodes() as cluster:
+        cluster.start_on_small_disks()
+        ends = itertools.count(MIB, MIB)
+        with (open(f"/proc/{cluster.processes['n3'].pid}/cwd/n3/filler", "wb") as filler,
+              repeating(lambda: os.posix_fallocate(filler.fileno(), 0, next(ends)))):
+            expect_first(run, cluster, "disk-filling", "n3")
+
+
+@with_raft_only
+def certificate(run: Run) -> None:
+    """Five nodes with TLS and users, one of them of the last release. A peer certificate has 13 days left."""
+    cluster, released = SecureCluster(run.directory, run.synod, run.consensus), release(RELEASED, TARGET)
+    cluster.issue_for_node("n2", "peer-", days=13)
+    try:
+        for name in NAMES:
+            cluster.launch(name, released if name == "n1" else run.synod)
+        cluster.await_ready(*NAMES)
+        user = ("reader", "password of a reader")
+        (run.directory / "password").write_text(user[1])
+        eventually(lambda: cluster.run("user", "add", user[0], "--new-password-file=password"))
+        cluster.is_refused("doctor", at="n3", user=user)
+        ended = cluster.attempt("doctor", at="n1")
+        expect(ended.returncode == UNAVAILABLE and "release" in ended.stderr, f"at the release: {ended.stderr}")
+        report = doctor(cluster, "--bundle=bundle.json")
+        expect_finding(run, report, "certificate-expiring", "n2")
+        expect(len(report["findings"]) == 1 and report["unobserved"] == ["n1"], f"with a release: {report}")
+        bundle = (run.directory / "bundle.json").read_text()
+        leaked = [it for it in (ROOT_USER[1], *user, "PRIVATE", ".pem", CLIENT, str(run.directory)) if it in bundle]
+        expect(not leaked and len(json.loads(bundle)["members"]) == 4, f"the bundle has {leaked}, or lacks members")
+    except Exception:
+        cluster.print_logs()
+        raise
+    finally:
+        cluster.kill(*cluster.running())
+
+
+SCENARIOS = (healthy, down, fsync, paused, starved, links, election_timeout, range_reads, contention, watcher,
+             zookeeper, history, leaders, disk, certificate)
+
+if __name__ == "__main__":
+    scenarios.main(__doc__, "tuning", SCENARIOS)

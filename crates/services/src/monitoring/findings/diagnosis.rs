@@ -1,0 +1,128 @@
+//! Names the causes of a slow cluster from what its members have measured, and ranks them with the other findings. Sans-IO.
+//! `docs/guides/doctor.md` has the thresholds.
+//!
+//! # Invariants
+//! - A cause ranks before its symptoms, and is critical if one of them is.
+//! - The disk and the links of a member whose process could not run are not judged: their timings include its pauses.
+//! - No threshold is reached by one or two slow samples, unless they take seconds.
+
+mod clients;
+mod key_spaces;
+mod links;
+mod machines;
+#[cfg(test)]
+mod tests;
+
+use super::super::measurements::Measurements;
+use super::super::observation::{Observation, ObservedMember};
+use super::{Finding, find};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many findings of one kind a diagnosis has. Hundreds of watchers can lag for the same reason.
+const FINDINGS_OF_KIND_MAX: usize = 5;
+
+/// The findings that say that requests fail or wait, but not why.
+const OUTAGES: [&str; 3] = ["no-majority", "key-space-unavailable", "no-leader"];
+
+/// The findings that a member is not reached.
+const ABSENCES: [&str; 2] = ["member-down", "member-unreachable"];
+
+/// A cluster at the end of a period, and what its members have measured during it.
+#[derive(Clone, Copy)]
+pub(in super::super) struct Measured<'a> {
+    pub(in super::super) cluster: &'a Observation,
+    pub(in super::super) seconds: u64,
+    /// By id. Members that have not measured are missing.
+    pub(in super::super) by_member: &'a BTreeMap<u64, Measurements>,
+}
+
+impl<'a> Measured<'a> {
+    fn members(self) -> impl Iterator<Item = (&'a ObservedMember, &'a Measurements)> {
+        self.cluster.members.iter().filter_map(move |it| Some((it, self.by_member.get(&it.id())?)))
+    }
+
+    /// The findings of a check of each member, the largest first.
+    fn of_each(
+        self,
+        check: impl Fn(&str, &Measurements) -> Option<(u64, Finding)>,
+    ) -> Vec<Finding> {
+        largest(self.members().filter_map(|(member, measurements)| {
+            let (size, finding) = check(&member.name(), measurements)?;
+            Some((size, finding.on(member.name())))
+        }))
+    }
+}
+
+/// Everything that is wrong, the worst first.
+pub(in super::super) fn diagnose(measured: Measured<'_>) -> Vec<Finding> {
+    let (absences, others): (Vec<_>, Vec<_>) =
+        find(measured.cluster).into_iter().partition(|it| ABSENCES.contains(&it.kind));
+    let (expired, expiring): (Vec<_>, Vec<_>) =
+        machines::certificates(measured).into_iter().partition(|it| it.is_critical);
+    let (restarted, paused) = (machines::restarted(measured), machines::paused(measured));
+    let mut starved = machines::starved(measured);
+    starved.retain(|it| paused.iter().all(|paused| paused.member != it.member));
+    let impaired = [&restarted, &paused, &starved].into_iter().flatten();
+    let impaired: BTreeSet<_> = impaired.map(|it| it.member.clone()).collect();
+    // Its own clients may be what starves a member.
+    let (starving_reads, reads): (Vec<_>, Vec<_>) = clients::large_reads(measured)
+        .into_iter()
+        .partition(|reads| starved.iter().any(|it| it.member == reads.member));
+    let mut syncs = machines::slow_syncs(measured);
+    syncs.retain(|it| !impaired.contains(&it.member));
+    let (one_way, not_dialled) = links::one_way(measured);
+    let absences = absences.into_iter().filter(|it| !not_dialled.contains(&it.member)).collect();
+    let links = links::slow_or_lossy(measured, &impaired);
+
+    let mut findings =
+        [expired, one_way, absences, restarted, paused, starving_reads, starved, syncs, links]
+            .concat();
+    if others.iter().any(|it| OUTAGES.contains(&it.kind)) {
+        findings.iter_mut().for_each(|cause| cause.is_critical = true);
+    }
+    for mut history in key_spaces::histories(measured) {
+        let is_symptom =
+            |it: &Finding| it.kind == "quota-exceeded" && it.subject == history.subject;
+        history.is_critical = others.iter().any(is_symptom);
+        findings.push(history);
+    }
+    let risks = [machines::filling_disks(measured), others, expiring];
+    let delays = [
+        reads,
+        clients::contended_keys(measured),
+        clients::contended_locks(measured),
+        clients::lagging(measured),
+        key_spaces::unbalanced_leaders(measured.cluster),
+    ];
+    findings.extend(risks.into_iter().chain(delays).flatten());
+    findings.sort_by_key(|finding| !finding.is_critical);
+    findings
+}
+
+/// The first findings by their sizes.
+fn largest(sized: impl Iterator<Item = (u64, Finding)>) -> Vec<Finding> {
+    let mut sized: Vec<_> = sized.collect();
+    sized.sort_by_key(|(size, _)| Reverse(*size));
+    sized.into_iter().take(FINDINGS_OF_KIND_MAX).map(|(_, finding)| finding).collect()
+}
+
+fn milliseconds(microseconds: u64) -> String {
+    let digits = usize::from(microseconds < 10_000);
+    format!("{:.digits$} ms", microseconds as f64 / 1e3)
+}
+
+fn seconds(milliseconds: u64) -> String {
+    format!("{:.1} s", milliseconds as f64 / 1e3)
+}
+
+/// In the largest unit of which it has at least two.
+fn roughly(seconds: u64) -> String {
+    let units = [(86_400, "days"), (3600, "hours"), (60, "minutes")];
+    let (length, unit) = units.into_iter().find(|it| seconds >= 2 * it.0).unwrap_or((1, "s"));
+    format!("{} {unit}", seconds / length)
+}
+
+fn mebibytes(bytes: u64) -> String {
+    format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
+}

@@ -1,0 +1,67 @@
+//! Measures for how long this process cannot run.
+//!
+//! A thread that only sleeps wakes late if the process is stopped, throttled or swapped out. It hardly notices competition for CPUs,
+//! since schedulers prefer threads that have slept: the kernel's count of the core thread's time in the run queue shows that.
+
+use super::measurements::Process;
+use std::fs::{read_dir, read_to_string};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
+
+/// How long the thread sleeps at a time.
+const SLEEP: Duration = Duration::from_millis(10);
+
+/// From this delay on it is a pause. A busy scheduler delays by less, and a CPU quota of a container by up to 100 ms.
+const PAUSE_MIN: Duration = Duration::from_millis(40);
+
+/// The name of the thread that runs consensus, as `/proc` has it.
+const CORE_THREAD: &str = "synod-core\n";
+
+/// Measures until it is stopped or dropped.
+pub(super) struct PauseProbe {
+    running: mpsc::Sender<()>,
+    result: oneshot::Receiver<Process>,
+}
+
+impl PauseProbe {
+    pub(super) fn start() -> Self {
+        let ((running, stopped), (done, result)) = (mpsc::channel(), oneshot::channel());
+        let thread = std::thread::Builder::new().name("synod-pauses".to_owned());
+        // Without a thread, the result says that there were no pauses.
+        let _ = thread.spawn(move || done.send(probe(&stopped)));
+        Self { running, result }
+    }
+
+    pub(super) async fn stop(self) -> Process {
+        drop(self.running);
+        self.result.await.unwrap_or_default()
+    }
+}
+
+fn probe(stopped: &mpsc::Receiver<()>) -> Process {
+    let (mut process, queued_before) = (Process::default(), run_queue_time());
+    let (mut woken, mut is_running) = (Instant::now(), true);
+    while is_running {
+        is_running = stopped.recv_timeout(SLEEP) == Err(RecvTimeoutError::Timeout);
+        let asleep = std::mem::replace(&mut woken, Instant::now());
+        let delay = (woken - asleep).saturating_sub(SLEEP);
+        if delay >= PAUSE_MIN {
+            let delay = delay.as_millis() as u64;
+            process.pauses += 1;
+            process.paused_milliseconds += delay;
+            process.longest_pause_milliseconds = process.longest_pause_milliseconds.max(delay);
+        }
+    }
+    let queued = run_queue_time().zip(queued_before).map(|(now, then)| now.saturating_sub(then));
+    Process { run_queue_milliseconds: queued.unwrap_or_default().as_millis() as u64, ..process }
+}
+
+/// The second field of the core thread's `schedstat`; `None` if the system has none.
+fn run_queue_time() -> Option<Duration> {
+    let mut threads = read_dir("/proc/self/task").ok()?.flatten().map(|entry| entry.path());
+    let core =
+        threads.find(|it| read_to_string(it.join("comm")).is_ok_and(|it| it == CORE_THREAD))?;
+    let fields = read_to_string(core.join("schedstat")).ok()?;
+    fields.split_whitespace().nth(1)?.parse().ok().map(Duration::from_nanos)
+}
