@@ -57,8 +57,9 @@ class Chaos:
     def __init__(self, run: Run, flags: tuple[str, ...]) -> None:
         self.home = pathlib.Path(tempfile.mkdtemp(dir=run.directory))
         self.scratch, self.evidence = self.home / "scratch", self.home / "evidence"
-        self.command = [run.synod, "chaos", "--output=json", f"--consensus={run.consensus}", f"--dir={self.scratch}",
-                        f"--evidence={self.evidence}", *flags]
+        # This check may run under `nohup`.
+        self.command = ["env", "--default-signal=HUP", run.synod, "chaos", "--output=json",
+                        f"--consensus={run.consensus}", f"--dir={self.scratch}", f"--evidence={self.evidence}", *flags]
         with open(self.home / "report", "w") as report:
             self.process = subprocess.Popen(self.command, stdout=report, stderr=subprocess.PIPE, text=True,
                                             cwd=self.home, env=clean_environment(self.home), start_new_session=True)
@@ -299,6 +300,13 @@ def interrupted(run: Run) -> None:
         eventually(lambda: expect(not processes_of(running.home), "a node outlasts SIGKILL"))
 
 
+def hang_up(run: Run) -> None:
+    """Under `nohup`, a run outlasts SIGHUP."""
+    ended = subprocess.run(["nohup", run.synod, "chaos", "--nodes=1", "--faults=none", "--", "sh", "-c",
+                            "kill -HUP $PPID"], capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
+    expect(ended.returncode == 0 and "No violation" in ended.stdout, f"{ended}")
+
+
 def bad_input(run: Run) -> None:
     """Wrong flags and a directory that is not empty are refused with a reason, and change nothing."""
     (used := run.directory / "used").mkdir()
@@ -321,7 +329,8 @@ def bad_input(run: Run) -> None:
         expect(not processes_of(run.directory), f"{flags} leaves processes")
 
 
-SCENARIOS = (seeds, long_faults, falsified, zone_latency, lost_zone, command, ended_node, interrupted, bad_input)
+SCENARIOS = (seeds, long_faults, falsified, zone_latency, lost_zone, command, ended_node, interrupted, hang_up,
+             bad_input)
 
 if __name__ == "__main__":
     scenarios.main(__doc__, "chaos", SCENARIOS)

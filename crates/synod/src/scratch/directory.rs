@@ -4,6 +4,7 @@ use super::processes::Processes;
 use crate::client::{Signals, signal_exit_code};
 use crate::dev::Failed;
 use crate::exit::Exit;
+use rustix::process::Signal;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +18,7 @@ const CLAIM_NAME: &str = "synod-scratch";
 /// The directory of scratch clusters, and the owner of their processes.
 ///
 /// From its creation on, SIGINT, SIGTERM, SIGHUP and SIGQUIT clean up, and end this process with the
-/// exit code of shells: 130 for Ctrl-C.
+/// exit code of shells: 130 for Ctrl-C. Under `nohup`, SIGHUP stays without effect.
 #[derive(Debug)]
 pub(crate) struct ScratchDirectory {
     root: PathBuf,
@@ -132,12 +133,16 @@ impl Owned {
 fn start_background(owned: SharedOwned) -> io::Result<Handle> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let handle = runtime.handle().clone();
+    let ignores_hang_up = is_ignored(Signal::HUP);
     let mut signals = {
         let _entered = handle.enter();
         Signals::listen()?
     };
     runtime.spawn(async move {
-        let signal = signals.next().await;
+        let mut signal = signals.next().await;
+        while ignores_hang_up && signal == Signal::HUP {
+            signal = signals.next().await;
+        }
         // On another thread, because the relays must run while a program ends.
         tokio::task::spawn_blocking(move || {
             let mut owned = owned.lock();
@@ -148,4 +153,12 @@ fn start_background(owned: SharedOwned) -> io::Result<Handle> {
     let thread = std::thread::Builder::new().name("synod-scratch".to_owned());
     thread.spawn(move || runtime.block_on(std::future::pending::<()>()))?;
     Ok(handle)
+}
+
+/// Returns whether this process ignores a signal. Only Linux tells.
+fn is_ignored(signal: Signal) -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (signal.as_raw() - 1)) != 0)
 }
