@@ -143,14 +143,14 @@ def seeds(run: Run) -> None:
     expect(all(len(report["faults"]) >= 3 for report in reports), "a seed has fewer than three faults")
     run.say(f"{len(faults)} faults, {sum(it['requests']['succeeded'] for it in reports)} requests succeeded, "
             f"{sum(it['requests']['unknown'] for it in reports)} unknown")
-    for kind in sorted(KINDS):
-        outages = [it["outage_ms"] for it in faults if it["kind"] == kind and it["leader"] in it["nodes"]]
-        if outages:
-            run.say(f"{kind} of the leader, {len(outages)} times: median outage {statistics.median(outages):.0f} ms, "
-                    f"longest {max(outages):.0f} ms")
+    expect(run.scale < 1 or {it["kind"] for it in faults} == KINDS, "a kind of fault has not occurred")
+    at_leader = [it for it in faults if it["leader"] in it["nodes"]]
+    for kind in sorted({it["kind"] for it in at_leader}):
+        outages = [it["outage_ms"] for it in at_leader if it["kind"] == kind]
+        run.say(f"{kind} of the leader, {len(outages)} times: median outage {statistics.median(outages):.0f} ms, "
+                f"longest {max(outages):.0f} ms")
         # A leader that keeps a majority need not cause an outage.
-        has_effect = kind in ("cut-link", "delay") or max(outages, default=0) > 300
-        expect(run.scale < 1 or has_effect, f"{kind} has never caused an outage")
+        expect(kind in ("cut-link", "delay") or max(outages) > 300, f"{kind} has never caused an outage")
 
 
 def long_faults(run: Run) -> None:
