@@ -10,12 +10,12 @@ const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
 fn chaos(directory: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(SYNOD);
     command.args(["chaos", "--output=json", "--dir"]).arg(directory).args(arguments);
-    command.output().unwrap()
+    command.output().expect("the binary starts")
 }
 
 fn report(output: &Output, exit_code: i32) -> Value {
     assert_eq!(output.status.code(), Some(exit_code), "{output:?}");
-    serde_json::from_slice(&output.stdout).unwrap()
+    serde_json::from_slice(&output.stdout).expect("the report is JSON")
 }
 
 #[test]
