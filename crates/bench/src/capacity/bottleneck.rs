@@ -15,8 +15,9 @@ const STEAL_SHARE: f64 = 0.02;
 /// From this share of the time on, waiting for a CPU or a disk counts as the cause.
 const WAITING: f64 = 0.5;
 
-/// Below this share of the offered rate, responses have fallen behind.
-const KEEPING_UP: f64 = 0.97;
+/// Below this share of the offered rate, responses have fallen behind. A latency at the limit
+/// alone lowers the throughput of a run of the default duration by up to 5%.
+const KEEPING_UP: f64 = 0.95;
 
 /// What limits the rate. Shares are between 0 and 1.
 #[derive(Clone, PartialEq, Debug)]

@@ -238,6 +238,10 @@ impl Search {
 
     fn confirm(&self, candidate: f64, done: usize, is_kept: bool) -> Phase {
         match (CONFIRMATION[done], is_kept) {
+            // No result below the candidate is possible any more, and these misses rule out the others.
+            (Purpose::Exceed, true) if self.misses_up_to(candidate) > MISSES_MAX => {
+                Phase::Done(Verdict::Inconclusive(Doubt::Inconsistent))
+            }
             // Noise has ended the bisection too low.
             (Purpose::Exceed, true) => self.bracket(Some(above(candidate)), None),
             (Purpose::Confirm, false) => self.propose(candidate / PRECISION),
@@ -246,9 +250,12 @@ impl Search {
         }
     }
 
+    fn misses_up_to(&self, per_second: f64) -> usize {
+        self.trials.iter().filter(|it| it.per_second <= per_second && !it.is_kept()).count()
+    }
+
     fn with_rate(&self, per_second: f64) -> Verdict {
-        let misses = self.trials.iter().filter(|it| it.per_second <= per_second && !it.is_kept());
-        if misses.count() > MISSES_MAX {
+        if self.misses_up_to(per_second) > MISSES_MAX {
             return Verdict::Inconclusive(Doubt::Inconsistent);
         }
         let confirmation = &self.trials[self.trials.len() - CONFIRMATION.len()..];
