@@ -4,7 +4,6 @@
     clients/tuning_capacity.py [SCENARIO ...] [--consensus raft|paxos]
 """
 
-import concurrent.futures
 import contextlib
 import json
 import os
@@ -12,8 +11,6 @@ import signal
 import socket
 import struct
 import subprocess
-import threading
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -22,24 +19,24 @@ from files_cluster import FilesCluster, Run, in_parallel
 from files_http import ANY_KEY
 from scenarios import main
 from secure_cluster import CLIENT_PORT, S3_PORT, ZOOKEEPER_PORT, eventually, expect
+from tuning_capacity_link import LINK_PORT, slow_link
 
 PORTS = {"etcd": CLIENT_PORT, "zookeeper": ZOOKEEPER_PORT, "s3": S3_PORT}
-# Far above a pause of the throttle, and above the stalls of a virtual machine.
-LIMIT = "--max-p99=200ms"
-# Throttled nodes run for the first part of each period.
-PERIOD_SECONDS, RUNNING_SECONDS = 0.025, 0.005
-# Reads of many keys cost the nodes the same at any rate. Writes get cheaper in larger batches.
-SCANS = "keys = 1000\nvalue_bytes = 16\nscan_keys_max = 200\nmix = { scan = 9, update = 1 }\n"
-SMALL = "keys = 200\nmix = { read = 1, update = 1 }\n"
+# Above the stalls of a virtual machine.
+LIMIT = "--max-p99=300ms"
+VALUE_BYTES = 4000
+PUTS = f"keys = 20\nvalue_bytes = {VALUE_BYTES}\nmix = {{ update = 1 }}\n"
+# The link to throttled nodes carries the values of so many puts per second.
+LINK_RATE = 150
 INTERRUPTED = 130
 # Operations of ZooKeeper's protocol.
 EXISTS, SYNC = 3, 9
 
 
 @contextlib.contextmanager
-def running(run: Run, workload: str) -> Iterator[FilesCluster]:
+def running(run: Run) -> Iterator[FilesCluster]:
     with run.nodes() as cluster:
-        (cluster.directory / "load.toml").write_text(workload)
+        (cluster.directory / "load.toml").write_text(PUTS)
         for name in cluster.members:
             cluster.launch(name, run.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
         cluster.await_ready(*cluster.members)
@@ -47,33 +44,10 @@ def running(run: Run, workload: str) -> Iterator[FilesCluster]:
         yield cluster
 
 
-@contextlib.contextmanager
-def throttled(cluster: FilesCluster) -> Iterator[None]:
-    """Leaves most CPU time to the generator. Signals need neither root nor cgroups."""
-    stopping = threading.Event()
-
-    def send(number: int, until: float) -> None:
-        for process in cluster.processes.values():
-            os.kill(process.pid, number)
-        time.sleep(max(0, until - time.monotonic()))
-
-    def throttle() -> None:
-        while not stopping.is_set():
-            send(signal.SIGSTOP, time.monotonic() + PERIOD_SECONDS - RUNNING_SECONDS)
-            send(signal.SIGCONT, time.monotonic() + RUNNING_SECONDS)
-
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        throttling = pool.submit(throttle)
-        try:
-            yield
-        finally:
-            stopping.set()
-        throttling.result()
-
-
-def start(cluster: FilesCluster, *flags: str, protocol: str = "etcd") -> subprocess.Popen[str]:
-    command = cluster.command("--output=json", "bench", "--workload=load.toml", f"--protocol={protocol}", *flags,
-                              port=PORTS[protocol], user=None)
+def start(cluster: FilesCluster, *flags: str, protocol: str = "etcd", port: int | None = None) -> subprocess.Popen[str]:
+    pids = ",".join(str(process.pid) for process in cluster.processes.values())
+    command = cluster.command("--output=json", "bench", "--workload=load.toml", f"--protocol={protocol}",
+                              f"--pids={pids}", *flags, port=port or PORTS[protocol], user=None)
     key = {"AWS_ACCESS_KEY_ID": ANY_KEY.id, "AWS_SECRET_ACCESS_KEY": ANY_KEY.secret}
     return subprocess.Popen(command, cwd=cluster.directory, env={**os.environ, **key}, text=True,
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
@@ -88,17 +62,28 @@ def finish(process: subprocess.Popen[str]) -> tuple[int, Any]:
     return process.returncode, json.loads((output or errors).splitlines()[-1])
 
 
-def bench(cluster: FilesCluster, *flags: str, protocol: str = "etcd") -> tuple[int, Any]:
-    return finish(start(cluster, *flags, protocol=protocol))
+def bench(cluster: FilesCluster, *flags: str) -> tuple[int, Any]:
+    return finish(start(cluster, *flags))
 
 
-def search(run: Run, cluster: FilesCluster, *flags: str, protocol: str = "etcd") -> float:
-    code, said = bench(cluster, LIMIT, "--html=page.html", *flags, protocol=protocol)
+def throttled_bench(cluster: FilesCluster, protocol: str, *flags: str) -> tuple[int, Any]:
+    """Unlike a CPU quota, a slow link gives the cluster a known capacity, whatever the speed of the machine."""
+    hosts = [cluster.host(name) for name in cluster.members]
+    with slow_link(hosts, PORTS[protocol], LINK_RATE * VALUE_BYTES):
+        return finish(start(cluster, LIMIT, *flags, protocol=protocol, port=LINK_PORT))
+
+
+def search(run: Run, cluster: FilesCluster, protocol: str) -> float:
+    # Runs of 3 s, of which the first is a warm-up for all protocols but S3.
+    seconds = 3 if protocol == "s3" else 2
+    code, said = throttled_bench(cluster, protocol, f"--seconds={seconds}", "--html=page.html")
     expect(code == 0 and said["capacity"]["verdict"] == "found", f"{protocol}: exit code {code}, {said}")
     found = said["capacity"]
     run.say(f"{protocol}, {len(found['runs'])} runs: " + found["text"].replace("\n", " "))
     dots = (cluster.directory / "page.html").read_text().count("<circle")
     expect(dots == 2 * len(found["runs"]), f"the plot has {dots} dots")
+    # Headers take a part of the link. A short run tolerates some overload.
+    expect(0.7 < found["per_second"] / LINK_RATE < 1.15, f"the link carries {LINK_RATE} values per second")
     return float(found["per_second"])
 
 
@@ -128,10 +113,10 @@ def key_count(cluster: FilesCluster, protocol: str) -> int:
 
 def holds(run: Run) -> None:
     """The rate that a search finds holds in a separate run, and 1.3 times that rate does not."""
-    with running(run, SCANS) as cluster, throttled(cluster):
-        rate = search(run, cluster, "--seconds=2")
+    with running(run) as cluster:
+        rate = search(run, cluster, "etcd")
         for factor, expected in ((1, (0, "passed")), (1.3, (1, "failed"))):
-            code, said = bench(cluster, LIMIT, f"--rate={rate * factor}", "--seconds=3")
+            code, said = throttled_bench(cluster, "etcd", f"--rate={rate * factor}", "--seconds=2")
             run.say(f"{rate * factor:.0f} operations/s: {said['threshold']['text']}")
             expect((code, said["threshold"]["verdict"]) == expected, f"exit code {code}, {said}")
 
@@ -139,16 +124,15 @@ def holds(run: Run) -> None:
 def protocols(run: Run) -> None:
     """A search finds a rate for ZooKeeper's protocol on Raft, and for S3 on Multi-Paxos."""
     protocol = "zookeeper" if run.consensus == "raft" else "s3"
-    with running(run, SMALL) as cluster:
-        with throttled(cluster):
-            search(run, cluster, "--seconds=1.5", protocol=protocol)
+    with running(run) as cluster:
+        search(run, cluster, protocol)
         expect(key_count(cluster, protocol) == 0, "keys are left")
 
 
 def no_rate(run: Run) -> None:
     """A latency that no rate keeps gives the best one seen, and the exit code 1."""
-    with running(run, SMALL) as cluster, throttled(cluster):
-        code, said = bench(cluster, "--max-p99=1ms", "--seconds=0.5")
+    with running(run) as cluster:
+        code, said = bench(cluster, "--max-p99=10us", "--seconds=0.5")
         result = said["capacity"]
         run.say(result["text"].replace("\n", " "))
         expect((code, result["verdict"]) == (1, "no_rate"), f"exit code {code}, {said}")
@@ -157,7 +141,7 @@ def no_rate(run: Run) -> None:
 
 def merge(run: Run) -> None:
     """Two generators are merged for the time in which both ran."""
-    with running(run, SMALL) as cluster:
+    with running(run) as cluster:
         loads = [("--rate=300", "--seconds=4", "--seed=1", "--save=a.json"),
                  ("--rate=100", "--seconds=2", "--seed=2", "--save=b.json")]
         in_parallel(lambda flags: bench(cluster, "--keep-keys", *flags), loads, len(loads))
@@ -169,7 +153,7 @@ def merge(run: Run) -> None:
 def interrupt(run: Run) -> None:
     """Ctrl-C leaves no key, znode or object, although writes are in flight."""
     cases = [("etcd", 100, LIMIT), ("etcd", 10 ** 9, LIMIT), ("zookeeper", 100, "--rate=500"), ("s3", 100, LIMIT)]
-    with running(run, "") as cluster:
+    with running(run) as cluster:
         for protocol, keys, load in cases:
             (cluster.directory / "load.toml").write_text(f"keys = {keys}\nmix = {{ insert = 1 }}\n")
             process = start(cluster, load, "--seconds=60", protocol=protocol)
