@@ -133,6 +133,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/monitoring.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging")),
+    Check("tuning", "doctor names each cause, a found rate holds, tune regains a loss, and chaos loses nothing", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/tuning.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("kills", "200 nodes killed under load, on each protocol", (
         suites("kill::"),
     ), (("SYNOD_KILLS", "200"),)),
