@@ -23,8 +23,18 @@ from lifecycle import RELEASED
 from monitoring_load import TEAM, TEAM_PORT, create_team, puts, repeating
 from monitoring_prometheus import fetch
 from secure_cluster import CLIENT_PORT, NAMES, ROOT_USER, ZOOKEEPER_PORT, SecureCluster, eventually, expect
-from tuning_doctor_faults import (ADD_WATCH, EPHEMERAL_SEQUENTIAL, GET_CHILDREN, PERSISTENT_RECURSIVE, ZooKeeper,
-                                  behind_relay, call, encoded, pausing, starving)
+from tuning_doctor_faults import (
+    ADD_WATCH,
+    EPHEMERAL_SEQUENTIAL,
+    GET_CHILDREN,
+    PERSISTENT_RECURSIVE,
+    ZooKeeper,
+    behind_relay,
+    call,
+    encoded,
+    pausing,
+    starving,
+)
 from users.programs import started
 
 # The exit code of a command for which no member was available.
@@ -34,7 +44,7 @@ CLIENT = "127.0.0.1"
 
 
 def doctor(cluster: SecureCluster, *flags: str, **options: Any) -> Any:
-    """The report. With Multi-Paxos the period is half as long, which saves time and tries the thresholds with fewer samples."""
+    """The report. Multi-Paxos gets half the period, which saves time and tries thresholds with fewer samples."""
     period = ["--seconds=5"] if cluster.consensus == "paxos" else []
     ended = cluster.attempt("--output=json", "doctor", *period, *flags, **options)
     expect(ended.stdout != "", f"`synod doctor`: {ended.returncode}, {ended.stderr}")
