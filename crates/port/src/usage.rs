@@ -39,9 +39,10 @@ pub struct Usage {
 struct NodeUsage {
     is_recorded: AtomicBool,
     recordings: Mutex<Numbered<Recorded>>,
-    /// With their key spaces.
-    backlogs: Mutex<Numbered<(Arc<str>, Arc<dyn Backlog>)>>,
+    backlogs: Mutex<Numbered<BacklogOfKeySpace>>,
 }
+
+type BacklogOfKeySpace = (Arc<str>, Arc<dyn Backlog>);
 
 #[derive(Debug)]
 struct Numbered<T> {

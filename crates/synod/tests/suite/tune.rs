@@ -1,5 +1,7 @@
 //! `synod tune` on real nodes. `clients/tuning_tune.py` checks its verdicts, which take minutes.
 
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
+
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::{Command, Output};
