@@ -319,7 +319,7 @@ def disk(run: Run) -> None:
 
 @with_raft_only
 def certificate(run: Run) -> None:
-    """Five nodes with TLS and users, one of them of the last release. A peer certificate has 13 days left."""
+    """Five nodes with TLS and users, one of them of the last release. A peer certificate has 13 days left, a CA 5."""
     cluster, released = SecureCluster(run.directory, run.synod, run.consensus), release(RELEASED, TARGET)
     cluster.issue_for_node("n2", "peer-", days=13)
     try:
@@ -338,6 +338,12 @@ def certificate(run: Run) -> None:
         bundle = (run.directory / "bundle.json").read_text()
         leaked = [it for it in (ROOT_USER[1], *user, "PRIVATE", ".pem", CLIENT, str(run.directory)) if it in bundle]
         expect(not leaked and len(json.loads(bundle)["members"]) == 4, f"the bundle has {leaked}, or lacks members")
+        cluster.openssl("req -x509 -key peer-ca.key -days 5 -subj /CN=synod-peer-ca -out short-ca.pem")
+        cluster.kill("n3")
+        cluster.launch("n3", run.synod, "--peer-trusted-ca-file=short-ca.pem")
+        cluster.await_ready("n3")
+        texts = [it["text"] for it in doctor(cluster, "--seconds=2")["findings"]]
+        expect("The CA that n3 trusts for peers expires soon." in texts, f"with a CA for five days: {texts}")
     except Exception:
         cluster.print_logs()
         raise

@@ -113,6 +113,12 @@ impl PeerTls {
         self.server.expiry_seconds().into_iter().chain(self.client.expiry_seconds()).min()
     }
 
+    /// See [`ServerTls::authority_expiry_seconds`].
+    #[must_use]
+    pub fn authority_expiry_seconds(&self) -> Option<i64> {
+        self.server.authority_expiry_seconds()
+    }
+
     /// Performs a server handshake; see [`ServerTls::accept`].
     ///
     /// # Errors

@@ -93,6 +93,16 @@ impl<F: ConfigFiles> WatchedConfig<F> {
         self.lock().dates.as_ref().map(|dates| dates.not_after)
     }
 
+    /// Returns when the last of the trusted CAs in use expires. While CAs are rotated, the file has the old and the new one.
+    pub(crate) fn authority_expiry_seconds(&self) -> Option<i64> {
+        let at = self.files.list().iter().position(|(role, _)| *role == FileRole::Authority)?;
+        let trusted = crate::pem::certificates(&self.lock().used[at]).ok()?;
+        trusted
+            .iter()
+            .filter_map(|der| Some(Dates::of(&crate::certificate::parse(der)?).not_after))
+            .max()
+    }
+
     /// Checks the files once.
     pub(crate) fn check_files(&self) -> FileCheck {
         let read = self.files.prepare().and_then(|()| contents(&self.files));

@@ -137,6 +137,12 @@ impl ServerTls {
         self.watched.expiry_seconds()
     }
 
+    /// Returns when the last of the CAs expires that this side trusts; `None` if it asks for no certificate.
+    #[must_use]
+    pub fn authority_expiry_seconds(&self) -> Option<i64> {
+        self.watched.authority_expiry_seconds()
+    }
+
     /// Checks the files once, as [`ServerTls::watch_files`] does. Blocks on file I/O.
     #[must_use]
     pub fn check_files(&self) -> FileCheck {

@@ -49,13 +49,16 @@ impl PortTls {
         metrics
     }
 
-    /// Tells when the certificate of each port expires that is in use at the time, in seconds since 1970.
+    /// Tells when the certificate and the trusted CA of each port expire that are in use at the time, in seconds since 1970.
     pub(super) fn expiries(&self) -> impl Fn() -> Vec<(&'static str, i64)> + Send + Sync + use<> {
         let (client, peer) = (self.client.clone(), self.peer.clone());
         move || {
-            let clients = client.as_ref().and_then(ServerTls::expiry_seconds);
-            let peers = peer.as_ref().and_then(PeerTls::expiry_seconds);
-            let ports = [("clients", clients), ("peers", peers)];
+            let ports = [
+                ("clients", client.as_ref().and_then(ServerTls::expiry_seconds)),
+                ("peers", peer.as_ref().and_then(PeerTls::expiry_seconds)),
+                ("clients-ca", client.as_ref().and_then(ServerTls::authority_expiry_seconds)),
+                ("peers-ca", peer.as_ref().and_then(PeerTls::authority_expiry_seconds)),
+            ];
             ports.into_iter().filter_map(|(port, expiry)| Some((port, expiry?))).collect()
         }
     }

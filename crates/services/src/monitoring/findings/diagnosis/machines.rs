@@ -145,12 +145,23 @@ pub(super) fn certificates(measured: Measured<'_>) -> Vec<Finding> {
     let short = all.filter(|(_, it)| it.seconds_left < CERTIFICATE_SECONDS_MIN);
     largest(short.map(|(name, Certificate { port, seconds_left })| {
         let (time, has_expired) = (roughly(seconds_left.unsigned_abs()), *seconds_left <= 0);
-        let (state, evidence) = match has_expired {
-            true => ("has expired", format!("It ended {time} ago, so {port} refuse new connections.")),
-            false => ("expires soon", format!("It is valid for another {time}.")),
+        let (subject, port, remedy) = match port.strip_suffix("-ca") {
+            Some(port) => (
+                format!("The CA that {name} trusts for {port}"),
+                port,
+                "Add a new CA to the file of trusted CAs, and issue new certificates: nodes read both without a restart.",
+            ),
+            None => (
+                format!("The certificate of {name} for {port}"),
+                port.as_str(),
+                "Replace the files of the certificate and its key: the node reads them without a restart.",
+            ),
         };
-        let text = format!("The certificate of {name} for {port} {state}.");
-        let remedy = "Replace the files of the certificate and its key: the node reads them without a restart.";
+        let (state, evidence) = match has_expired {
+            true => ("has expired", format!("{subject} ended {time} ago, so {port} can refuse new connections.")),
+            false => ("expires soon", format!("{subject} is valid for another {time}.")),
+        };
+        let text = format!("{subject} {state}.");
         let finding = Finding::new("certificate-expiring", &name, text).evidence(evidence).on(name);
         let finding = Finding { is_critical: has_expired, ..finding.remedy(remedy, &[]) };
         (CERTIFICATE_SECONDS_MIN.abs_diff(*seconds_left), finding)
