@@ -125,10 +125,13 @@ impl Bench {
                          --region and --bucket"
                     ));
                 }
-                BenchError(format!(
-                    "cannot write the workload's keys: {failure}. Does the cluster have a leader? Check \
-                     with `synod status` or `etcdctl endpoint status`"
-                ))
+                let advice = match failure.to_string() {
+                    text if text.contains("permission denied") || text.contains("user name is empty") => {
+                        format!("Give a --user with the right `readwrite` to the prefix {KEY_PREFIX}")
+                    }
+                    _ => "Does the cluster have a leader? Check with `synod status` or `etcdctl endpoint status`".into(),
+                };
+                BenchError(format!("cannot write the workload's keys: {failure}. {advice}"))
             })
         })
     }
@@ -188,7 +191,7 @@ fn unreachable(text: String, is_s3: bool) -> BenchError {
     }
     BenchError(format!(
         "{text}. Name the members with --endpoints HOST:PORT,..., or start a test cluster with \
-         `synod dev`"
+         `synod dev`. Each of them must be up, and those with TLS need --cacert"
     ))
 }
 

@@ -20,6 +20,7 @@ mod placement;
 mod process;
 mod recover;
 mod replay;
+mod result_file;
 mod scratch;
 mod server;
 mod sim;

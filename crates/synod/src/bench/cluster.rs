@@ -69,6 +69,10 @@ fn check(flags: &ClusterFlags, global: &Global) -> Result<(), Failed> {
     if flags.save.is_some() && flags.load.pace().is_none() {
         return Err(Failed::usage("--save needs --rate or --clients"));
     }
+    for file in flags.html.iter().chain(&flags.save) {
+        let refused = |error| Failed::usage(format!("cannot write {}: {error}", file.display()));
+        crate::result_file::check_file(file).map_err(refused)?;
+    }
     if flags.max_p99.is_some_and(|limit| limit >= global.timeout) {
         let seconds = global.timeout.as_secs_f64();
         return Err(Failed::usage(format!(

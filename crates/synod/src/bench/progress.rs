@@ -26,9 +26,10 @@ impl ProgressLine {
         }
         let (seconds, of) = (elapsed.as_secs_f64(), lasts.as_secs_f64());
         let (rate, p99) = (number(answered as f64 / seconds), p99.as_secs_f64() * 1e3);
+        let digits = usize::from(of < 3.0);
         let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
         self.print(&format!(
-            "{what}: {seconds:.0} of {of:.0} s, {rate}/s, p99 {p99:.1} ms{failed}"
+            "{what}: {seconds:.digits$} of {of:.digits$} s, {rate}/s, p99 {p99:.1} ms{failed}"
         ));
     }
 

@@ -3,6 +3,7 @@
 use super::flags::{ChaosFlags, usage};
 use crate::dev::Failed;
 use crate::exit::Exit;
+use crate::result_file::{check_file, check_parent};
 use crate::scratch::ScratchCluster;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -14,19 +15,12 @@ use synod_chaos::report::{Report, html, json};
 pub(super) fn check(flags: &ChaosFlags) -> Result<(), Failed> {
     let refuse = |flag, path: &Path, error| usage(format!("{flag} {}: {error}", path.display()));
     if let Some(page) = &flags.html {
-        check_page(page).map_err(|error| refuse("--html", page, error))?;
+        check_file(page).map_err(|error| refuse("--html", page, error))?;
     }
     if let Some(directory) = &flags.evidence {
         check_directory(directory).map_err(|error| refuse("--evidence", directory, error))?;
     }
     Ok(())
-}
-
-fn check_page(page: &Path) -> io::Result<()> {
-    match File::options().write(true).open(page) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => check_parent(page),
-        opened => opened.map(drop),
-    }
 }
 
 fn check_directory(directory: &Path) -> io::Result<()> {
@@ -36,12 +30,6 @@ fn check_directory(directory: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => check_parent(directory),
         Err(error) => Err(error),
     }
-}
-
-fn check_parent(path: &Path) -> io::Result<()> {
-    let path = std::path::absolute(path)?;
-    let parent = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
-    Ok(rustix::fs::access(parent, rustix::fs::Access::WRITE_OK)?)
 }
 
 pub(super) fn save(
