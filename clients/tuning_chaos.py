@@ -307,6 +307,12 @@ def hang_up(run: Run) -> None:
     expect(ended.returncode == 0 and "No violation" in ended.stdout, f"{ended}")
 
 
+def too_short(run: Run) -> None:
+    """A command that ends before the first fault gets a warning."""
+    ended = subprocess.run([run.synod, "chaos", "--nodes=1", "--", "true"], capture_output=True, text=True)
+    expect(ended.returncode == 0 and "before its first fault" in ended.stderr, f"no warning: {ended}")
+
+
 def bad_input(run: Run) -> None:
     """Wrong flags and a directory that is not empty are refused with a reason, and change nothing."""
     (used := run.directory / "used").mkdir()
@@ -330,7 +336,7 @@ def bad_input(run: Run) -> None:
 
 
 SCENARIOS = (seeds, long_faults, falsified, zone_latency, lost_zone, command, ended_node, interrupted, hang_up,
-             bad_input)
+             too_short, bad_input)
 
 if __name__ == "__main__":
     scenarios.main(__doc__, "chaos", SCENARIOS)
