@@ -243,6 +243,15 @@ groups:
           description: "Create a backup, and find out why the scheduled one fails."
           command: synod backup create DIRECTORY
 
+      - alert: SynodSagasStuck
+        expr: max by (job) (synod_sagas_stuck{job=~".*synod.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} sagas or other transactions wait for a service that fails."
+          description: "The list shows the service and its last error. Repair it; the calls are retried."
+          command: synod saga list -o table
+
       - alert: SynodCertificateExpires
         expr: synod_certificate_expiry_timestamp_seconds{job=~".*synod.*"} - time() < 14 * 86400
         for: 5m

@@ -122,6 +122,15 @@ pub mod synod {
         }
     }
 
+    /// Transactions over the databases of services.
+    pub mod sagas {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.sagas.v1.rs");
+        }
+    }
+
     /// Commits and reads over several key spaces, znodes and files.
     pub mod transactions {
         /// Version 1.

@@ -6,6 +6,7 @@ use crate::{
     Overview, PinnedCluster, PlacementPlan, Route, Transactions,
 };
 use std::time::Duration;
+use synod_catalog::Service;
 use tokio::sync::broadcast;
 
 /// The members, version, key spaces and placement of a cluster, through one of its nodes.
@@ -38,6 +39,10 @@ pub trait Administration: Send + Sync + 'static {
     /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()>;
+
+    /// Creates the group of a service unless it has one, and waits until it runs. Completes without a group if too few members
+    /// respond. Can be repeated.
+    fn create_service_group(&self, service: Service) -> Answer<()>;
 
     /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
     fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()>;

@@ -64,6 +64,8 @@ pub struct PinnedCluster {
     pub key_spaces: Vec<PinnedKeySpace>,
     /// The group of files; `None` if there is none, or it was not asked for.
     pub files: Result<Option<Reader>, Failure>,
+    /// The group of sagas; `None` if there is none.
+    pub sagas: Option<Reader>,
 }
 
 /// A team's key space in a [`PinnedCluster`].

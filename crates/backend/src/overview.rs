@@ -54,6 +54,8 @@ pub enum GroupContent {
     Keys,
     /// The metadata of files.
     Files,
+    /// Sagas and the other transactions over services.
+    Sagas,
     /// The key space of a team, with its name.
     KeySpace(String),
 }

@@ -15,6 +15,8 @@ pub struct Manifest {
     pub cluster: Cluster,
     /// What was saved; never empty. The first part is the backup's origin.
     pub parts: Vec<Part>,
+    /// The sagas; `None` if the cluster never had any.
+    pub sagas: Option<Part>,
     /// The key spaces that could not be saved.
     pub missing: Vec<Missing>,
     /// The buckets and objects; `None` if there were none, or if they were left out.
@@ -172,7 +174,11 @@ impl Manifest {
 
     /// The chunks with records.
     pub(crate) fn all_chunks(&self) -> impl Iterator<Item = &ChunkName> {
-        let of_parts = self.parts.iter().flat_map(|part| part.chunks.iter().chain(&part.accounts));
+        let of_parts = self
+            .parts
+            .iter()
+            .chain(&self.sagas)
+            .flat_map(|part| part.chunks.iter().chain(&part.accounts));
         of_parts.chain(self.files.iter().flat_map(|files| &files.chunks))
     }
 }

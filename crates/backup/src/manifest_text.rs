@@ -1,6 +1,6 @@
 //! The text of a manifest, which people can read and `sha256sum --check` understands.
 //!
-//! Format 3 has every part, and format 4 adds files. Formats 1 and 2 have one: in backups of older releases, and in the extract that is written
+//! Format 3 has every part, format 4 adds files, and format 5 sagas. Formats 1 and 2 have one: in backups of older releases, and in the extract that is written
 //! for them beside a manifest of format 3.
 
 use crate::chunk::{ChunkName, hexadecimal, sha256};
@@ -17,6 +17,9 @@ const HINT: &str = ". To check the chunks by hand, run here: sha256sum --check F
 
 /// The line before the chunk with the users.
 const ACCOUNTS: &str = "# users and roles:";
+
+/// The line before the part with the sagas.
+const SAGAS: &str = "# sagas: saved";
 
 /// The line before the fields of the files.
 const FILES: &str = "# files: saved";
@@ -42,10 +45,10 @@ pub(crate) enum ManifestError {
 }
 
 impl Manifest {
-    /// The text in format 3, or in format 4 if it mentions files.
+    /// The text in the oldest format that has all its lines, from 3 on.
     pub(crate) fn encode(&self) -> String {
         let Cluster { id, predecessor, consensus } = &self.cluster;
-        let format = if self.mentions_files() { 4 } else { 3 };
+        let format = if self.sagas.is_some() { 5 } else { 3 + u8::from(self.mentions_files()) };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
@@ -57,6 +60,7 @@ impl Manifest {
             }
             text += &part.encode();
         }
+        text.extend(self.sagas.as_ref().map(|part| format!("{SAGAS}\n{}", part.encode())));
         for Missing { key_space, reason } in &self.missing {
             let (name, reason) = (one_line(key_space), one_line(reason));
             text += &format!("# missing key space: {name}\n# reason: {reason}\n");
@@ -87,12 +91,13 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3", "4"].contains(&format.as_str()) && rest[format.len()..].starts_with('.')
+        if !["1", "2", "3", "4", "5"].contains(&format.as_str())
+            && rest[format.len()..].starts_with('.')
         {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let is_whole = ["3", "4"].contains(&format.as_str());
+        let is_whole = ["3", "4", "5"].contains(&format.as_str());
         let manifest = if is_whole { lines.whole() } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
@@ -167,6 +172,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             cluster,
             parts,
             missing,
+            sagas: None,
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -190,6 +196,10 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             };
             parts.push(self.part(key_space)?);
         }
+        let sagas = match self.0.next_if_eq(&SAGAS) {
+            Some(_) => Some(self.part(None)?),
+            None => None,
+        };
         while let Some(key_space) = self.field("missing key space").map(str::to_owned) {
             missing.push(Missing { key_space, reason: self.field("reason")?.to_owned() });
         }
@@ -205,6 +215,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             time,
             cluster,
             parts,
+            sagas,
             missing,
             files,
             leaves_out_files,
@@ -274,6 +285,7 @@ mod tests {
                 part(OTHER_PARTS_DIRECTORY, 17, Some(orders)),
             ],
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
+            sagas: None,
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -299,11 +311,20 @@ mod tests {
         let bare = Part { accounts: None, ..part(FIRST_PART_DIRECTORY, 1, None) };
         let bare = Manifest { cluster: Cluster::default(), parts: vec![bare], ..manifest() };
         let left_out = Manifest { leaves_out_files: true, ..manifest() };
+        let with_sagas =
+            Manifest { sagas: Some(part(OTHER_PARTS_DIRECTORY, 18, None)), ..with_files() };
+        assert!(with_sagas.encode().starts_with("# Synod backup, format 5."));
         let pending = |manifest| Manifest { is_restore_pending: true, ..manifest };
         assert!(pending(manifest()).encode().contains("\n# restore of files: pending\n"));
-        for manifest in
-            [manifest(), bare, with_files(), left_out, pending(manifest()), pending(with_files())]
-        {
+        for manifest in [
+            manifest(),
+            bare,
+            with_files(),
+            with_sagas,
+            left_out,
+            pending(manifest()),
+            pending(with_files()),
+        ] {
             assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));
         }
     }

@@ -20,8 +20,13 @@ pub struct Verifier {
 impl Verifier {
     /// Reads every byte of the backup, and returns what is damaged or missing.
     pub fn verify(&mut self, backup: &Backup) -> Vec<BackupError> {
-        let mut found: Vec<_> =
-            backup.manifest.parts.iter().flat_map(|part| self.verify_part(backup, part)).collect();
+        let mut found: Vec<_> = backup
+            .manifest
+            .parts
+            .iter()
+            .chain(&backup.manifest.sagas)
+            .flat_map(|part| self.verify_part(backup, part))
+            .collect();
         found.extend(self.verify_files(backup, |_| true).errors);
         found
     }

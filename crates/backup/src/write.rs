@@ -35,6 +35,7 @@ pub struct BackupWriter {
     _lock: WriteLock,
     time: String,
     parts: Vec<Part>,
+    sagas: Option<Part>,
     missing: Vec<Missing>,
     pub(crate) files: Option<FilesPart>,
     leaves_out_files: bool,
@@ -70,6 +71,7 @@ impl BackupDirectory {
             _lock: lock,
             time: utc(now.as_secs()),
             parts: Vec::new(),
+            sagas: None,
             missing: Vec::new(),
             files: None,
             leaves_out_files: false,
@@ -146,6 +148,15 @@ impl BackupWriter {
         })
     }
 
+    /// Records that the part which was finished last has the sagas, not a key space.
+    ///
+    /// # Panics
+    /// If that part is the backup's origin.
+    pub fn mark_as_sagas(&mut self) {
+        assert!(self.parts.len() > 1, "the first part has the cluster's keys");
+        self.sagas = self.parts.pop();
+    }
+
     pub(crate) fn part_in(&mut self, chunk_directory: &'static str) -> PartWriter<'_> {
         PartWriter {
             chunk_directory,
@@ -202,17 +213,26 @@ impl BackupWriter {
             _lock,
             time,
             parts,
+            sagas,
             missing,
             files,
             leaves_out_files,
             is_restore_pending,
             new_bytes,
         } = self;
-        let format = if files.is_some() { Format::Parts } else { format };
+        let format = if files.is_some() || sagas.is_some() { Format::Parts } else { format };
         assert!(!parts.is_empty(), "a backup has its origin");
         CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
-        let manifest =
-            Manifest { time, cluster, parts, missing, files, leaves_out_files, is_restore_pending };
+        let manifest = Manifest {
+            time,
+            cluster,
+            parts,
+            sagas,
+            missing,
+            files,
+            leaves_out_files,
+            is_restore_pending,
+        };
         for name in (1..).map(|number| name(&manifest.time, number)) {
             // Another backup may have been begun in the same second.
             if write_manifest(&directory, &name, &manifest, format)? {

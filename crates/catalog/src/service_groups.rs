@@ -1,12 +1,14 @@
-//! The groups of services that every cluster has. Group 0 names the group of each.
+//! The groups of Synod's own services. Group 0 names the group of each.
 
 use crate::records::damaged;
-use crate::{GroupRecords, GroupState, NewGroup, NoNewGroup, Replicas};
+use crate::{
+    GroupRecord, GroupRecords, GroupState, NewGroup, NoNewGroup, PutIfUnchanged, Replicas,
+};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::{GroupId, StoreId};
-use synod_mvcc::{KeyRange, KeyValue, Range, ReadError, Reader, Revision};
+use synod_mvcc::{Command, KeyRange, KeyValue, Range, ReadError, Reader, Revision};
 
 /// The format version of a record. Later releases may append fields.
 const RECORD_VERSION: u8 = 1;
@@ -16,16 +18,19 @@ const RECORD_VERSION: u8 = 1;
 pub enum Service {
     /// The metadata of files.
     Files,
+    /// Sagas and the other transactions over services. The first one creates the group.
+    Sagas,
 }
 
 impl Service {
     /// All of them.
-    pub const ALL: [Self; 1] = [Self::Files];
+    pub const ALL: [Self; 2] = [Self::Files, Self::Sagas];
 
     /// The key of the record that names the group.
     fn key(self) -> Bytes {
         match self {
             Self::Files => Bytes::from_static(b"service/files"),
+            Self::Sagas => Bytes::from_static(b"service/sagas"),
         }
     }
 
@@ -62,12 +67,36 @@ impl Service {
         let (None, written) = self.read(meta)? else { return Ok(None) };
         let new = GroupRecords::read(meta)?.create(Replicas::Everywhere, voting, reachable);
         Ok(Some(new.map(|NewGroup { group, change }| {
-            let mut out = Writer::new();
-            out.u8(RECORD_VERSION).u64(group.0);
             let change = change.only_if_unchanged(KeyRange::single(self.key()), written);
-            NewGroup { group, change: change.and_put(self.key(), out.into_bytes()) }
+            NewGroup { group, change: change.and_put(self.key(), encode(group)) }
         })))
     }
+
+    /// The command that records a group which `store` has restored from a backup, as the only member of a new cluster. `None` if
+    /// the id is taken.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn restored_on(
+        self,
+        meta: &Reader,
+        store: StoreId,
+        group: GroupId,
+    ) -> Result<Option<Command>, ReadError> {
+        let is_free = group >= GroupId::FIRST_CREATED && GroupRecord::read(meta, group)?.is_none();
+        let record = GroupRecord {
+            state: GroupState::Running,
+            ..GroupRecord::founding([store].into(), None)
+        };
+        let change = PutIfUnchanged::default().and_put(GroupRecord::key(group), record.encode());
+        Ok(is_free.then(|| change.and_put(self.key(), encode(group)).command()))
+    }
+}
+
+fn encode(group: GroupId) -> Bytes {
+    let mut out = Writer::new();
+    out.u8(RECORD_VERSION).u64(group.0);
+    out.into_bytes()
 }
 
 fn decode(found: &KeyValue) -> Result<GroupId, DecodeError> {

@@ -12,6 +12,7 @@ pub(crate) mod keys;
 pub(crate) mod leases;
 pub(crate) mod locks;
 pub(crate) mod overview;
+pub(crate) mod sagas;
 pub(crate) mod services;
 pub(crate) mod slow;
 mod traffic;

@@ -160,6 +160,8 @@ static ROUTES: LazyLock<Router> = LazyLock::new(|| {
         ("services", page("Services", pages::services::show)),
         ("files", page("Files", files::list)),
         ("file", page("File", files::one)),
+        ("sagas", page("Sagas", pages::sagas::list)),
+        ("saga", page("Saga", pages::sagas::one)),
         ("jobs", page("Jobs", jobs::show)),
         ("key-spaces", page("Key spaces", key_spaces::show)),
         ("users", page("Users and roles", accounts::show)),

@@ -11,7 +11,7 @@ use http::StatusCode;
 use synod_auth::Need;
 
 /// The menu: page, title, and whether the port of a team's key space has it.
-const MENU: [(&str, &str, bool); 13] = [
+const MENU: [(&str, &str, bool); 14] = [
     ("", "Overview", false),
     ("doctor", "Doctor", false),
     ("slow", "Slow requests", false),
@@ -21,6 +21,7 @@ const MENU: [(&str, &str, bool); 13] = [
     ("locks", "Locks", true),
     ("services", "Services", true),
     ("files", "Files", false),
+    ("sagas", "Sagas", false),
     ("jobs", "Jobs", false),
     ("key-spaces", "Key spaces", false),
     ("users", "Users and roles", true),

@@ -23,6 +23,7 @@ mod loopback;
 mod peer;
 mod replication;
 mod s3;
+mod sagas;
 mod tokens;
 mod typed_files;
 mod webhdfs;
@@ -54,6 +55,7 @@ pub const TARGETS: &[Target] = &[
     backup::BACKUP,
     backup::ACCOUNTS,
     console::CONSOLE,
+    sagas::SAGAS,
     etcd_api::GATEWAY,
     etcd_api::GRPC,
     s3::HEAD,

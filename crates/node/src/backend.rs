@@ -235,6 +235,10 @@ impl Administration for NodeHandle {
         self.host().explained(in_task(self.clone().pin_all(with_files)))
     }
 
+    fn create_service_group(&self, service: synod_catalog::Service) -> Answer<()> {
+        self.host().explained(in_task(self.clone().found_service_group(service)))
+    }
+
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
         let (waiting, caller) = oneshot::channel();
         let restored = in_task(self.clone().carry_out_restore(restore, caller));

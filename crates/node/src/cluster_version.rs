@@ -42,6 +42,7 @@ pub enum ClusterVersion {
     /// - Transactions over several groups: their commands, records and requests to other nodes.
     /// - The definitions of tables and views with the files, and the records of jobs in group 0.
     /// - The records of backups in group 0 (`backup_records.rs`).
+    /// - The group of `Service::Sagas`, and its keys.
     /// - Engines with blob files, and compressed tables.
     V3 = 3,
 }

@@ -45,6 +45,8 @@ pub enum StartErrorCause {
     KeySpacesWouldBeLost(Vec<AbsentKeySpace>),
     /// Continuing the cluster from this member would lose its files, and the operator has not accepted that.
     FilesWouldBeLost,
+    /// The same for its sagas.
+    SagasWouldBeLost,
     /// The data directory has chunks of files but no member, and the node would be among the founders of a new cluster.
     ChunksWouldBeFreed,
     /// The members in group 0 cannot be read.
@@ -106,7 +108,7 @@ impl StartError {
             Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
-            Cause::FilesWouldBeLost | Cause::ChunksWouldBeFreed => false,
+            Cause::FilesWouldBeLost | Cause::SagasWouldBeLost | Cause::ChunksWouldBeFreed => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -178,6 +180,12 @@ impl fmt::Display for StartError {
                 "continuing from {directory} would lose all files, because it has no replica of their \
                  metadata. Nothing was changed. Continue from another member, or accept the loss with \
                  `synod recover --data-dir {directory} --confirm --drop-files`"
+            ),
+            Cause::SagasWouldBeLost => write!(
+                f,
+                "continuing from {directory} would lose all sagas, because it has no replica of them. Nothing \
+                 was changed. Continue from another member, or accept the loss with `synod recover \
+                 --data-dir {directory} --confirm --drop-sagas`"
             ),
             Cause::ChunksWouldBeFreed => write!(
                 f,

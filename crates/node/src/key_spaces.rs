@@ -25,7 +25,7 @@ use crate::roster::{store_key, store_of_key};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_backend::{Backend, Context, Failure, KeySpaceChange, Refused};
-use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas, Service};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{KeyRange, Range};
 use tokio::sync::watch;
@@ -112,9 +112,13 @@ impl NodeHandle {
                 shared.set_quota(record.quota_bytes);
             }
         }
-        // Deleting a file writes a key, so a quota would refuse that, too. The reserve of the chunks protects the disk.
-        if let Some(files) = self.files_group()?.and_then(|it| self.host().status().group(it)) {
-            files.set_quota(Some(u64::MAX));
+        // A quota would also refuse to delete a file, or to end a saga. These services refuse new data by themselves.
+        for service in Service::ALL {
+            if let Some(group) =
+                self.service_group(service)?.and_then(|it| self.host().status().group(it))
+            {
+                group.set_quota(Some(u64::MAX));
+            }
         }
         Ok(())
     }

@@ -133,6 +133,9 @@ pub const RESTORES_MAX: usize = 4;
 /// unknown outcome and stores that follow changes read it, and they lag by seconds.
 pub const FILES_HISTORY: Duration = Duration::from_secs(3600);
 
+/// How much history the group of sagas keeps. Each member follows it, and reads the open transactions again if it is too late.
+pub const SAGAS_HISTORY: Duration = Duration::from_secs(60);
+
 /// How long a request to remove a member waits for the member's chunks to be handed over: half of the 5 s after which
 /// `etcdctl` and `synod` give up, so that they get the refusal that says how much is left.
 pub const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(2500);

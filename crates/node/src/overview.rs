@@ -11,6 +11,7 @@ use synod_backend::{
     Overview,
 };
 use synod_catalog::GroupState;
+use synod_catalog::Service;
 use synod_consensus::{GroupId, StoreId};
 
 impl NodeHandle {
@@ -45,7 +46,9 @@ impl NodeHandle {
             let alarms = match content {
                 GroupContent::Keys => raised(Realm::Cluster),
                 GroupContent::KeySpace(_) => raised(Realm::KeySpace(group)),
-                GroupContent::Members | GroupContent::Files => Ok(BTreeSet::new()),
+                GroupContent::Members | GroupContent::Files | GroupContent::Sagas => {
+                    Ok(BTreeSet::new())
+                }
             };
             let alarms = alarms.map_err(unreadable)?.into_iter().map(|it| it.kind).collect();
             groups.push(KnownGroup { id: group.0, content, hosts, alarms });
@@ -58,7 +61,11 @@ impl NodeHandle {
             (GroupId::META, GroupContent::Members),
             (GroupId::DEFAULT, GroupContent::Keys),
         ]);
-        contents.extend(self.files_group()?.map(|group| (group, GroupContent::Files)));
+        for (service, content) in
+            [(Service::Files, GroupContent::Files), (Service::Sagas, GroupContent::Sagas)]
+        {
+            contents.extend(self.service_group(service)?.map(|group| (group, content)));
+        }
         for (name, record, _) in self.read_key_spaces()?.iter() {
             contents.insert(record.group, GroupContent::KeySpace(name.to_owned()));
         }

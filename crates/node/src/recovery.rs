@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
-//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files.
+//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files and sagas.
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
 
 mod stopped;
@@ -26,7 +26,7 @@ use crate::limits::ANSWER_TIMEOUT;
 use crate::roster::host_port;
 use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
-use synod_catalog::LeftGroup;
+use synod_catalog::{LeftGroup, Service};
 use synod_consensus::{GroupId, LogIndex};
 use synod_host::random;
 use synod_storage::{GroupLog, RealDisk};
@@ -49,6 +49,10 @@ pub struct Survivor {
     pub files: Option<GroupId>,
     /// Whether members have chunks, while this one has no replica of that group. Continuing from it would lose all files.
     pub lacks_files: bool,
+    /// The group of sagas, if the cluster has one.
+    pub sagas: Option<GroupId>,
+    /// Whether this member has no replica of that group.
+    pub lacks_sagas: bool,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
     /// The peer URL that the cluster knows the member by, if any.
@@ -62,6 +66,8 @@ pub struct AcceptedLoss {
     pub key_spaces: Vec<String>,
     /// All files.
     pub files: bool,
+    /// All sagas.
+    pub sagas: bool,
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
@@ -130,10 +136,22 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
     let groups = data.groups.iter().filter(|(_, log)| LeftGroup::in_log(log).is_none());
     let groups = groups.map(position).collect();
     let (cluster, absent_key_spaces) = (member.record.cluster, member.absent_key_spaces()?);
-    let (files, others) = (member.files_group()?, others.collect());
+    let (files, others) = (member.service_group(Service::Files)?, others.collect());
     let lacks_files =
         member.knows_of_chunks()? && files.and_then(|it| member.replica(it)).is_none();
-    Ok(Survivor { cluster, groups, absent_key_spaces, files, lacks_files, others, peer_url })
+    let sagas = member.service_group(Service::Sagas)?;
+    let lacks_sagas = sagas.is_some_and(|group| member.replica(group).is_none());
+    Ok(Survivor {
+        cluster,
+        groups,
+        absent_key_spaces,
+        files,
+        lacks_files,
+        sagas,
+        lacks_sagas,
+        others,
+        peer_url,
+    })
 }
 
 fn answers(url: &str) -> bool {
@@ -145,7 +163,7 @@ fn answers(url: &str) -> bool {
 ///
 /// # Errors
 /// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
-/// [`StartErrorCause::KeySpacesWouldBeLost`] and [`StartErrorCause::FilesWouldBeLost`].
+/// [`StartErrorCause::KeySpacesWouldBeLost`], [`StartErrorCause::FilesWouldBeLost`] and [`StartErrorCause::SagasWouldBeLost`].
 pub fn continue_alone(
     config: &NodeConfig,
     accepted: &AcceptedLoss,
@@ -160,6 +178,9 @@ pub fn continue_alone(
     }
     if survivor.lacks_files && !accepted.files {
         return Err(StartErrorCause::FilesWouldBeLost);
+    }
+    if survivor.lacks_sagas && !accepted.sagas {
+        return Err(StartErrorCause::SagasWouldBeLost);
     }
     let mut data = Data::open(config)?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);

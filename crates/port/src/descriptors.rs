@@ -50,6 +50,12 @@ impl DescriptorLimit {
         Self { end: (self.end + PAGE_DESCRIPTORS).min(Self::NONE.end) }
     }
 
+    /// Whether a connection that this node has opened for its clients may stay.
+    #[must_use]
+    pub fn allows(self, socket: &TcpStream) -> bool {
+        self.admit(socket) == Admission::Full
+    }
+
     pub(crate) fn admit(self, socket: &TcpStream) -> Admission {
         let descriptor = socket.as_raw_fd();
         if descriptor < self.end {

@@ -129,6 +129,7 @@ fn cluster(source: BackupSource) -> pb::Cluster {
         version: source.cluster_version,
         key_spaces: source.key_spaces.into_iter().map(|key_space| key_space.name).collect(),
         is_restore_pending: source.is_restore_pending,
+        has_sagas: false,
     }
 }
 

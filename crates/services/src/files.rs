@@ -11,7 +11,8 @@ mod put;
 pub use metrics::add_file_metrics;
 
 use convert::{headers, name_of, upload_of};
-use errors::{invalid, not_here, status_of, stopping};
+pub(crate) use errors::not_here;
+use errors::{invalid, status_of, stopping};
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::files::v1 as pb;
 use synod_etcd::errors::failure;

@@ -1,5 +1,5 @@
 //! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's version and placement,
-//! files, key spaces, locks, monitoring, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! files, key spaces, locks, monitoring, sagas, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
@@ -23,6 +23,7 @@ mod key_spaces;
 mod limits;
 mod locks;
 mod monitoring;
+mod sagas;
 mod server;
 mod time;
 mod transactions;

@@ -10,6 +10,7 @@ use crate::key_spaces::KeySpaces;
 use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
 use crate::monitoring::{Monitor, Monitoring};
+use crate::sagas::Sagas;
 use crate::transactions::Transactions;
 use crate::tree::Tree;
 use futures::future::BoxFuture;
@@ -23,6 +24,7 @@ use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::monitoring::v1::backup_records_server::BackupRecordsServer;
 use synod_api::synod::monitoring::v1::monitoring_server::MonitoringServer;
+use synod_api::synod::sagas::v1::sagas_server::SagasServer;
 use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
 use synod_backend::AccessControl;
@@ -38,6 +40,7 @@ fn add_services(
     files: Option<synod_files::Files>,
     ports: ProtocolPorts,
     monitor: Option<Monitor>,
+    sagas: Option<synod_saga_server::Sagas>,
 ) -> Routes {
     // Responses are not limited: a list may be larger than any request.
     macro_rules! service {
@@ -64,6 +67,7 @@ fn add_services(
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
         .add_service(service!(LocksServer, Locks(locks.clone())))
         .add_service(service!(MonitoringServer, Monitoring { base: base.clone(), monitor }))
+        .add_service(service!(SagasServer, Sagas(base.clone(), sagas)))
         .add_service(service!(TreeServer, Tree(base.clone())))
 }
 
@@ -93,8 +97,9 @@ pub fn serve_with(
     let files = frontend.extensions.get().cloned();
     let ports = frontend.extensions.get().cloned().unwrap_or_default();
     let monitor = frontend.extensions.get().cloned();
+    let sagas = frontend.extensions.get().cloned();
     let extend = Box::new(|routes, base: &_, locks: &_| {
-        extend(add_services(routes, base, locks, files, ports, monitor))
+        extend(add_services(routes, base, locks, files, ports, monitor, sagas))
     });
     synod_etcd::serve_with(port, frontend, limits, extend)
 }

@@ -1,5 +1,5 @@
 //! The client commands: `synod put`, `get`, `del`, `txn`, `watch`, `lease`, `lock`, `elect`,
-//! `status`, `doctor`, `member`, `cluster`, `keyspace`, `files`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
+//! `status`, `doctor`, `member`, `cluster`, `keyspace`, `files`, `saga`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
 //! `mapreduce` and `job`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; the last three use
@@ -35,6 +35,7 @@ mod proxy_reports;
 mod put;
 mod range;
 mod role;
+mod saga;
 mod service;
 mod spark;
 mod sql;
@@ -138,6 +139,9 @@ pub(crate) enum Command {
     /// Store and read files, and check that they have all their copies
     #[command(subcommand)]
     Files(files::Files),
+    /// List, show, retry and stop sagas and other transactions over services
+    #[command(subcommand)]
+    Saga(saga::Saga),
     /// Run Apache Spark on the cluster's files
     #[command(subcommand)]
     Spark(spark::Spark),
@@ -238,6 +242,7 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Cluster(command) => command.run(&cluster, global.output).await,
         Command::Keyspace(command) => command.run(&cluster).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
+        Command::Saga(command) => command.run(&cluster).await,
         Command::Spark(command) => command.run(&cluster, global).await,
         Command::User(command) => command.run(&cluster).await,
         Command::Role(command) => command.run(&cluster, global).await,

@@ -77,6 +77,7 @@ impl Exit {
             | StartErrorCause::KeySpaceElsewhere(_)
             | StartErrorCause::KeySpacesWouldBeLost(_)
             | StartErrorCause::FilesWouldBeLost
+            | StartErrorCause::SagasWouldBeLost
             | StartErrorCause::ChunksWouldBeFreed
             | StartErrorCause::KeySpaceShared(_) => Self::CannotStart,
             StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Self::Refused,

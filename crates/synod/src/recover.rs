@@ -60,6 +60,10 @@ pub(crate) struct RecoverFlags {
     /// Accept the loss of all files, if this member has no replica of their metadata
     #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
     drop_files: bool,
+
+    /// Accept the loss of all sagas, if this member has no replica of them
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_sagas: bool,
 }
 
 pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
@@ -85,8 +89,10 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
     }
     if flags.confirm {
         let key_spaces = flags.drop_keyspaces.clone();
-        let cluster =
-            continue_alone(&config, &AcceptedLoss { key_spaces, files: flags.drop_files })?;
+        let cluster = continue_alone(
+            &config,
+            &AcceptedLoss { key_spaces, files: flags.drop_files, sagas: flags.drop_sagas },
+        )?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
              `synod member add`. Keep chunks/ in the data directories of other survivors\n",
@@ -102,7 +108,8 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
         let (last, committed) = (group.last.0, group.committed.0);
-        let service = if survivor.files == Some(group.group) { "(files)" } else { "" };
+        let services = [(survivor.files, "(files)"), (survivor.sagas, "(sagas)")];
+        let service = services.iter().find(|it| it.0 == Some(group.group)).map_or("", |it| it.1);
         let key_space = group.key_space.as_deref().unwrap_or(service);
         let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
         let _ = writeln!(text, "{}", line.trim_end());
@@ -113,6 +120,9 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     }
     if survivor.lacks_files {
         let _ = writeln!(text, "would be lost, because {name} has no replica: all files");
+    }
+    if survivor.lacks_sagas {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: all sagas");
     }
     for other in &survivor.others {
         let state = if other.answers { "answers" } else { "does not answer" };

@@ -28,6 +28,7 @@ mod protocols;
 mod retention;
 pub(crate) mod root_password;
 pub(crate) mod root_reset;
+mod sagas;
 mod serve;
 mod signals;
 mod timing;

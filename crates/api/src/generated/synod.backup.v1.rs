@@ -555,6 +555,9 @@ pub struct Cluster {
     /// The names of the key spaces that a complete backup has; none on the port of a key space.
     #[prost(string, repeated, tag = "5")]
     pub key_spaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Only in ExportCluster: the state of the sagas follows those of the key spaces.
+    #[prost(bool, tag = "6")]
+    pub has_sagas: bool,
     /// It still waits for the files of an earlier backup.
     #[prost(bool, tag = "15")]
     pub is_restore_pending: bool,
@@ -745,7 +748,7 @@ pub mod backup_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`. After the second
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas. After the second
         /// request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         pub async fn export_cluster(
             &mut self,
@@ -850,7 +853,7 @@ pub mod backup_server {
             + std::marker::Send
             + 'static;
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`. After the second
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas. After the second
         /// request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         async fn export_cluster(
             &self,

@@ -66,6 +66,17 @@ impl Access {
         self.administration()?.pin_cluster(with_files).await
     }
 
+    /// See [`Administration::create_service_group`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn create_service_group(
+        &self,
+        service: synod_catalog::Service,
+    ) -> Result<(), Failure> {
+        self.administration_for(&Need::Root)?.create_service_group(service).await
+    }
+
     /// See [`Administration::restore_key_space`].
     ///
     /// # Errors

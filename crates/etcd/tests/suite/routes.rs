@@ -201,6 +201,11 @@ const ROUTES: &[Route] = &[
     ("synod.monitoring.v1.Monitoring/Health", &[], Login),
     ("synod.monitoring.v1.Monitoring/SlowRequests", &[], RootReads),
     ("synod.monitoring.v1.Monitoring/Traffic", &[], Login),
+    // This server has no sagas. The tests of the binary cover the rights to gids.
+    ("synod.sagas.v1.Sagas/List", &[], Login),
+    ("synod.sagas.v1.Sagas/Retry", &[("gid", "none")], Root),
+    ("synod.sagas.v1.Sagas/Show", &[("gid", "none")], Login),
+    ("synod.sagas.v1.Sagas/Stop", &[("gid", "none")], Root),
     // `routes/transactions.rs` has the rights in the key spaces of teams.
     (
         "synod.transactions.v1.Transactions/Authenticate",

@@ -98,9 +98,9 @@ impl NodeHandle {
         GroupRecord::read(&self.host().status().meta().reader(), group).map_err(unreadable)
     }
 
-    /// The group with the metadata of files, if this node knows of one.
-    pub(crate) fn files_group(&self) -> Result<Option<GroupId>, Failure> {
-        Service::Files.group(&self.host().status().meta().reader()).map_err(unreadable)
+    /// The group of a service, if this node knows of one.
+    pub(crate) fn service_group(&self, service: Service) -> Result<Option<GroupId>, Failure> {
+        service.group(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
     /// The members that vote in groups with these replicas, and those of them that can be reached. Members without a vote in
@@ -150,30 +150,41 @@ impl NodeHandle {
         Ok(self.group_records()?.repair(group, &members, &self.voters(Replicas::Few)?.1, in_group))
     }
 
-    /// Creates the groups that services lack, once the cluster's version allows it. Returns whether they exist.
+    /// Begins to create the group of a service if it has none, once the cluster's version allows it. Returns whether it had one.
     ///
     /// # Errors
     /// What any request may meet. Without enough members, nothing happens.
-    pub(crate) async fn create_service_groups(&self) -> Result<bool, Failure> {
-        if self.cluster_version() == ClusterVersion::V1 {
+    pub(crate) async fn begin_service_group(&self, service: Service) -> Result<bool, Failure> {
+        let needed = match service {
+            Service::Files => ClusterVersion::V2,
+            Service::Sagas => ClusterVersion::V3,
+        };
+        if self.cluster_version() < needed {
             return Ok(false);
         }
-        let mut exist = true;
-        for service in Service::ALL {
-            if service.group(&self.host().status().meta().reader()).map_err(unreadable)?.is_some() {
-                continue;
-            }
-            exist = false;
-            self.linearize(&META).await?;
-            let (voting, reachable) = self.voters(Replicas::Everywhere)?;
-            let meta = self.host().status().meta().reader();
-            let new = service.create(&meta, voting.len(), &reachable).map_err(unreadable)?;
-            if let Some(Ok(new)) = new {
-                // Without effect if the leader before this one was faster.
-                self.host().change_meta(&new.change.command()).await?;
-            }
+        if self.service_group(service)?.is_some() {
+            return Ok(true);
         }
-        Ok(exist)
+        self.linearize(&META).await?;
+        let (voting, reachable) = self.voters(Replicas::Everywhere)?;
+        let meta = self.host().status().meta().reader();
+        if let Some(Ok(new)) =
+            service.create(&meta, voting.len(), &reachable).map_err(unreadable)?
+        {
+            // Without effect if another member was faster.
+            self.host().change_meta(&new.change.command()).await?;
+        }
+        Ok(false)
+    }
+
+    /// See [`synod_backend::Administration::create_service_group`].
+    pub(crate) async fn found_service_group(self, service: Service) -> Result<(), Failure> {
+        self.begin_service_group(service).await?;
+        let Some(group) = self.service_group(service)? else { return Ok(()) };
+        match self.await_founding(group).await {
+            Err(CreateGroupError::Failed(failure)) => Err(failure),
+            _ => Ok(()),
+        }
     }
 
     /// Waits until the group runs. Gives it up if a founder does not confirm it in time.

@@ -6,13 +6,13 @@ use crate::cluster_version::ClusterVersion;
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
-use crate::limits::{FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
+use crate::limits::{FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL, SAGAS_HISTORY};
 use crate::members::reconcile;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::Realm;
 use synod_backend::{Failure, Refused};
-use synod_catalog::{Duty, GroupRecords, GroupState};
+use synod_catalog::{Duty, GroupRecords, GroupState, Service};
 use synod_consensus::{GroupId, Instant};
 use synod_host::{StopReason, compact_automatically};
 use synod_mvcc::Retention;
@@ -114,13 +114,15 @@ fn follow_realms(
     Ok(())
 }
 
-/// Compacts the history of a group: that of files always, that of the others as `configured`.
+/// Compacts the history of a group: that of a service always, that of the others as `configured`.
 async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Retention>) {
     if !node.await_group_record(group).await {
         return;
     }
-    let is_files = node.files_group() == Ok(Some(group));
-    let retention = if is_files { Some(Retention::Period(FILES_HISTORY)) } else { configured };
+    let is_of = |service| node.service_group(service) == Ok(Some(group));
+    let history = [(Service::Files, FILES_HISTORY), (Service::Sagas, SAGAS_HISTORY)];
+    let own = history.into_iter().find(|(service, _)| is_of(*service));
+    let retention = own.map(|(_, period)| Retention::Period(period)).or(configured);
     if let Some(retention) = retention {
         compact_automatically(node.host().clone(), group, retention).await;
     }
@@ -145,7 +147,7 @@ impl NodeHandle {
         foundings: &mut BTreeMap<GroupId, Instant>,
     ) -> Result<bool, Failure> {
         let is_founded = self.give_up_foundings(foundings).await?;
-        let services = self.create_service_groups().await?;
+        let services = self.begin_service_group(Service::Files).await?;
         Ok(self.carry_out_plan().await? && services && is_founded)
     }
 

@@ -17,7 +17,7 @@ use synod_backend::{
     Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedState,
     Refused,
 };
-use synod_catalog::GroupState;
+use synod_catalog::{GroupState, Service};
 use synod_consensus::GroupId;
 use synod_mvcc::Reader;
 use tokio::task::JoinSet;
@@ -67,8 +67,11 @@ impl NodeHandle {
             after.source.is_restore_pending |= before.source.is_restore_pending;
             let is_whole = after.groups().is_subset(&before.groups())
                 && after.groups().intersection(&available).all(|group| pins.has(*group));
-            if pins.keys.is_some() && (is_whole || attempt == PIN_ATTEMPTS_MAX) {
-                return self.with_accounts(after, pins);
+            if pins.keys.is_some()
+                && (is_whole || attempt == PIN_ATTEMPTS_MAX)
+                && let Ok(sagas) = self.pin_sagas().await
+            {
+                return self.with_accounts(after, pins, sagas);
             }
             sleep(PIN_RETRY_DELAY).await;
         }
@@ -77,10 +80,20 @@ impl NodeHandle {
 
     async fn contents(&self, with_files: bool) -> Result<Contents, Failure> {
         self.linearize(&META).await?;
-        let files = self.files_group()?.filter(|_| with_files);
-        let record = files.map(|group| self.group_record(group)).transpose()?.flatten();
-        let runs = record.is_some_and(|it| it.state == GroupState::Running);
-        Ok(Contents { source: self.describe_for_backup()?, files: files.filter(|_| runs) })
+        let files = self.running_group(Service::Files)?.filter(|_| with_files);
+        Ok(Contents { source: self.describe_for_backup()?, files })
+    }
+
+    fn running_group(&self, service: Service) -> Result<Option<GroupId>, Failure> {
+        let group = self.service_group(service)?;
+        let record = group.map(|group| self.group_record(group)).transpose()?.flatten();
+        Ok(group.filter(|_| record.is_some_and(|it| it.state == GroupState::Running)))
+    }
+
+    /// Sagas are in no commit over several groups, so they need no pause.
+    async fn pin_sagas(&self) -> Result<Option<Reader>, Failure> {
+        let Some(group) = self.running_group(Service::Sagas)? else { return Ok(None) };
+        self.pin_own([group]).await.remove(&group).map(Some).ok_or(UNAVAILABLE)
     }
 
     /// Returns the groups that respond and can end their transactions. The pause then need not wait for dead coordinators.
@@ -145,7 +158,12 @@ impl NodeHandle {
         confirmations.join_all().await.into_iter().flatten().collect()
     }
 
-    fn with_accounts(&self, contents: Contents, mut pins: Pins) -> Result<PinnedCluster, Failure> {
+    fn with_accounts(
+        &self,
+        contents: Contents,
+        mut pins: Pins,
+        sagas: Option<Reader>,
+    ) -> Result<PinnedCluster, Failure> {
         let (Contents { source, files }, meta) = (contents, self.reader(&META)?);
         let key_space = |settings: &KeySpaceSettings| {
             let accounts =
@@ -155,6 +173,6 @@ impl NodeHandle {
         };
         let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
         let files = files.map(|group| pins.files.remove(&group).ok_or(UNAVAILABLE)).transpose();
-        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, files })
+        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, files, sagas })
     }
 }

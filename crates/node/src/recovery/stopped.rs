@@ -85,7 +85,9 @@ impl StoppedMember {
     /// # Errors
     /// The data is damaged.
     pub fn files(&self) -> Result<Option<Reader>, StartErrorCause> {
-        let replica = self.files_group()?.and_then(|group| Some((group, self.replica(group)?)));
+        let replica = self
+            .service_group(Service::Files)?
+            .and_then(|group| Some((group, self.replica(group)?)));
         replica.map(|(group, log)| state(&self.data, group, log)).transpose()
     }
 
@@ -115,8 +117,12 @@ impl StoppedMember {
         Ok(absent)
     }
 
-    pub(super) fn files_group(&self) -> Result<Option<GroupId>, StartErrorCause> {
-        Service::Files.group(&self.meta).map_err(unreadable)
+    /// The group of a service, if the cluster has one.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn service_group(&self, service: Service) -> Result<Option<GroupId>, StartErrorCause> {
+        service.group(&self.meta).map_err(unreadable)
     }
 
     /// Whether any member has chunks of files, as far as this one knows.

@@ -8,7 +8,7 @@ use std::error::Error;
 use std::sync::Arc;
 use synod_auth::{Accounts, Realm};
 use synod_backend::KeySpaceSettings;
-use synod_catalog::{KeySpaceRecord, KeySpaces};
+use synod_catalog::{KeySpaceRecord, KeySpaces, Service};
 use synod_consensus::{GroupId, LogIndex};
 use synod_mvcc::{
     Fatal, ImportError, Importer, KeySpace, RevisionPolicy, SnapshotChunk, SnapshotState,
@@ -49,12 +49,41 @@ impl FirstMember {
         key_spaces: Vec<RestoredKeySpace<R>>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
+        self.restore_with_sagas(keys, key_spaces, None, policy)
+    }
+
+    /// The same, and with this group of sagas.
+    ///
+    /// # Errors
+    /// As [`FirstMember::restore`].
+    pub fn restore_with_sagas<
+        E: Error + Send + Sync + 'static,
+        R: Iterator<Item = RestoredRecord<E>>,
+    >(
+        &self,
+        keys: RestoredState<R>,
+        key_spaces: Vec<RestoredKeySpace<R>>,
+        sagas: Option<(GroupId, RestoredState<R>)>,
+        policy: RevisionPolicy,
+    ) -> Result<RestoredCluster, RestoreError> {
         self.create(|filling| {
             filling.import(GroupId::DEFAULT, keys, policy)?;
             for RestoredKeySpace { settings, accounts, state } in key_spaces {
                 filling.record_key_space(&settings)?;
                 filling.write_accounts(Realm::KeySpace(settings.group), &accounts)?;
                 filling.import(settings.group, state, policy)?;
+            }
+            if let Some((group, state)) = sagas {
+                let command =
+                    Service::Sagas.restored_on(&filling.meta.reader(), filling.store, group);
+                let taken = || {
+                    RestoreError::Source("the group of sagas has the id of another group".into())
+                };
+                apply(
+                    &mut filling.meta,
+                    &command.map_err(RestoreError::engine)?.ok_or_else(taken)?,
+                )?;
+                filling.import(group, state, policy)?;
             }
             Ok(())
         })

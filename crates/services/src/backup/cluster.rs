@@ -77,11 +77,11 @@ impl ClusterExport {
     }
 
     async fn send_key_spaces(&self, pinned: PinnedCluster) -> Result<(), Status> {
-        let PinnedCluster { source, keys, key_spaces, .. } = pinned;
+        let PinnedCluster { source, keys, key_spaces, sagas, .. } = pinned;
         let first = pb::ExportResponse {
             header: Some(header::at(&self.call, keys.revision())),
             accounts: self.call.access.read_accounts(account_records).await.map_err(failure)?,
-            cluster: Some(cluster(source)),
+            cluster: Some(pb::Cluster { has_sagas: sagas.is_some(), ..cluster(source) }),
             ..pb::ExportResponse::default()
         };
         self.send_state(first, Some(chunks_of(keys))).await?;
@@ -92,6 +92,9 @@ impl ClusterExport {
                 ..pb::ExportResponse::default()
             };
             self.send_state(first, state.map(|state| state.chunks())).await?;
+        }
+        if let Some(sagas) = sagas {
+            self.send_state(pb::ExportResponse::default(), Some(chunks_of(sagas))).await?;
         }
         Ok(())
     }

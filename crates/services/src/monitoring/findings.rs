@@ -9,6 +9,7 @@ pub(super) mod diagnosis;
 mod files;
 mod groups;
 mod members;
+mod sagas;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ use synod_api::synod::monitoring::v1 as pb;
 const NAMES_MAX: usize = 5;
 
 /// Causes come before their consequences. Among findings of equal severity, this order stays.
-const CHECKS: [fn(&Observation) -> Vec<Finding>; 12] = [
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 13] = [
     groups::without_majority,
     members::down,
     groups::without_leader,
@@ -32,6 +33,7 @@ const CHECKS: [fn(&Observation) -> Vec<Finding>; 12] = [
     groups::degraded,
     groups::closed_ports,
     members::clocks,
+    sagas::stuck,
     backups::old,
 ];
 
@@ -80,7 +82,7 @@ impl Finding {
 
     /// Whether it tells what only administrators may list.
     pub(super) fn is_for_root(&self) -> bool {
-        self.kind == backups::KIND
+        [backups::KIND, sagas::KIND].contains(&self.kind)
     }
 
     pub(super) fn message(&self) -> pb::Finding {

@@ -7,7 +7,9 @@ use super::measure::{Meter, NodeFacts};
 use super::measurements::Measurements;
 use super::observation::{Observation, ObservedMember};
 use super::recent::Recent;
-use super::reports::{ChunkReport, Received, Report, Slow, State, Traffic, ask, respond};
+use super::reports::{
+    ChunkReport, Received, Report, SagaReport, Slow, State, Traffic, ask, respond,
+};
 use super::{machine, metrics, traffic};
 use crate::limits::{
     MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
@@ -23,6 +25,7 @@ use synod_backend::{Access, Failure, InboundStream, KnownMember, Overview, Peers
 use synod_consensus::StoreId;
 use synod_files::{Condition, Files, Problems};
 use synod_port::{Metrics, Pages};
+use synod_saga_server::Sagas;
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
@@ -168,6 +171,7 @@ impl Shared {
                 lost,
                 is_full: store.condition == Condition::Full,
             },
+            sagas: self.pages.frontend.extensions.get().map(Sagas::health).and_then(SagaReport::of),
             machine: pb::MemberReport {
                 uptime_seconds: self.started.elapsed().as_secs(),
                 disk_size_bytes,

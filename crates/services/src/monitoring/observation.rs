@@ -146,6 +146,7 @@ impl Observation {
                 GroupContent::Members => "members and users",
                 GroupContent::Keys => "keys",
                 GroupContent::Files => "metadata of files",
+                GroupContent::Sagas => "sagas and TCC",
                 GroupContent::KeySpace(name) => name,
             };
             let mut replicas: Vec<_> = group.hosts.iter().map(|it| self.name_of(*it)).collect();

@@ -26,6 +26,30 @@ pub(super) struct State {
     pub(super) groups: Vec<GroupReport>,
     #[prost(message, required, tag = 4)]
     pub(super) chunks: ChunkReport,
+    /// Only from the leader of the sagas, and only if some are stuck.
+    #[prost(message, optional, tag = 5)]
+    pub(super) sagas: Option<SagaReport>,
+}
+
+/// See [`synod_saga_server::Health`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct SagaReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) stuck: u64,
+    #[prost(uint64, tag = 2)]
+    pub(super) since_milliseconds: u64,
+    /// Empty if the member may call none.
+    #[prost(string, tag = 3)]
+    pub(super) service: String,
+}
+
+impl SagaReport {
+    pub(super) fn of(
+        synod_saga_server::Health { stuck, longest }: synod_saga_server::Health,
+    ) -> Option<Self> {
+        let (since_milliseconds, service) = longest.unwrap_or_default();
+        (stuck > 0).then_some(Self { stuck, since_milliseconds, service })
+    }
 }
 
 /// See [`LocalGroup`].
@@ -196,6 +220,7 @@ mod tests {
                 port_problem: Some("x".into()),
             }],
             chunks: ChunkReport { stored: 3, repairable: 2, lost: 1, is_full: true },
+            sagas: None,
         };
         let bytes = b"\x25\x0a\x02\x08\x05\x12\x01\x07\
             \x1a\x12\x08\x01\x12\x0b\x08\x07\x10\x02\x1a\x01\x07\x20\x09\x28\x0a\x1a\x01x\

@@ -106,6 +106,7 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
             "key_spaces": saved(manifest),
             "missing": missing(manifest),
             "files": files_json(manifest),
+            "sagas": manifest.sagas.is_some(),
         }),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
     };

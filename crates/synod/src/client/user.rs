@@ -2,7 +2,7 @@
 
 mod key;
 
-pub(super) use key::read_master_secret;
+pub(super) use key::{create_access_key, read_master_secret};
 
 use super::connection::Cluster;
 use super::credentials::{ask_for_new, read_password};

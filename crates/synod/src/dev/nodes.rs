@@ -41,6 +41,9 @@ const ZOOKEEPER_PORT_BEFORE: u16 = 198;
 /// The distance from a client port to the port for S3: from 2379 to 9000, which other local S3 servers use, too.
 const S3_PORT_AFTER: u16 = 6621;
 
+/// Sagas may call every service on this machine.
+const SAGA_URLS: &str = "http://127.0.0.1:*,http://localhost:*,http://[::1]:*";
+
 /// The distance from a client port to the port for WebHDFS: from 2379 to 9870, that of HDFS's name node.
 const WEBHDFS_PORT_AFTER: u16 = 7491;
 
@@ -151,6 +154,7 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         // Files need the newest version, which a directory of an older release does not have.
         "--auto-upgrade".to_owned(),
         format!("--files-reserve-bytes={FILES_RESERVE_BYTES}"),
+        format!("--saga-urls={SAGA_URLS}"),
     ];
     let ports =
         [("s3", plan.s3_port), ("webhdfs", plan.webhdfs_port), ("zookeeper", plan.zookeeper_port)];

@@ -40,6 +40,7 @@ pub(super) fn welcome(
     }
     if let Some(first) = plans.first() {
         out.push_str(&format!("\nThe console is at {}/\n", shown(first.client_url())));
+        out.push_str(&format!("Sagas go to {}/api/dtmsvr\n", shown(first.client_url())));
     }
     out.push_str(&zookeeper(plans));
     out.push_str(&s3(plans, identity, program));

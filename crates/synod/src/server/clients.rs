@@ -16,6 +16,7 @@ use synod_consensus::GroupId;
 use synod_files::Files;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
+use synod_saga_server::{Sagas, SagasOptions};
 use synod_services::{Monitor, NodeFacts, ProtocolPorts};
 use synod_tls::ServerTls;
 use tokio::sync::watch;
@@ -46,6 +47,7 @@ pub(super) struct ClientPorts {
     pub(super) counters: Metrics,
     /// What a diagnosis needs to know.
     pub(super) facts: NodeFacts,
+    pub(super) sagas: SagasOptions,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     pub(super) root_password: Option<RootPassword>,
     /// For the line that tells that the node is ready.
@@ -89,13 +91,19 @@ pub(super) async fn serve_clients(
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     synod_services::add_file_metrics(&frontend.metrics, files.clone());
     compute.add_metrics(&frontend.metrics);
+    if let Some(tls) = ports.sagas.tls.clone() {
+        tasks.spawn(tls.watch_files("sagas"));
+    }
+    let sagas = Sagas::new(&frontend.access_control, &frontend.metrics, ports.sagas);
+    tasks.spawn(sagas.clone().run());
+    frontend.extensions.insert(sagas);
     let pages = synod_etcd::pages(frontend.clone(), &plan.limits);
     let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);
     tasks.spawn(monitor.clone().serve_peers());
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(files);
     frontend.extensions.insert(ports.advertised);
-    frontend.extensions.insert(synod_console::SITE);
+    frontend.extensions.insert(super::sagas::SITE);
     for port in ports.metrics {
         servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
     }

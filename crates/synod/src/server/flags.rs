@@ -5,6 +5,7 @@ use super::duration::parse_duration;
 use super::files::FilesFlags;
 use super::logins::LoginFlags;
 use super::protocols::ProtocolFlags;
+use super::sagas::SagaFlags;
 use super::tls::TlsFlags;
 use super::tuning::TuningFlags;
 use crate::compute::ComputeFlags;
@@ -87,6 +88,9 @@ pub(crate) struct StartFlags {
 
     #[command(flatten)]
     pub(crate) files: FilesFlags,
+
+    #[command(flatten)]
+    pub(crate) sagas: SagaFlags,
 
     #[command(flatten)]
     pub(crate) compute: ComputeFlags,

@@ -5,6 +5,7 @@ use super::flags::{ClusterState, StartFlags};
 use super::members::{contradictions, unadvertised};
 use super::protocols::{NodeSettings, Offer};
 use super::retention::parse_retention;
+use super::sagas::SagaFlags;
 use super::timing::Timing;
 use super::tls::{TlsPlan, Urls};
 use super::url::{HostPort, Scheme};
@@ -33,6 +34,7 @@ pub(crate) struct Plan {
     /// The protocols that are served on ports of their own.
     pub(super) protocols: Vec<Offer<HostPort>>,
     pub(super) files: FilesFlags,
+    pub(super) sagas: SagaFlags,
     pub(crate) compute: ComputeFlags,
     /// Where to serve the key spaces of teams; the ports do not count.
     pub(crate) listen_key_spaces: Vec<HostPort>,
@@ -167,6 +169,7 @@ impl Plan {
             listen_metrics,
             protocols,
             files: flags.files.clone(),
+            sagas: flags.sagas.clone(),
             compute: flags.compute.clone(),
             listen_key_spaces,
             key_space_host: flags.keyspace_host.clone(),

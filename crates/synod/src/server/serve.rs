@@ -142,6 +142,7 @@ fn open_ports(
         advertised,
         counters,
         facts,
+        sagas: plan.sagas.load(descriptors, plan.quota_bytes)?,
         tls: tls.client,
         anonymous_tls: tls.anonymous,
         descriptors,

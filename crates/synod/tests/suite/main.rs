@@ -23,6 +23,7 @@ mod metrics;
 mod monitoring;
 mod operate;
 mod pacing;
+mod sagas;
 mod services;
 mod spark;
 mod start;

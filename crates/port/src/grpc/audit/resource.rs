@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 25] = [
+const NAMES: [&str; 27] = [
     "ID",
     "id",
     "isLearner",
@@ -32,6 +32,8 @@ const NAMES: [&str; 25] = [
     "bucket",
     "prefix",
     "key_space",
+    "gid",
+    "undo",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

@@ -11,6 +11,7 @@ pub(super) fn describe(group: &KnownGroup) -> String {
         GroupContent::Members => "the members and users".to_owned(),
         GroupContent::Keys => "the default key space".to_owned(),
         GroupContent::Files => "the metadata of files".to_owned(),
+        GroupContent::Sagas => "the sagas".to_owned(),
         GroupContent::KeySpace(name) => format!("key space {name}"),
     }
 }
@@ -83,8 +84,9 @@ pub(super) fn without_majority(cluster: &Observation) -> Vec<Finding> {
 pub(super) fn without_leader(cluster: &Observation) -> Vec<Finding> {
     let lacks_leader = |group: &&KnownGroup| {
         let view = cluster.view_of(group);
-        // Every cluster creates the group of files by itself. Until its first election, clients wait for it.
-        let is_new = group.content == GroupContent::Files && view.term == Some(0);
+        // The cluster creates the group of a service by itself. Until its first election, clients wait for it.
+        let is_new = matches!(group.content, GroupContent::Files | GroupContent::Sagas)
+            && view.term == Some(0);
         let is_known = view.term.is_some() && !is_late(cluster, group);
         view.leader.is_none() && is_known && !is_new && has_majority(cluster, group)
     };

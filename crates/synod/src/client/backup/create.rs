@@ -27,7 +27,7 @@ acknowledged before the command, and with revisions, history, leases and users. 
 space, it has that key space. One directory holds many backups; what an earlier one has is not
 stored again. Every new byte is read back before the backup counts.
 
-The backup has the files, too. An object that the last backup in the directory has is not read again.
+The backup has the sagas and the files, too. An object that the last backup in the directory has is not read again.
 
 A commit over several key spaces or files is in a backup of the cluster completely or not at all;
 such commits pause for some milliseconds when it begins. A backup of one key space, or of
@@ -116,6 +116,7 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
         json: json!({
             "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
             "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
+            "sagas": manifest.sagas.is_some(),
         }),
         exit_code: lacks(manifest).next().map(|_| 4),
         ..Report::default()

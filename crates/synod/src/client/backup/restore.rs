@@ -68,7 +68,8 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 7] = [
+const OF_NEW_CLUSTER: [&str; 8] = [
+    "skip_sagas",
     "keys_first",
     "name",
     "data_dir",
@@ -114,6 +115,9 @@ pub(crate) struct Restore {
     /// Key spaces to omit from the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     skip_keyspaces: Vec<String>,
+    /// Omit the sagas from the new cluster, so that those that were open do not continue
+    #[arg(long)]
+    skip_sagas: bool,
     /// The file of `synod user key export-secret`; without it, access keys must be created anew
     #[arg(long, value_name = "FILE")]
     key_secret_file: Option<PathBuf>,
@@ -251,7 +255,11 @@ impl Restore {
             }
             None => {
                 let keys = state(&backup, manifest.first());
-                let cluster = member.restore(keys, key_spaces, policy).map_err(not_restored)?;
+                let sagas = manifest.sagas.as_ref().filter(|_| !self.skip_sagas);
+                let sagas = sagas.map(|part| (GroupId(part.source.group), state(&backup, part)));
+                let cluster = member
+                    .restore_with_sagas(keys, key_spaces, sagas, policy)
+                    .map_err(not_restored)?;
                 warn_of_lost_keys(&member.accounts);
                 cluster
             }
@@ -344,6 +352,12 @@ impl Restore {
             "restored cluster {:x} as of {}; key spaces: {names}",
             manifest.cluster.id, manifest.time
         );
+        if manifest.sagas.is_some() && !self.skip_sagas {
+            eprintln!(
+                "sagas that were open continue as of the backup, although they may have ended since. To look at \
+                 them first, start the node without --saga-urls, and run `synod saga list`"
+            );
+        }
         if self.keys_first && manifest.mentions_files() {
             eprintln!(
                 "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}\n\

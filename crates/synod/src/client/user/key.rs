@@ -83,9 +83,13 @@ impl Key {
     }
 }
 
-async fn create(cluster: &Cluster, user: String) -> Result<Report, Problem> {
+/// Returns the id and the secret of a new access key.
+pub(in crate::client) async fn create_access_key(
+    cluster: &Cluster,
+    user: &str,
+) -> Result<(String, String), Problem> {
     let create = |channel| {
-        let request = pb::CreateKeyRequest { user: user.clone() };
+        let request = pb::CreateKeyRequest { user: user.to_owned() };
         async move { AccessClient::new(channel).create_key(request).await }
     };
     let pb::CreateKeyResponse { id, secret, has_new_master_secret, .. } =
@@ -100,6 +104,11 @@ async fn create(cluster: &Cluster, user: String) -> Result<Report, Problem> {
     if ![&id, &secret].iter().all(|text| text.bytes().all(|byte| byte.is_ascii_alphanumeric())) {
         return Err(Problem::Unknown("the member has sent a malformed access key".into()));
     }
+    Ok((id, secret))
+}
+
+async fn create(cluster: &Cluster, user: String) -> Result<Report, Problem> {
+    let (id, secret) = create_access_key(cluster, &user).await?;
     let plain = format!("export AWS_ACCESS_KEY_ID={id}\nexport AWS_SECRET_ACCESS_KEY={secret}\n");
     Ok(Report {
         plain: plain.into_bytes(),

@@ -55,6 +55,10 @@ impl ClusterExport {
                 go_on_without(&mut writer, name, error)?;
             }
         }
+        if source.has_sagas {
+            self.store_state(&mut writer).await?.map_err(without_origin)?;
+            writer.mark_as_sagas();
+        }
         let mut read = Read::default();
         if flags.skip_files {
             writer.leave_out_files();

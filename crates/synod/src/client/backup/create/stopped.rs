@@ -5,8 +5,10 @@ use crate::client::backup::export::{Export, NotStored};
 use crate::client::backup::refused;
 use crate::client::problem::Problem;
 use std::path::Path;
+use synod_auth::Accounts;
 use synod_backend::KeySpaceSettings;
 use synod_backup::{BackupDirectory, BackupWriter, Cluster};
+use synod_catalog::Service;
 use synod_consensus::GroupId;
 use synod_node::recovery::StoppedMember;
 use synod_node::{StartError, StartErrorCause};
@@ -32,6 +34,22 @@ pub(super) async fn save(
         if let Err(error) = store(&mut writer, export(&member, data, Some(key_space))).await {
             go_on_without(&mut writer, &key_space.name, error)?;
         }
+    }
+    if let Some(group) =
+        member.service_group(Service::Sagas).map_err(unusable)?.filter(|_| only.is_none())
+    {
+        let absent = || {
+            Problem::Refused(format!(
+                "{} has no replica of the sagas: use another member",
+                data.display()
+            ))
+        };
+        let (_, state) = member.export(group).map_err(unusable)?.ok_or_else(absent)?;
+        Export::of_directory(None, &Accounts::default(), state)
+            .store(&mut writer)
+            .await
+            .map_err(without_origin)?;
+        writer.mark_as_sagas();
     }
     if only.is_none() && (source.is_restore_pending || may_have_files(&member)) {
         writer.leave_out_files();
