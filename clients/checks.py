@@ -125,6 +125,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--bins", "--example", "transfers"),
         (sys.executable, "clients/transactions.py"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("sagas", "dtm's clients beside dtm's server, barriers, and transfers while every process is killed", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/sagas.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients", "docs/examples")),
     Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/console.py", "--resume"),
@@ -218,6 +222,7 @@ CHECKS = (
         ("bench/isolation.py", "--rounds=1", "--seconds=1", "--factor=0.01", f"--synod={ENGINE}",
          f"--directory={BENCH_DIRECTORY}", "values", "upload", "query"),
         ("bench/console.py", "--rounds=1", "--seconds=1", f"--directory={BENCH_DIRECTORY}"),
+        ("bench/sagas.py", "--rounds=1", "--seconds=1", "--waiting=1000", f"--directory={BENCH_DIRECTORY}"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),

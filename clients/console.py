@@ -13,6 +13,8 @@ from console_browser import BUILD, Tab, browser, library
 from files_cluster import BUCKET, FilesCluster, Run
 from files_http import MIB, Content
 from files_tools import settings
+from sagas_http import Coordinator, saga
+from sagas_tools import ON_LOOPBACK, Service, base_url
 from secure_cluster import CLIENT_PORT, ROOT_USER, S3_PORT, ZOOKEEPER_PORT, eventually, expect
 
 TEAM_PORT = CLIENT_PORT + 10
@@ -84,7 +86,8 @@ def pages(run: Run) -> None:
     """every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run"""
     pictures = BUILD / "screenshots"
     pictures.mkdir(parents=True, exist_ok=True)
-    with run.nodes() as cluster, programs() as started, browser(cluster) as tab:
+    with (run.nodes(ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
+          Service().running() as service):
         for name in cluster.members:
             cluster.launch(name, cluster.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
         cluster.await_ready(*cluster.members)
@@ -118,6 +121,14 @@ def pages(run: Run) -> None:
         visit("buckets", "/console/files", (), BUCKET, "accepts")
         visit("files", "/console/files", (BUCKET, "documents/"), "notes.txt")
         visit("file", "/console/files", (BUCKET, "documents/", "notes.txt"), "The second line.")
+        api, gid = Coordinator(base_url(cluster, "n1")), "--order <i>$(44)"
+        api.expect(200, "submit", saga(gid, service.url, "ok", "fail"))
+        api.expect(409, "submit", saga("order-45", service.url, "ok", "refuse", wait_result=True))
+        visit("sagas", "/console/sagas", (), gid, "action 02", "HTTP 500 <b>")
+        visit("saga", "/console/sagas", (gid,), "HTTP 500 <b>", "compensate")
+        expect(tab.run(tab.commands()[0]).stdout.startswith(b"submitted\n"), "the command shows another saga")
+        visit("sagas-finished", "/console/sagas", ("The finished ones",), "step 02 was refused")
+        cluster.run("saga", "stop", "--", gid, user=None)
         has_engine = cluster.attempt("job", "list", user=None).returncode == 0
         visit("jobs", "/console/jobs", (), "copy\tsucceeded" if has_engine else "synod-compute")
         visit("key-spaces", "/console/key-spaces", (), "orders\tok", "of 1.0 GiB")

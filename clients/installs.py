@@ -68,10 +68,11 @@ def conda_program(place: pathlib.Path, name: str, version: str, package: str = "
 
 
 def go_program(
-    source: pathlib.Path, program: pathlib.Path, modules: str = "go.mod", tags: str = "",
+    source: pathlib.Path, program: pathlib.Path, modules: str = "go.mod", tags: str = "", package: str = ".",
 ) -> pathlib.Path:
     """Builds a program with the versions that a module file names."""
-    run(["go", "build", "-buildvcs=false", f"-modfile={modules}", f"-tags={tags}", "-o", program, "."], cwd=source)
+    run(["go", "build", "-buildvcs=false", f"-modfile={modules}", f"-tags={tags}", "-o", program, package],
+        cwd=source)
     return program
 
 

@@ -9,6 +9,7 @@ import json
 import logging
 import socket
 import ssl
+import threading
 import urllib.parse
 from collections.abc import Iterator
 from typing import Any
@@ -17,6 +18,8 @@ from files_cluster import create_key
 from files_disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from files_http import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
 from hadoop_http import Status, WebHdfs, expect_exception
+from sagas_http import Coordinator, saga
+from sagas_tools import Service, base_url
 from secure_cluster import (
     CLIENT_PORT,
     PEER_PORT,
@@ -433,6 +436,51 @@ class Commits(Kind):
                    f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
 
 
+class Sagas(Kind):
+    """Finished and open transactions, and their tokens, from cluster version 3 on. Each step ends the open ones."""
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        self.statuses: dict[str, str] = {}
+        self.token = self.guest_token = ""
+        self.service = Service()
+        threading.Thread(target=self.service.serve_forever, daemon=True).start()
+
+    def at(self, node: str, token: str) -> Coordinator:
+        return Coordinator(base_url(self.cluster, node, "https"), client_tls(self.cluster), token)
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] < 3:
+            return
+        if not self.token:
+            self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", "saga:app-")
+            self.token, self.guest_token = (self.cluster.run("saga", "token", it[0]).strip() for it in (APP, GUEST))
+        api, url = self.at(self.cluster.running()[-1], self.token), self.service.url
+        for gid in [gid for gid, status in self.statuses.items() if status == "submitted"]:
+            self.cluster.run("saga", "retry", gid)
+            api.await_status(gid, "succeed")
+            self.statuses[gid] = "succeed"
+        for action, status in (("refuse", "failed"), ("fail-once", "submitted")):
+            gid = f"app-{step}-{action}"
+            eventually(lambda: api.expect(200, "submit", saga(gid, url, "ok", action, retry_interval=36000)))
+            eventually(lambda: expect(" HTTP " in self.cluster.run("saga", "show", gid), f"{gid} has no response"))
+            api.await_status(gid, status)
+            self.statuses[gid] = status
+
+    def compare(self, node: str) -> None:
+        if self.token:
+            found = {gid: self.at(node, self.token).status(gid) for gid in self.statuses}
+            expect(found == self.statuses, f"{node} has the sagas {found}")
+            waiting = [it["gid"] for it in self.cluster.read("saga", "list", at=node, user=APP)]
+            expect(waiting == [gid for gid, it in found.items() if it == "submitted"], f"{node} lists {waiting}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.token:
+            self.at(node, "").expect(401, "submit", saga("app-new", self.service.url, "ok"))
+            self.at(node, self.guest_token).expect(403, f"query?gid={min(self.statuses)}")
+            self.cluster.is_refused("saga", "stop", min(self.statuses), at=node, user=APP)
+
+
 class Console(Kind):
     """The web console stores nothing. It shows the data of `Keys` to those who may read it."""
 
@@ -529,4 +577,4 @@ class Monitoring(Kind):
 
 
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Console, Definitions, Monitoring)
+                                 Sagas, Console, Definitions, Monitoring)

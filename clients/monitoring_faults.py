@@ -23,6 +23,8 @@ from files_http import KIB, MIB, Content
 from files_repair import damage
 from monitoring_load import TEAM, TEAM_PORT, create_team, proxy, puts, registered, repeating, web_server
 from monitoring_prometheus import Prometheus, nodes, running, watching
+from sagas_http import Coordinator, saga
+from sagas_tools import ON_LOOPBACK, Service, base_url
 from scenarios import Scenario
 from secure_cluster import CLIENT_PORT, PEER_PORT, eventually, expect
 from users.programs import started
@@ -327,6 +329,19 @@ def no_backup(run: Run) -> Steps:
             cluster.await_files()
             yield cluster, prometheus
             yield cluster, prometheus
+
+
+@causes("SynodSagasStuck")
+def stuck_saga(run: Run) -> Steps:
+    """The service of a saga fails for more than a minute."""
+    with running(run, ON_LOOPBACK) as cluster, watching(cluster) as prometheus, Service().running() as service:
+        yield cluster, prometheus
+        Coordinator(base_url(cluster, "n1")).expect(200, "submit", saga("order", service.url, "fail"))
+        eventually(lambda: expect("sagas-stuck" in cluster.attempt("-o=json", "cluster", "health").stdout, "well"), 120)
+        yield cluster, prometheus
+        service.repaired.set()
+        cluster.attempt("saga", "retry", "order")
+        yield cluster, prometheus
 
 
 @causes("SynodCertificateExpires")

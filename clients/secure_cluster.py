@@ -103,12 +103,13 @@ class SecureCluster:
 
     def node_flags(self, name: str, binary: str) -> list[str]:
         host = self.host(name)
-        # Released binaries have no ports for files.
+        # Released binaries have no ports for files, and no sagas.
         ports = {"s3": S3_PORT, "webhdfs": WEBHDFS_PORT} if binary == self.synod else {}
         files = [f"--listen-{protocol}-urls=https://{host}:{port}" for protocol, port in ports.items()]
+        sagas = ["--saga-urls=http://127.0.0.1:*"] if binary == self.synod else []
         return [
             f"--listen-client-urls=https://{host}:{CLIENT_PORT}",
-            f"--listen-zookeeper-urls=https://{host}:{ZOOKEEPER_PORT}", *files,
+            f"--listen-zookeeper-urls=https://{host}:{ZOOKEEPER_PORT}", *files, *sagas,
             "--initial-cluster=" + ",".join(f"{it}={self.peer_url(it)}" for it in NAMES),
             f"--cert-file={name}.pem", f"--key-file={name}.key", "--trusted-ca-file=ca.pem",
             f"--peer-cert-file=peer-{name}.pem", f"--peer-key-file=peer-{name}.key",

@@ -26,7 +26,7 @@ BEFORE = """
 shopt -s expand_aliases
 ip link set lo up
 unset "${!AWS_@}"
-export AWS_CONFIG_FILE=/dev/null AWS_EC2_METADATA_DISABLED=true
+export AWS_CONFIG_FILE=/dev/null AWS_EC2_METADATA_DISABLED=true PYTHONDONTWRITEBYTECODE=1
 await() { until grep -q "$1" dev.log; do kill -0 $dev || exit 1; sleep 0.1; done; }
 target/release/synod dev >dev.log 2>&1 & dev=$!
 await 'Synod runs: 3 nodes'
@@ -40,13 +40,15 @@ await 'Synod continues: 5 nodes'"""
 
 
 def commands() -> list[tuple[str, list[str]]]:
-    """The commands of the tour, each with the lines that it prints."""
+    """The commands of the tour, each with the lines that it prints. A command continues while a quote is open."""
     tour = (ROOT / "README.md").read_text().split("## Two-minute tour")[1].split("\n## ")[0]
     found: list[tuple[str, list[str]]] = []
     for block in re.findall(r"```\n(.*?)```", tour, re.DOTALL):
         for line in block.splitlines():
             if line.startswith("$ "):
                 found.append((line.removeprefix("$ "), []))
+            elif found[-1][0].count("'") % 2:
+                found[-1] = (f"{found[-1][0]}\n{line}", [])
             else:
                 found[-1][1].append(line)
     return found
@@ -81,6 +83,7 @@ def main() -> None:
         directory = pathlib.Path(name)
         (directory / "target" / "release").mkdir(parents=True)
         (directory / "target" / "release" / "synod").symlink_to(binary())
+        (directory / "docs").symlink_to(ROOT / "docs")
         printed = run_isolated(script(tour), directory)
         results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
         if len(results) != len(tour):
