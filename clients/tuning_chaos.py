@@ -265,7 +265,8 @@ def command(run: Run) -> None:
     with chaos(run, "--fault-duration=1s", "--seed=1", "--", "timeout", "8", "sh", "-c", compact) as running:
         running.await_line("compacted revision")
         running.report(124)
-    with chaos(run, "--faults=none", "--", "sh", "-c", "until etcdctl del --prefix '' | grep 8; do :; done") as running:
+    delete = "until etcdctl del --prefix '' | grep -v ^0; do :; done"
+    with chaos(run, "--faults=none", "--", "sh", "-c", delete) as running:
         running.await_line("--rate 0")
         expect("foreign-change" in rules_in(running.report(1)), "a deletion has another rule")
 

@@ -100,10 +100,10 @@ def with_raft_only(scenario: Callable[[Run], None]) -> Callable[[Run], None]:
 def healthy(run: Run) -> None:
     """Five runs on each protocol find nothing: two on new, idle nodes, and three at half of the highest rate."""
     with running(run) as cluster:
-        before = cluster.read("get", "", "--prefix", "--count-only", user=None)
+        before = cluster.read("get", "", "--prefix", "--count", user=None)
         for name in ("n1", "n2"):
             expect_none(doctor(cluster, at=name, user=None), "idle")
-        expect(cluster.read("get", "", "--prefix", "--count-only", user=None) == before, "doctor has written")
+        expect(cluster.read("get", "", "--prefix", "--count", user=None) == before, "doctor has written")
         measured = cluster.read("bench", "--clients=64", "--seconds=2", "--keep-keys", user=None)
         rate = round(measured["result"]["per_second"] / 2)
         load = cluster.command("bench", f"--rate={rate}", "--seconds=600", "--reuse-keys", user=None)
@@ -287,18 +287,23 @@ def leaders(run: Run) -> None:
         cluster.launch("n2", run.synod, "--capacity=100")
         cluster.start("n1", "n3")
         cluster.await_ready("n2")
-        for number in range(6):
+
+        def has_leaders(count: int) -> list[str]:
+            """Returns the key spaces that others lead."""
+            groups = json.loads(cluster.attempt("--output=json", "cluster", "health").stdout)["groups"]
+            leaders = {it["name"]: it["leader"] for it in groups if it["name"].startswith("team-")}
+            expect(list(leaders.values()).count("n2") == count, f"n2 does not lead {count} key spaces: {leaders}")
+            return [name for name, leader in leaders.items() if leader != "n2"]
+
+        # A member that leads nothing gets one key space, whatever its capacity.
+        for number in range(8):
             eventually(lambda: cluster.run("keyspace", "create", f"team-{number}", f"--port={TEAM_PORT + number}"))
+        for name in eventually(lambda: has_leaders(6)):
+            cluster.run("keyspace", "delete", name)
         cluster.flags = ["--capacity=100"]
         for name in ("n1", "n3"):
             cluster.stop(name)
             cluster.start(name)
-
-        def has_leaders(count: int) -> None:
-            groups = json.loads(cluster.attempt("--output=json", "cluster", "health").stdout)["groups"]
-            led = [it for it in groups if it["name"].startswith("team-") and it["leader"] == "n2"]
-            expect(len(led) == count, f"n2 does not lead {count} key spaces: {groups}")
-
         eventually(lambda: has_leaders(6))
         expect_first(run, cluster, "leaders-unbalanced", "n2")
         cluster.run("cluster", "apply")
