@@ -100,12 +100,13 @@ def with_raft_only(scenario: Callable[[Run], None]) -> Callable[[Run], None]:
 def healthy(run: Run) -> None:
     """Five runs on each protocol find nothing: two on new, idle nodes, and three at half of the highest rate."""
     with running(run) as cluster:
-        before = cluster.read("get", "", "--prefix", "--count", user=None)
+        before = cluster.read("get", "--all", "--count", user=None)
         for name in ("n1", "n2"):
             expect_none(doctor(cluster, at=name, user=None), "idle")
-        expect(cluster.read("get", "", "--prefix", "--count", user=None) == before, "doctor has written")
-        measured = cluster.read("bench", "--clients=64", "--seconds=2", "--keep-keys", user=None)
-        rate = round(measured["result"]["per_second"] / 2)
+        expect(cluster.read("get", "--all", "--count", user=None) == before, "doctor has written")
+        # On few cores the generator competes with the nodes, and the run ends as invalid, with exit code 1.
+        measured = cluster.attempt("--output=json", "bench", "--clients=64", "--seconds=2", "--keep-keys", user=None)
+        rate = round(json.loads(measured.stdout)["result"]["per_second"] / 2)
         load = cluster.command("bench", f"--rate={rate}", "--seconds=600", "--reuse-keys", user=None)
         with started([*load], cluster.directory / "bench.log") as bench:
             for name in cluster.members:
