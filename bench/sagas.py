@@ -34,7 +34,7 @@ CONNECTIONS = {"STORE_MAX_OPEN_CONNS": "80", "STORE_MAX_IDLE_CONNS": "80"}
 
 
 def run(bases: list[str], *flags: str) -> Any:
-    return json.loads(subprocess.run([go_client(), "load", *flags, *bases], stdout=subprocess.PIPE, check=True).stdout)
+    return json.loads(subprocess.check_output([go_client(), "load", *flags, *bases], env={"LOG_LEVEL": "fatal"}))
 
 
 def bases_of(dev: Dev) -> list[str]:
