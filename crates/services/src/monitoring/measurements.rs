@@ -48,7 +48,7 @@ pub(super) struct Process {
     pub(super) paused_milliseconds: u64,
     #[prost(uint64, tag = 3)]
     pub(super) longest_pause_milliseconds: u64,
-    /// How long the core thread was ready to run, and had no CPU.
+    /// How long the core thread was ready to run, and had no CPU; 0 if its waits were short.
     #[prost(uint64, tag = 4)]
     pub(super) run_queue_milliseconds: u64,
 }
