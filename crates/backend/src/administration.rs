@@ -2,11 +2,12 @@
 
 use crate::{
     Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
-    KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView,
-    Overview, PinnedCluster, PlacementPlan, Route, Transactions,
+    GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
+    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, Transactions,
 };
 use std::time::Duration;
 use synod_catalog::Service;
+use synod_consensus::GroupId;
 use tokio::sync::broadcast;
 
 /// The members, version, key spaces and placement of a cluster, through one of its nodes.
@@ -43,6 +44,18 @@ pub trait Administration: Send + Sync + 'static {
     /// Creates the group of a service unless it has one, and waits until it runs. Completes without a group if too few members
     /// respond. Can be repeated.
     fn create_service_group(&self, service: Service) -> Answer<()>;
+
+    /// Creates the groups of streams that the cluster lacks, and waits until they run. It needs a majority of the members, and
+    /// asks no other node if nothing is missing. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may
+    /// meet, but only as long as the cluster has no usable groups.
+    fn create_stream_groups(&self) -> Answer<()>;
+
+    /// The leader and the hosts of a group, hosted here or not. What it learns from a host is reused for a moment. Fails with
+    /// [`crate::Refused::UnknownGroup`] unless this node knows that the group runs.
+    fn route(&self, group: GroupId) -> Answer<GroupRoute>;
+
+    /// Whether a data group takes more messages: `false` if one of its hosts has a [`crate::LackOfRoom`].
+    fn has_room_for_appends(&self, group: GroupId) -> bool;
 
     /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
     fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()>;

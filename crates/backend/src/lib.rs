@@ -69,7 +69,10 @@ pub use key_spaces::{
 pub use limits::RIGHTS_CONFIRMED_FOR;
 pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;
-pub use overview::{GroupContent, KnownGroup, KnownMember, LocalGroup, LocalReplica, Overview};
+pub use overview::{
+    GroupContent, GroupRoute, KnownGroup, KnownMember, LackOfRoom, LocalGroup, LocalReplica,
+    Overview,
+};
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};

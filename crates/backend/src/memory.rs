@@ -459,6 +459,18 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
+    fn create_stream_groups(&self) -> Answer<()> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn route(&self, _group: GroupId) -> Answer<crate::GroupRoute> {
+        answer(Err(NO_CLUSTER))
+    }
+
+    fn has_room_for_appends(&self, _group: GroupId) -> bool {
+        true
+    }
+
     fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
         answer(Err(NO_CLUSTER))
     }

@@ -2,7 +2,9 @@
 
 use crate::{AlarmKind, Leadership, Member};
 use std::collections::BTreeSet;
+use std::fmt;
 use std::time::SystemTime;
+use synod_consensus::StoreId;
 
 /// The members and groups, as this node's copy of group 0 has them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -30,6 +32,28 @@ pub struct KnownMember {
     pub last_connected: Option<SystemTime>,
     /// Whether its release may be asked for reports.
     pub can_report: bool,
+    /// Why it takes no more messages, as it last told.
+    pub lacks_room: Option<LackOfRoom>,
+}
+
+/// Why a member takes no more messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LackOfRoom {
+    /// Its data groups are larger than its quota for streams.
+    Quota,
+    /// Its disk is nearly full.
+    Disk,
+}
+
+/// Where the requests to a group should go.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct GroupRoute {
+    /// The leader that this node or one of the hosts believes in. One that has just failed is not in `reachable`.
+    pub leader: Option<StoreId>,
+    /// The members that should have a replica, and the leader, which may be another one while the group moves. By id.
+    pub hosts: Vec<StoreId>,
+    /// Those of them that this node is connected to, or is.
+    pub reachable: Vec<StoreId>,
 }
 
 /// A group, wherever it is hosted.
@@ -56,8 +80,27 @@ pub enum GroupContent {
     Files,
     /// Sagas and the other transactions over services.
     Sagas,
+    /// The topics, consumer groups and offsets of streams.
+    Topics,
+    /// Partitions of streams, with the number of the data group among them, from 1.
+    Messages(usize),
     /// The key space of a team, with its name.
     KeySpace(String),
+}
+
+/// The group's name in tables.
+impl fmt::Display for GroupContent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Members => f.write_str("members and users"),
+            Self::Keys => f.write_str("keys"),
+            Self::Files => f.write_str("metadata of files"),
+            Self::Sagas => f.write_str("sagas and TCC"),
+            Self::Topics => f.write_str("topics and consumer groups"),
+            Self::Messages(number) => write!(f, "messages {number}"),
+            Self::KeySpace(name) => f.write_str(name),
+        }
+    }
 }
 
 /// This node's part in a group.

@@ -56,6 +56,8 @@ pub enum KeySpaceRefusal {
     OldClusterForRestore,
     /// The cluster's version is too old for commits and reads over several key spaces.
     OldClusterForTransactions,
+    /// The cluster's version is too old for the groups of streams.
+    OldClusterForStreams,
     /// The node is restoring as many key spaces as it may.
     TooManyRestores,
     /// The records to be restored are not the whole state of a key space.
@@ -90,6 +92,9 @@ impl fmt::Display for KeySpaceRefusal {
                 f,
                 "a restore into a running cluster needs cluster version 3: run `synod cluster upgrade` first"
             ),
+            Self::OldClusterForStreams => {
+                write!(f, "topics need cluster version 3: run `synod cluster upgrade` first")
+            }
             Self::OldClusterForTransactions => write!(
                 f,
                 "transactions over several key spaces need cluster version 3: run `synod cluster upgrade` first"

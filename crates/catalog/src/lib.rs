@@ -35,6 +35,7 @@ mod service_groups;
 mod sizes;
 mod slots;
 mod steps;
+mod stream_groups;
 
 pub use absences::Absences;
 pub use backups::{BACKUP_RECORDS_MAX, BackupRecord, BackupRecords};
@@ -58,3 +59,4 @@ pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
 pub use steps::{
     Step, WantedMember, keeps_copies, keeps_quorum, learners_vote, next_demotion, next_step,
 };
+pub use stream_groups::{DATA_GROUPS_MAX, StreamGroups};

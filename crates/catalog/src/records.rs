@@ -187,10 +187,7 @@ impl GroupRecords {
         voting: usize,
         reachable: &BTreeSet<StoreId>,
     ) -> Result<GroupRecord, NoNewGroup> {
-        let existing = self.iter().filter(|(_, record)| record.state != GroupState::Deleted);
-        if existing.count() >= GROUPS_MAX {
-            return Err(NoNewGroup::TooMany);
-        }
+        self.check_count()?;
         let needed = match replicas {
             Replicas::Everywhere => voting / 2 + 1,
             Replicas::Few => voting.min(REPLICAS),
@@ -213,9 +210,25 @@ impl GroupRecords {
         })
     }
 
-    fn add(&self, record: &GroupRecord) -> NewGroup {
+    pub(crate) fn check_count(&self) -> Result<(), NoNewGroup> {
+        let existing = self.iter().filter(|(_, record)| record.state != GroupState::Deleted);
+        if existing.count() >= GROUPS_MAX { Err(NoNewGroup::TooMany) } else { Ok(()) }
+    }
+
+    /// Adds a record to this copy only, so that one change can create several groups. Returns the group's id.
+    pub(crate) fn assume(&mut self, record: GroupRecord) -> GroupId {
+        let group = self.next_id();
+        self.groups.insert(group, (record, Revision(0)));
+        group
+    }
+
+    fn next_id(&self) -> GroupId {
         let last = self.groups.last_key_value().map_or(0, |(group, _)| group.0);
-        let group = GroupId(last + 1).max(GroupId::FIRST_CREATED);
+        GroupId(last + 1).max(GroupId::FIRST_CREATED)
+    }
+
+    fn add(&self, record: &GroupRecord) -> NewGroup {
+        let group = self.next_id();
         let change = PutIfUnchanged::default()
             .only_if_unchanged(GroupRecord::all(), self.revision())
             .and_put(GroupRecord::key(group), record.encode());

@@ -20,17 +20,20 @@ pub enum Service {
     Files,
     /// Sagas and the other transactions over services. The first one creates the group.
     Sagas,
+    /// Topics, consumer groups and offsets. The first of Kafka's clients creates the group: see [`crate::StreamGroups`].
+    Streams,
 }
 
 impl Service {
     /// All of them.
-    pub const ALL: [Self; 2] = [Self::Files, Self::Sagas];
+    pub const ALL: [Self; 3] = [Self::Files, Self::Sagas, Self::Streams];
 
     /// The key of the record that names the group.
     fn key(self) -> Bytes {
         match self {
             Self::Files => Bytes::from_static(b"service/files"),
             Self::Sagas => Bytes::from_static(b"service/sagas"),
+            Self::Streams => Bytes::from_static(b"service/streams"),
         }
     }
 
@@ -47,8 +50,7 @@ impl Service {
         let found = meta.range(&Range::of(KeyRange::single(self.key())))?.keys;
         let Some(found) = found.first() else { return Ok((None, Revision(0))) };
         let group = decode(found).map_err(|error| damaged(found, &error))?;
-        let exists = GroupRecords::read(meta)?
-            .get(group)
+        let exists = GroupRecord::read(meta, group)?
             .is_some_and(|record| record.state != GroupState::Deleted);
         Ok((exists.then_some(group), found.mod_revision))
     }
@@ -83,14 +85,20 @@ impl Service {
         store: StoreId,
         group: GroupId,
     ) -> Result<Option<Command>, ReadError> {
-        let is_free = group >= GroupId::FIRST_CREATED && GroupRecord::read(meta, group)?.is_none();
-        let record = GroupRecord {
-            state: GroupState::Running,
-            ..GroupRecord::founding([store].into(), None)
-        };
-        let change = PutIfUnchanged::default().and_put(GroupRecord::key(group), record.encode());
-        Ok(is_free.then(|| change.and_put(self.key(), encode(group)).command()))
+        let change = restored(meta, group, GroupRecord::founding([store].into(), None))?;
+        Ok(change.map(|change| change.and_put(self.key(), encode(group)).command()))
     }
+}
+
+/// Writes `record` as that of a running group; `None` if the id is taken.
+pub(crate) fn restored(
+    meta: &Reader,
+    group: GroupId,
+    record: GroupRecord,
+) -> Result<Option<PutIfUnchanged>, ReadError> {
+    let is_free = group >= GroupId::FIRST_CREATED && GroupRecord::read(meta, group)?.is_none();
+    let record = GroupRecord { state: GroupState::Running, ..record };
+    Ok(is_free.then(|| PutIfUnchanged::default().and_put(GroupRecord::key(group), record.encode())))
 }
 
 fn encode(group: GroupId) -> Bytes {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_backend::{
     Administration, AlarmChange, Answer, Backend, BackupRecord, BackupSource, BroadcastMessage,
-    ClusterEvent, ClusterVersions, Context, Failure, Identity, InboundStream, KeySpace,
+    ClusterEvent, ClusterVersions, Context, Failure, GroupRoute, Identity, InboundStream, KeySpace,
     KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, LocalGroup,
     Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers, PinnedCluster,
     PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, Transactions,
@@ -237,6 +237,21 @@ impl Administration for NodeHandle {
 
     fn create_service_group(&self, service: synod_catalog::Service) -> Answer<()> {
         self.host().explained(in_task(self.clone().found_service_group(service)))
+    }
+
+    fn create_stream_groups(&self) -> Answer<()> {
+        if self.has_all_stream_groups() {
+            return Box::pin(std::future::ready(Ok(())));
+        }
+        self.host().explained(in_task(self.clone().found_stream_groups()))
+    }
+
+    fn route(&self, group: GroupId) -> Answer<GroupRoute> {
+        Box::pin(self.clone().find_route(group))
+    }
+
+    fn has_room_for_appends(&self, _group: GroupId) -> bool {
+        true
     }
 
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {

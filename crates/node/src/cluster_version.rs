@@ -43,6 +43,7 @@ pub enum ClusterVersion {
     /// - The definitions of tables and views with the files, and the records of jobs in group 0.
     /// - The records of backups in group 0 (`backup_records.rs`).
     /// - The group of `Service::Sagas`, and its keys.
+    /// - The groups of streams (`groups/streams.rs`), and their commands and records.
     /// - Engines with blob files, and compressed tables.
     V3 = 3,
 }

@@ -5,6 +5,7 @@ use crate::accounts::Realms;
 use crate::bootstrap::BootstrapRecord;
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
+use crate::groups::{CompleteStreams, Routes};
 use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
 use std::path::PathBuf;
@@ -35,6 +36,8 @@ pub(crate) struct HandleShared {
     pub(crate) relay_policy: Policy,
     pub(crate) events: EventLog,
     pub(crate) key_spaces: LocalKeySpaces,
+    pub(crate) routes: Routes,
+    pub(crate) complete_streams: CompleteStreams,
     /// Counts how often other groups may have to be served.
     pub(crate) serving: watch::Sender<u64>,
 }

@@ -15,6 +15,7 @@ mod restore;
 pub(crate) use export::{accounts_in, backup_source};
 pub(crate) use local::LocalKeySpaces;
 pub use port::KeySpacePort;
+pub(crate) use questions::Question;
 pub use relay::{Introduction, KeySpaceRelay};
 
 use crate::cluster_version::ClusterVersion;
@@ -25,7 +26,7 @@ use crate::roster::{store_key, store_of_key};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_backend::{Backend, Context, Failure, KeySpaceChange, Refused};
-use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas, Service};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas, Service, StreamGroups};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{KeyRange, Range};
 use tokio::sync::watch;
@@ -38,8 +39,9 @@ const HOST_PREFIX: &str = "keyspace-host/";
 
 /// See [`crate::fuzzing::decodes_replicas`].
 pub(crate) fn decodes(input: &Bytes) -> bool {
-    questions::Question::decode(input.clone()).is_ok()
+    Question::decode(input.clone()).is_ok()
         | health::Report::decode(input.clone()).is_ok()
+        | crate::groups::Leaders::decode(input.clone()).is_ok()
 }
 
 fn refused(reason: KeySpaceRefusal) -> Failure {
@@ -112,13 +114,15 @@ impl NodeHandle {
                 shared.set_quota(record.quota_bytes);
             }
         }
-        // A quota would also refuse to delete a file, or to end a saga. These services refuse new data by themselves.
+        // A quota would also refuse to delete a file, to end a saga, or to commit an offset. These services refuse new data by
+        // themselves.
+        let meta = self.host().status().meta().reader();
+        let mut unlimited = StreamGroups::read_existing(&meta).map_err(unreadable)?.data;
         for service in Service::ALL {
-            if let Some(group) =
-                self.service_group(service)?.and_then(|it| self.host().status().group(it))
-            {
-                group.set_quota(Some(u64::MAX));
-            }
+            unlimited.extend(service.group(&meta).map_err(unreadable)?);
+        }
+        for group in unlimited.into_iter().filter_map(|it| self.host().status().group(it)) {
+            group.set_quota(Some(u64::MAX));
         }
         Ok(())
     }
@@ -161,7 +165,7 @@ impl NodeHandle {
 
     /// The members that count for a new key space, and those of them that can be reached. A cluster with one voter works
     /// without its learners, so it does not wait for them.
-    fn candidates(&self) -> Result<(BTreeSet<StoreId>, BTreeSet<StoreId>), Failure> {
+    pub(crate) fn candidates(&self) -> Result<(BTreeSet<StoreId>, BTreeSet<StoreId>), Failure> {
         let (members, reachable) = self.voters(Replicas::Few)?;
         let (voters, _) = self.voters(Replicas::Everywhere)?;
         let counting = if voters.len() == 1 { &reachable | &voters } else { members };

@@ -136,6 +136,23 @@ pub const FILES_HISTORY: Duration = Duration::from_secs(3600);
 /// How much history the group of sagas keeps. Each member follows it, and reads the open transactions again if it is too late.
 pub const SAGAS_HISTORY: Duration = Duration::from_secs(60);
 
+/// How much history the service group of streams keeps. Every commit of an offset adds to it, and its readers start again from
+/// the present state if they are too late.
+pub const STREAMS_HISTORY: Duration = Duration::from_secs(60);
+
+/// How long the creation of the groups of streams waits for their intended leaders, so that the first client need not follow a
+/// change of leaders: an election and a transfer.
+pub const FIRST_LEADERS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a node believes what a host said of a group's leader, while that leader is connected. Each question costs a connection.
+pub const LEADER_VALID_FOR: Duration = Duration::from_millis(250);
+
+/// The same while the group has no leader that is connected, and clients wait for the next one.
+pub const NO_LEADER_VALID_FOR: Duration = Duration::from_millis(40);
+
+/// How long a host may take to name the leaders before the next one is asked: a few round trips between regions.
+pub const LEADERS_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// How long a request to remove a member waits for the member's chunks to be handed over: half of the 5 s after which
 /// `etcdctl` and `synod` give up, so that they get the refusal that says how much is left.
 pub const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(2500);

@@ -10,8 +10,7 @@ use synod_backend::{
     Failure, GroupContent, KnownGroup, KnownMember, Leadership, LocalGroup, LocalReplica, Member,
     Overview,
 };
-use synod_catalog::GroupState;
-use synod_catalog::Service;
+use synod_catalog::{GroupState, Service, StreamGroups};
 use synod_consensus::{GroupId, StoreId};
 
 impl NodeHandle {
@@ -28,6 +27,7 @@ impl NodeHandle {
                 is_connected: self.reaches(store),
                 last_connected: self.shared.neighbours.last_connected(store),
                 can_report: self.member_supports(store, ClusterVersion::V3),
+                lacks_room: None,
                 member,
             }
         };
@@ -46,9 +46,11 @@ impl NodeHandle {
             let alarms = match content {
                 GroupContent::Keys => raised(Realm::Cluster),
                 GroupContent::KeySpace(_) => raised(Realm::KeySpace(group)),
-                GroupContent::Members | GroupContent::Files | GroupContent::Sagas => {
-                    Ok(BTreeSet::new())
-                }
+                GroupContent::Members
+                | GroupContent::Files
+                | GroupContent::Sagas
+                | GroupContent::Topics
+                | GroupContent::Messages(_) => Ok(BTreeSet::new()),
             };
             let alarms = alarms.map_err(unreadable)?.into_iter().map(|it| it.kind).collect();
             groups.push(KnownGroup { id: group.0, content, hosts, alarms });
@@ -61,11 +63,16 @@ impl NodeHandle {
             (GroupId::META, GroupContent::Members),
             (GroupId::DEFAULT, GroupContent::Keys),
         ]);
-        for (service, content) in
-            [(Service::Files, GroupContent::Files), (Service::Sagas, GroupContent::Sagas)]
-        {
+        for (service, content) in [
+            (Service::Files, GroupContent::Files),
+            (Service::Sagas, GroupContent::Sagas),
+            (Service::Streams, GroupContent::Topics),
+        ] {
             contents.extend(self.service_group(service)?.map(|group| (group, content)));
         }
+        let streams = StreamGroups::read(&self.host().status().meta().reader());
+        let data = streams.map_err(unreadable)?.data.into_iter();
+        contents.extend(data.zip((1..).map(GroupContent::Messages)));
         for (name, record, _) in self.read_key_spaces()?.iter() {
             contents.insert(record.group, GroupContent::KeySpace(name.to_owned()));
         }

@@ -18,7 +18,7 @@ use crate::data::{Data, check_may_found, install};
 use crate::error::{StartError, StartErrorCause};
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
-use crate::groups::MemberLocator;
+use crate::groups::{CompleteStreams, MemberLocator, Routes};
 use crate::handle::{HandleShared, NodeHandle};
 use crate::identity::Identity;
 use crate::join;
@@ -152,6 +152,8 @@ fn run(
         relay_policy: config.relay_policy,
         events: EventLog::default(),
         key_spaces: LocalKeySpaces::new(config.key_space_listen_hosts.clone()),
+        routes: Routes::default(),
+        complete_streams: CompleteStreams::default(),
         serving: watch::Sender::new(0),
     };
     Ok(Node::new(NodeHandle { shared: Arc::new(shared) }, host, lock, identity, config))

@@ -3,8 +3,8 @@
 use super::{Access, Listener, denied};
 use crate::{
     Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
-    Failure, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange,
-    NodeView, Overview, PinnedCluster, PlacementPlan, Route,
+    Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
+    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route,
 };
 use std::time::Duration;
 #[cfg(doc)]
@@ -75,6 +75,28 @@ impl Access {
         service: synod_catalog::Service,
     ) -> Result<(), Failure> {
         self.administration_for(&Need::Root)?.create_service_group(service).await
+    }
+
+    /// See [`Administration::create_stream_groups`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition, for all but the node itself and administrators.
+    pub async fn create_stream_groups(&self) -> Result<(), Failure> {
+        self.administration_for(&Need::Root)?.create_stream_groups().await
+    }
+
+    /// See [`Administration::route`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn route(&self, group: GroupId) -> Result<GroupRoute, Failure> {
+        self.administration_for(&Need::Login)?.route(group).await
+    }
+
+    /// See [`Administration::has_room_for_appends`].
+    #[must_use]
+    pub fn has_room_for_appends(&self, group: GroupId) -> bool {
+        self.administration().is_ok_and(|it| it.has_room_for_appends(group))
     }
 
     /// See [`Administration::restore_key_space`].

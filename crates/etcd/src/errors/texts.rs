@@ -34,6 +34,7 @@ pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
         KeySpaceRefusal::NoGroup(_)
         | KeySpaceRefusal::MemberSilent
         | KeySpaceRefusal::OldClusterForRestore
+        | KeySpaceRefusal::OldClusterForStreams
         | KeySpaceRefusal::OldClusterForTransactions
         | KeySpaceRefusal::TooManyRestores
         | KeySpaceRefusal::RestoreGivenUp

@@ -157,7 +157,7 @@ impl NodeHandle {
     pub(crate) async fn begin_service_group(&self, service: Service) -> Result<bool, Failure> {
         let needed = match service {
             Service::Files => ClusterVersion::V2,
-            Service::Sagas => ClusterVersion::V3,
+            Service::Sagas | Service::Streams => ClusterVersion::V3,
         };
         if self.cluster_version() < needed {
             return Ok(false);

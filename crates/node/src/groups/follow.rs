@@ -6,7 +6,9 @@ use crate::cluster_version::ClusterVersion;
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
-use crate::limits::{FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL, SAGAS_HISTORY};
+use crate::limits::{
+    FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL, SAGAS_HISTORY, STREAMS_HISTORY,
+};
 use crate::members::reconcile;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -120,7 +122,11 @@ async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Re
         return;
     }
     let is_of = |service| node.service_group(service) == Ok(Some(group));
-    let history = [(Service::Files, FILES_HISTORY), (Service::Sagas, SAGAS_HISTORY)];
+    let history = [
+        (Service::Files, FILES_HISTORY),
+        (Service::Sagas, SAGAS_HISTORY),
+        (Service::Streams, STREAMS_HISTORY),
+    ];
     let own = history.into_iter().find(|(service, _)| is_of(*service));
     let retention = own.map(|(_, period)| Retention::Period(period)).or(configured);
     if let Some(retention) = retention {

@@ -15,7 +15,7 @@ use tracing::debug;
 
 /// See the module's documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Question {
+pub(crate) enum Question {
     /// What is the state of your replicas and ports?
     Report,
     /// Can you listen on this port?
@@ -24,6 +24,8 @@ pub(super) enum Question {
     Export(GroupId),
     /// Pin the states of these groups, and send them on request.
     Pin(Vec<GroupId>),
+    /// Who leads the groups that you host?
+    Leaders,
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -42,6 +44,7 @@ impl Question {
             Self::PortIsFree(port) => out.u8(2).varint((*port).into()),
             Self::Export(group) => out.u8(3).u64(group.0),
             Self::Pin(groups) => encode_groups(out.u8(4), groups),
+            Self::Leaders => out.u8(5),
         };
         out.into_bytes()
     }
@@ -56,6 +59,7 @@ impl Question {
             }
             3 => Ok(Self::Export(GroupId(fields.u64()?))),
             4 => decode_groups(&mut fields).map(Self::Pin),
+            5 => Ok(Self::Leaders),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -63,12 +67,12 @@ impl Question {
 
 impl NodeHandle {
     /// Whether this node can put questions to another member.
-    pub(super) fn can_ask(&self, member: StoreId) -> bool {
+    pub(crate) fn can_ask(&self, member: StoreId) -> bool {
         self.reaches(member) && self.member_supports(member, ClusterVersion::V3)
     }
 
     /// Returns the first message of the answer, and the stream with any further ones.
-    pub(super) async fn ask_member(
+    pub(crate) async fn ask_member(
         &self,
         member: StoreId,
         question: Question,
@@ -98,6 +102,7 @@ impl NodeHandle {
             Question::PortIsFree(port) => vec![u8::from(self.can_listen_on(port).await)].into(),
             Question::Export(group) => return self.send_state(group, stream).await,
             Question::Pin(groups) => return self.pin_for(groups, stream).await,
+            Question::Leaders => self.own_leaders().encode(),
         };
         timeout(ANSWER_TIMEOUT, send(&mut stream, &answer)).await?
     }
@@ -111,11 +116,12 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 4] = [
+        let samples: [(_, &[u8]); 5] = [
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
             (Question::Pin(vec![GroupId(17)]), b"\x04\x01\x11\0\0\0\0\0\0\0"),
+            (Question::Leaders, b"\x05"),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);

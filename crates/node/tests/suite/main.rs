@@ -19,6 +19,7 @@ mod recovery;
 mod refusals;
 mod remote_groups;
 mod restore;
+mod stream_groups;
 mod streams;
 mod timing;
 mod transactions;

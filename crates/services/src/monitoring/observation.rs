@@ -142,18 +142,11 @@ impl Observation {
     pub(super) fn group_states(&self) -> Vec<pb::GroupState> {
         let state = |group: &KnownGroup| {
             let view = self.view_of(group);
-            let name = match &group.content {
-                GroupContent::Members => "members and users",
-                GroupContent::Keys => "keys",
-                GroupContent::Files => "metadata of files",
-                GroupContent::Sagas => "sagas and TCC",
-                GroupContent::KeySpace(name) => name,
-            };
             let mut replicas: Vec<_> = group.hosts.iter().map(|it| self.name_of(*it)).collect();
             replicas.sort();
             pb::GroupState {
                 id: group.id,
-                name: name.to_owned(),
+                name: group.content.to_string(),
                 leader: view.leader.map(|it| self.name_of(it)).unwrap_or_default(),
                 term: view.term.unwrap_or(0),
                 replicas,

@@ -12,6 +12,8 @@ pub(super) fn describe(group: &KnownGroup) -> String {
         GroupContent::Keys => "the default key space".to_owned(),
         GroupContent::Files => "the metadata of files".to_owned(),
         GroupContent::Sagas => "the sagas".to_owned(),
+        GroupContent::Topics => "the topics and consumer groups".to_owned(),
+        GroupContent::Messages(number) => format!("the messages of data group {number}"),
         GroupContent::KeySpace(name) => format!("key space {name}"),
     }
 }
@@ -85,8 +87,13 @@ pub(super) fn without_leader(cluster: &Observation) -> Vec<Finding> {
     let lacks_leader = |group: &&KnownGroup| {
         let view = cluster.view_of(group);
         // The cluster creates the group of a service by itself. Until its first election, clients wait for it.
-        let is_new = matches!(group.content, GroupContent::Files | GroupContent::Sagas)
-            && view.term == Some(0);
+        let is_new = matches!(
+            group.content,
+            GroupContent::Files
+                | GroupContent::Sagas
+                | GroupContent::Topics
+                | GroupContent::Messages(_)
+        ) && view.term == Some(0);
         let is_known = view.term.is_some() && !is_late(cluster, group);
         view.leader.is_none() && is_known && !is_new && has_majority(cluster, group)
     };

@@ -62,6 +62,7 @@ fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
         is_connected: true,
         last_connected: Some(UNIX_EPOCH + Duration::from_millis(NOW)),
         can_report: true,
+        lacks_room: None,
     };
     ObservedMember {
         known,

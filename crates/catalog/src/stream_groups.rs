@@ -1,0 +1,242 @@
+//! The groups of streams: the service group, which every member has, and the data groups with the partitions, which have three
+//! replicas each. `docs/format/groups.md` has the records.
+//!
+//! Topics name their data groups by id, so a data group that has run keeps its id for good, also across a restore.
+
+use crate::place::{better_hosts, by_load};
+use crate::records::damaged;
+use crate::service_groups::restored;
+use crate::{
+    GroupRecord, GroupRecords, GroupState, NoNewGroup, NoPlan, PutIfUnchanged, REPLICAS, Service,
+};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use synod_consensus::{GroupId, StoreId};
+use synod_mvcc::{Command, KeyRange, KeyValue, Range, ReadError, Reader};
+
+/// The prefix of the keys that mark data groups. The group's id follows.
+const PREFIX: &str = "stream-data/";
+
+/// The maximum number of data groups. Each costs its hosts an engine, and heartbeats while it is idle.
+pub const DATA_GROUPS_MAX: usize = 16;
+
+/// The groups of streams in one state of group 0.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct StreamGroups {
+    /// The group with the topics, consumer groups and offsets.
+    pub service: Option<GroupId>,
+    /// The groups with the partitions, by id.
+    pub data: Vec<GroupId>,
+}
+
+impl StreamGroups {
+    /// The groups that run, as of `meta`, a state of group 0.
+    ///
+    /// # Errors
+    /// A record is damaged, or the state cannot be read.
+    pub fn read(meta: &Reader) -> Result<Self, ReadError> {
+        Self::read_if(meta, |state| *state == GroupState::Running)
+    }
+
+    /// The same, with the groups that are being founded.
+    ///
+    /// # Errors
+    /// See [`StreamGroups::read`].
+    pub fn read_existing(meta: &Reader) -> Result<Self, ReadError> {
+        Self::read_if(meta, |state| *state != GroupState::Deleted)
+    }
+
+    fn read_if(meta: &Reader, counts: fn(&GroupState) -> bool) -> Result<Self, ReadError> {
+        let counted = |group| -> Result<Option<GroupId>, ReadError> {
+            Ok(GroupRecord::read(meta, group)?.filter(|it| counts(&it.state)).map(|_| group))
+        };
+        let service = Service::Streams.group(meta)?.map(counted).transpose()?.flatten();
+        let mut data = Vec::new();
+        for found in meta.range(&Range::of(KeyRange::prefix(PREFIX)))?.keys {
+            data.extend(counted(group_of(&found)?)?);
+        }
+        Ok(Self { service, data })
+    }
+
+    /// Whether `group` was created as a data group, whatever its state is now.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn is_data_group(meta: &Reader, group: GroupId) -> Result<bool, ReadError> {
+        Ok(!meta.range(&Range::of(KeyRange::single(key(group))))?.keys.is_empty())
+    }
+
+    /// The service group, and then the data groups.
+    pub fn iter(&self) -> impl Iterator<Item = GroupId> {
+        self.service.into_iter().chain(self.data.iter().copied())
+    }
+
+    /// Whether topics can be created.
+    #[must_use]
+    pub fn is_usable(&self) -> bool {
+        self.service.is_some() && !self.data.is_empty()
+    }
+
+    /// Decides on the data groups that the cluster lacks; `None` if it lacks none. `members` may have replicas, and `reachable`
+    /// are those of them that can be reached.
+    ///
+    /// A majority of three replicas suffices to found a group. It gets the third one by a repair.
+    ///
+    /// # Errors
+    /// The state cannot be read. See [`NoNewGroup`] for the inner error.
+    pub fn create_data_groups(
+        meta: &Reader,
+        members: &BTreeSet<StoreId>,
+        reachable: &BTreeSet<StoreId>,
+    ) -> Result<Option<Result<Command, NoNewGroup>>, ReadError> {
+        let (mut records, mut data) = (GroupRecords::read(meta)?, Self::read_existing(meta)?.data);
+        let open = members.iter().filter(|store| records.places().is_open(**store)).count();
+        let wanted = if members.len() == 1 { 1 } else { open.clamp(REPLICAS, DATA_GROUPS_MAX) };
+        if data.len() >= wanted {
+            return Ok(None);
+        }
+        let mut change =
+            PutIfUnchanged::default().only_if_unchanged(GroupRecord::all(), records.revision());
+        while data.len() < wanted {
+            let record = match new_record(&records, &data, members, reachable) {
+                Ok(record) => record,
+                Err(reason) => return Ok(Some(Err(reason))),
+            };
+            let (bytes, group) = (record.encode(), records.assume(record));
+            change =
+                change.and_put(GroupRecord::key(group), bytes).and_put(key(group), Bytes::new());
+            data.push(group);
+        }
+        Ok(Some(Ok(change.command())))
+    }
+
+    /// The command that records a data group which `store` has restored from a backup, as the only member of a new cluster.
+    /// `None` if the id is taken.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn data_group_restored_on(
+        meta: &Reader,
+        store: StoreId,
+        group: GroupId,
+    ) -> Result<Option<Command>, ReadError> {
+        let record = GroupRecord::founding([store].into(), Some([store].into()));
+        let change = restored(meta, group, record)?;
+        Ok(change.map(|change| change.and_put(key(group), Bytes::new()).command()))
+    }
+}
+
+/// Places a data group around the member that leads the fewest of them.
+fn new_record(
+    records: &GroupRecords,
+    data: &[GroupId],
+    members: &BTreeSet<StoreId>,
+    reachable: &BTreeSet<StoreId>,
+) -> Result<GroupRecord, NoNewGroup> {
+    records.check_count()?;
+    let needed = members.len().min(REPLICAS) / 2 + 1;
+    if reachable.len() < needed {
+        return Err(NoNewGroup::MembersAway);
+    }
+    // Each of three members will be a host, so one that is down can lead once it is back.
+    let candidates = if members.len() <= REPLICAS { members } else { reachable };
+    let leads = |store: &StoreId| {
+        let is_led =
+            |group: &&GroupId| records.get(**group).and_then(|it| it.leader) == Some(*store);
+        (*store, data.iter().filter(is_led).count())
+    };
+    let open = candidates.iter().filter(|store| records.places().is_open(**store));
+    let leader = open.map(leads).min_by(|one, other| by_load(records.places(), *one, *other));
+    let leader = leader.map(|(store, _)| store);
+    let hosts = better_hosts(&leader.into_iter().collect(), reachable, reachable, records);
+    if hosts.len() < needed {
+        return Err(NoNewGroup::NoPlace(NoPlan::TooFewMembers { needed, open: hosts.len() }));
+    }
+    Ok(GroupRecord { leader, ..GroupRecord::founding(hosts.clone(), Some(hosts)) })
+}
+
+fn key(group: GroupId) -> Bytes {
+    Bytes::from(format!("{PREFIX}{:016x}", group.0))
+}
+
+fn group_of(found: &KeyValue) -> Result<GroupId, ReadError> {
+    let digits = std::str::from_utf8(&found.key[PREFIX.len()..]).unwrap_or_default();
+    u64::from_str_radix(digits, 16).map(GroupId).map_err(|error| damaged(found, &error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::tests::{Meta, members};
+
+    fn decide(meta: &Meta, count: u64, reachable: u64) -> Option<Result<Command, NoNewGroup>> {
+        StreamGroups::create_data_groups(&meta.reader(), &members(count), &members(reachable))
+            .unwrap()
+    }
+
+    /// Creates what is missing, and returns the records of all data groups.
+    fn create(meta: &mut Meta, count: u64, reachable: u64) -> Vec<GroupRecord> {
+        let command = decide(meta, count, reachable).unwrap().unwrap();
+        assert!(meta.apply(&command));
+        assert!(!meta.apply(&command), "another node was faster");
+        assert_eq!(decide(meta, count, reachable), None);
+        let data = StreamGroups::read_existing(&meta.reader()).unwrap().data;
+        data.into_iter().map(|it| GroupRecord::read(&meta.reader(), it).unwrap().unwrap()).collect()
+    }
+
+    fn leaders(records: &[GroupRecord]) -> BTreeSet<StoreId> {
+        records.iter().filter_map(|record| record.leader).collect()
+    }
+
+    #[test]
+    fn each_member_leads_a_data_group() {
+        for (count, groups) in [(1, 1), (2, 3), (3, 3), (5, 5), (16, 16), (20, 16)] {
+            let records = create(&mut Meta::new(), count, count);
+            assert_eq!(records.len(), groups);
+            assert_eq!(leaders(&records).len(), groups.min(count as usize));
+            for record in records {
+                assert_eq!(record.founders.len(), REPLICAS.min(count as usize));
+                assert!(record.founders.contains(&record.leader.unwrap()));
+            }
+        }
+    }
+
+    #[test]
+    fn new_members_lead_the_groups_that_they_bring() {
+        let mut meta = Meta::new();
+        for count in [1, 3, 5] {
+            assert_eq!(leaders(&create(&mut meta, count, count)), members(count));
+        }
+    }
+
+    #[test]
+    fn a_majority_suffices() {
+        let mut meta = Meta::new();
+        assert_eq!(decide(&meta, 3, 1), Some(Err(NoNewGroup::MembersAway)));
+        let records = create(&mut meta, 3, 2);
+        assert!(records.iter().all(|record| record.founders == members(2)));
+        assert_eq!(leaders(&records), members(3));
+    }
+
+    #[test]
+    fn only_running_groups_are_used_and_one_that_was_given_up_is_replaced() {
+        let mut meta = Meta::new();
+        create(&mut meta, 1, 1);
+        assert_eq!(StreamGroups::read(&meta.reader()), Ok(StreamGroups::default()));
+        let records = GroupRecords::read(&meta.reader()).unwrap();
+        assert!(meta.apply(&records.delete(GroupId(16)).unwrap()));
+        let running = create(&mut meta, 1, 1)[0].confirmed_by(StoreId(1)).unwrap();
+        let records = GroupRecords::read(&meta.reader()).unwrap();
+        assert!(meta.apply(&records.replace(GroupId(17), &running)));
+        assert_eq!(StreamGroups::read(&meta.reader()).unwrap().data, [GroupId(17)]);
+    }
+
+    #[test]
+    fn a_record_keeps_its_format() {
+        let mut meta = Meta::new();
+        create(&mut meta, 1, 1);
+        let found = meta.reader().range(&Range::of(KeyRange::prefix("stream"))).unwrap().keys;
+        assert_eq!(found[0].key, b"stream-data/0000000000000010".as_slice());
+        assert!(found[0].value.is_empty());
+    }
+}

@@ -1,0 +1,100 @@
+//! The groups of streams: how they are created, and how every node finds their leaders.
+
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
+
+use crate::common::{TestEnv, until_done, with_timeout};
+use crate::groups::stop_all;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use synod_backend::{Administration, Backend, Context, GroupRoute};
+use synod_catalog::StreamGroups;
+use synod_consensus::{GroupId, Protocol};
+use synod_node::Node;
+use tokio::time::sleep;
+
+const META: Context = Context::new(GroupId::META);
+
+/// Creates the groups through a node, as soon as the cluster has its version and all its members.
+async fn create(node: &Node, data_groups: usize) -> StreamGroups {
+    let handle = node.handle();
+    with_timeout(async {
+        loop {
+            let created = handle.create_stream_groups().await;
+            let groups = StreamGroups::read(&handle.reader(&META).unwrap()).unwrap();
+            if created.is_ok() && groups.data.len() == data_groups {
+                return groups;
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await
+}
+
+async fn route_when(
+    node: &Node,
+    group: GroupId,
+    holds: impl Fn(&GroupRoute) -> bool,
+) -> GroupRoute {
+    until_done(|| node.handle().linearize(&META)).await;
+    with_timeout(async {
+        loop {
+            let route = node.handle().route(group).await.unwrap();
+            if holds(&route) {
+                return route;
+            }
+            sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_knows_the_leader_of_every_data_group_also_after_a_failure() {
+    let env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
+    let mut nodes = env.start_all(|_| {}).await;
+    let groups = create(&nodes["a"], 4).await;
+    assert!(groups.is_usable());
+    let mut leaders = BTreeSet::new();
+    for group in &groups.data {
+        let meta = nodes["a"].handle().reader(&META).unwrap();
+        let leader = synod_catalog::GroupRecord::read(&meta, *group).unwrap().unwrap().leader;
+        for node in nodes.values() {
+            let route = route_when(node, *group, |route| route.leader == leader).await;
+            assert_eq!(route.hosts.len(), 3);
+        }
+        leaders.extend(leader);
+    }
+    assert_eq!(leaders.len(), 4);
+    let failed = nodes.remove("d").unwrap();
+    let store = failed.handle().store();
+    failed.stop().await;
+    for group in groups.iter() {
+        for node in nodes.values() {
+            let has_moved_on = |route: &GroupRoute| {
+                !route.reachable.contains(&store)
+                    && route.leader.is_some_and(|leader| route.reachable.contains(&leader))
+            };
+            route_when(node, group, has_moved_on).await;
+        }
+    }
+    stop_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_was_down_gets_its_replicas_and_leads_its_group() {
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let mut nodes = env.start_all(|_| {}).await;
+    crate::groups::create(&nodes["a"], synod_node::Replicas::Few).await;
+    nodes.remove("c").unwrap().stop().await;
+    let groups = create(&nodes["a"], 3).await;
+    nodes.insert("c".to_owned(), env.start("c").await.unwrap());
+    let mut leaders = BTreeSet::new();
+    for group in &groups.data {
+        let meta = nodes["a"].handle().reader(&META).unwrap();
+        let leader = synod_catalog::GroupRecord::read(&meta, *group).unwrap().unwrap().leader;
+        route_when(&nodes["c"], *group, |it| it.hosts.len() == 3 && it.leader == leader).await;
+        leaders.extend(leader);
+    }
+    assert_eq!(leaders.len(), 3);
+    stop_all(nodes).await;
+}
