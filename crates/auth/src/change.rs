@@ -6,7 +6,9 @@
 use crate::accounts::{Accounts, ROOT, Role, Settings, User};
 use crate::limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX};
 use crate::records;
-use crate::{AccessKey, FilesRefusal, Grant, MasterSecret, Password, Realm, Resource};
+use crate::{
+    AccessKey, FilesRefusal, Grant, MasterSecret, Password, Realm, Resource, StreamsRefusal,
+};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_mvcc::{
@@ -141,6 +143,8 @@ pub enum ChangeRefusal {
     OldCluster,
     /// A rule about access keys or rights to files.
     Files(FilesRefusal),
+    /// A rule about rights to topics and consumer groups.
+    Streams(StreamsRefusal),
 }
 
 /// Records to write; `None` deletes one.
@@ -200,6 +204,17 @@ impl Change {
                 | Self::GrantRight { grant: Grant { resource: Resource::Files { .. }, .. }, .. }
                 | Self::RevokeRight { resource: Resource::Files { .. }, .. }
         )
+    }
+
+    /// Whether the change is about rights to topics or consumer groups, which need cluster version 3.
+    #[must_use]
+    pub fn is_about_streams(&self) -> bool {
+        let (Self::GrantRight { grant: Grant { resource, .. }, .. }
+        | Self::RevokeRight { resource, .. }) = self
+        else {
+            return false;
+        };
+        matches!(resource, Resource::Topics { .. } | Resource::ConsumerGroups { .. })
     }
 
     /// Whether the change withdraws a right.
@@ -297,7 +312,7 @@ impl Change {
                 role_write(name, None)
             }
             Self::GrantRight { role: name, grant } => {
-                grant.resource.check()?;
+                grant.check()?;
                 let mut role = accounts.expect_role(name)?;
                 let place = role.grants.binary_search_by(|it| it.resource.cmp(&grant.resource));
                 match place {

@@ -12,7 +12,7 @@
 //! - Whether a user may do something depends on [`Accounts`] alone, so every node decides alike.
 //! - No secret is in an error or in `Debug` output.
 //! - A user who was deleted and created again has none of the old roles, tokens and access keys.
-//! - A right to keys gives none to files, and the reverse.
+//! - A right to keys, files, topics or consumer groups gives none to the others.
 //!
 //! # Tests
 //! Unit tests are beside each module. `crates/etcd/tests/` compares the whole with a real etcd.
@@ -28,6 +28,7 @@ mod password;
 mod realm;
 mod records;
 mod rights;
+mod streams;
 mod token;
 mod transfer;
 
@@ -42,5 +43,6 @@ pub use password::{HashCost, Password, Salts};
 pub use realm::Realm;
 pub use records::{ACCOUNTS_PREFIX, settings_key};
 pub use rights::{Denied, Grant, Need, Permission, Resource, Rights};
+pub use streams::{GroupUse, StreamsRefusal, TopicUse};
 pub use token::{Token, TokenKey};
 pub use transfer::{ForeignRole, ForeignUser};

@@ -23,3 +23,9 @@ pub(crate) const BUCKET_BYTES: RangeInclusive<usize> = 1..=255;
 
 /// The longest prefix in a right to files: that of the longest name of an object in S3.
 pub(crate) const PREFIX_BYTES_MAX: usize = 1024;
+
+/// The longest name of a topic, as in Kafka.
+pub(crate) const TOPIC_NAME_BYTES_MAX: usize = 249;
+
+/// The longest name or prefix in a right to consumer groups. A prefix covers longer names.
+pub(crate) const GROUP_PATTERN_BYTES_MAX: usize = 1024;

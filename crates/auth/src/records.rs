@@ -1,6 +1,6 @@
 //! The records of users, roles and settings in group 0. `docs/format/accounts.md` has the byte tables.
 //!
-//! Cluster version 1 has none of them, and version 2 none about files. A record of a later release is an error, which
+//! Cluster version 1 has none of them, and version 2 none about files or streams. A record of a later release is an error, which
 //! stops the node: it would otherwise decide by half of what is written.
 
 use crate::accounts::{Role, Settings, User};
@@ -22,6 +22,8 @@ const FORM: u8 = 1;
 
 const KEYS: u8 = 1;
 const FILES: u8 = 2;
+const TOPICS: u8 = 3;
+const CONSUMER_GROUPS: u8 = 4;
 
 /// A record that was written; `None` if it was deleted.
 pub(crate) enum Record {
@@ -136,11 +138,14 @@ pub(crate) fn encode_role(role: &Role) -> Bytes {
         match resource {
             Resource::Keys { key, range_end } => out.u8(KEYS).bytes(key).bytes(range_end),
             Resource::Files { bucket, prefix } => out.u8(FILES).string(bucket).string(prefix),
+            Resource::Topics { pattern } => out.u8(TOPICS).string(pattern),
+            Resource::ConsumerGroups { pattern } => out.u8(CONSUMER_GROUPS).string(pattern),
         };
         out.u8(match permission {
             Permission::Read => 1,
             Permission::Write => 2,
             Permission::ReadWrite => 3,
+            Permission::Manage => 4,
         });
     }
     out.into_bytes()
@@ -153,12 +158,15 @@ fn decode_role(mut fields: Reader) -> Result<Role, DecodeError> {
         let resource = match fields.u8()? {
             KEYS => Resource::Keys { key: fields.bytes()?, range_end: fields.bytes()? },
             FILES => Resource::Files { bucket: fields.string()?, prefix: fields.string()? },
+            TOPICS => Resource::Topics { pattern: fields.string()? },
+            CONSUMER_GROUPS => Resource::ConsumerGroups { pattern: fields.string()? },
             other => return Err(DecodeError::UnknownTag("resource", other.into())),
         };
         let permission = match fields.u8()? {
             1 => Permission::Read,
             2 => Permission::Write,
             3 => Permission::ReadWrite,
+            4 => Permission::Manage,
             other => return Err(DecodeError::UnknownTag("permission", other.into())),
         };
         grants.push(Grant { resource, permission });
@@ -242,6 +250,17 @@ mod tests {
         assert_eq!(master_secret_key(), "auth/master-secret");
         assert_eq!(encode_master_secret(&secret), [&[1][..], &[7; 32]].concat());
         assert_eq!(decode_master_secret(fields(encode_master_secret(&secret))), Ok(secret));
+    }
+
+    #[test]
+    fn rights_to_streams_keep_their_format() {
+        let topics = Resource::Topics { pattern: "t*".into() };
+        let groups = Resource::ConsumerGroups { pattern: "g".into() };
+        let grants = [(topics, Permission::Manage), (groups, Permission::Write)];
+        let grants = grants.map(|(resource, permission)| Grant { resource, permission }).into();
+        let role = Role { since: 9, grants };
+        assert_eq!(encode_role(&role), b"\x01\x09\x02\x03\x02t*\x04\x04\x01g\x02".as_slice());
+        assert_eq!(decode_role(Reader::new(encode_role(&role).slice(1..))), Ok(role));
     }
 
     proptest! {

@@ -2,6 +2,7 @@
 
 use crate::ChangeRefusal;
 use crate::files::{self, FileNeed, FileRights};
+use crate::streams::{self, GroupUse, Patterns, StreamsRefusal, TopicUse};
 use bytes::Bytes;
 use std::fmt;
 use std::sync::Arc;
@@ -16,6 +17,8 @@ pub enum Permission {
     Write,
     /// Both.
     ReadWrite,
+    /// Both, and to create, alter and delete. Only for topics.
+    Manage,
 }
 
 impl Permission {
@@ -46,11 +49,21 @@ pub enum Resource {
         /// Empty for the whole bucket.
         prefix: String,
     },
+    /// Topics of Kafka's clients.
+    Topics {
+        /// A name, or a prefix followed by `*`.
+        pattern: String,
+    },
+    /// Consumer groups.
+    ConsumerGroups {
+        /// A name, or a prefix followed by `*`.
+        pattern: String,
+    },
 }
 
 impl Resource {
     /// Refuses a resource that cannot exist.
-    pub(crate) fn check(&self) -> Result<(), ChangeRefusal> {
+    fn check(&self) -> Result<(), ChangeRefusal> {
         match self {
             Self::Keys { key, range_end } => {
                 let has_keys = range_end.is_empty() || key < range_end || range_end == &[0][..];
@@ -58,6 +71,12 @@ impl Resource {
             }
             Self::Files { bucket, prefix } => {
                 files::check_grant(bucket, prefix).map_err(ChangeRefusal::Files)
+            }
+            Self::Topics { pattern } => {
+                streams::check_topics(pattern).map_err(ChangeRefusal::Streams)
+            }
+            Self::ConsumerGroups { pattern } => {
+                streams::check_groups(pattern).map_err(ChangeRefusal::Streams)
             }
         }
     }
@@ -79,6 +98,17 @@ pub struct Grant {
     pub resource: Resource,
     /// What it allows.
     pub permission: Permission,
+}
+
+impl Grant {
+    /// Refuses a right that cannot exist.
+    pub(crate) fn check(&self) -> Result<(), ChangeRefusal> {
+        let is_of_topics = matches!(self.resource, Resource::Topics { .. });
+        if self.permission == Permission::Manage && !is_of_topics {
+            return Err(ChangeRefusal::Streams(StreamsRefusal::ManageNeedsTopics));
+        }
+        self.resource.check()
+    }
 }
 
 /// Why something is not allowed.
@@ -130,6 +160,10 @@ pub enum Need {
     Write(KeyRange),
     /// A right to files.
     Files(FileNeed),
+    /// A right to the topic with this name.
+    Topic(String, TopicUse),
+    /// A right to the consumer group with this name.
+    ConsumerGroup(String, GroupUse),
 }
 
 /// The rights of one user.
@@ -144,6 +178,8 @@ struct Granted {
     readable: Arc<KeySet>,
     writable: KeySet,
     files: FileRights,
+    topics: Patterns,
+    consumer_groups: Patterns,
 }
 
 impl Rights {
@@ -156,6 +192,7 @@ impl Rights {
     pub(crate) fn of<'a>(grants: impl Iterator<Item = &'a Grant>) -> Self {
         let (mut readable, mut writable) = (Vec::new(), Vec::new());
         let mut files = FileRights::default();
+        let (mut topics, mut consumer_groups) = (Patterns::default(), Patterns::default());
         for Grant { resource, permission } in grants {
             match resource {
                 Resource::Keys { key, range_end } => {
@@ -163,10 +200,12 @@ impl Rights {
                     writable.extend(permission.writes().then(|| key_range(key, range_end)));
                 }
                 Resource::Files { bucket, prefix } => files.add(bucket, prefix, *permission),
+                Resource::Topics { pattern } => topics.add(pattern, *permission),
+                Resource::ConsumerGroups { pattern } => consumer_groups.add(pattern, *permission),
             }
         }
         let (readable, writable) = (Arc::new(readable.iter().collect()), writable.iter().collect());
-        Self { granted: Some(Granted { readable, writable, files }) }
+        Self { granted: Some(Granted { readable, writable, files, topics, consumer_groups }) }
     }
 
     /// Whether the user may do everything.
@@ -190,6 +229,12 @@ impl Rights {
             Need::Read(range) => granted.readable.contains(range),
             Need::Write(range) => granted.writable.contains(range),
             Need::Files(need) => granted.files.meet(need),
+            Need::Topic(name, used) => {
+                granted.topics.covering(name).any(|it| used.is_allowed_by(it))
+            }
+            Need::ConsumerGroup(name, used) => {
+                granted.consumer_groups.covering(name).any(|it| used.is_allowed_by(it))
+            }
         })
     }
 

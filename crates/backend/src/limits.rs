@@ -6,9 +6,10 @@ use std::time::Duration;
 /// than an election, and short enough for a withdrawn right.
 pub const RIGHTS_CONFIRMED_FOR: Duration = Duration::from_secs(10);
 
-/// For how many groups one port remembers that: group 0, a key space, and the groups of services. A further one
+/// For how many groups one port remembers that: group 0, a key space, the groups of services, and the 16 data groups of
+/// streams. A further one
 /// would be confirmed for every request.
-pub(crate) const GROUPS_CONFIRMED_MAX: usize = 8;
+pub(crate) const GROUPS_CONFIRMED_MAX: usize = 32;
 
 /// The longest id of an access key that the audit log shows. A longer one may be a secret in the wrong place.
 pub(crate) const AUDITED_KEY_BYTES_MAX: usize = 32;

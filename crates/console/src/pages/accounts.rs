@@ -65,9 +65,17 @@ fn right(grant: &Grant) -> String {
         Permission::Read => "read",
         Permission::Write => "write",
         Permission::ReadWrite => "read and write",
+        Permission::Manage => "read, write and manage",
     };
     let quoted = |name: &[u8]| format!("“{}”", text::shortened(name));
+    let matching = |kind: &str, pattern: &str| match pattern.strip_suffix('*') {
+        Some("") => format!("all {kind}s"),
+        Some(prefix) => format!("the {kind}s that begin with {}", quoted(prefix.as_bytes())),
+        None => format!("the {kind} {}", quoted(pattern.as_bytes())),
+    };
     let object = match &grant.resource {
+        Resource::Topics { pattern } => matching("topic", pattern),
+        Resource::ConsumerGroups { pattern } => matching("consumer group", pattern),
         Resource::Files { bucket, prefix } => {
             format!("the files {}", quoted(format!("{bucket}/{prefix}").as_bytes()))
         }

@@ -29,7 +29,7 @@ pub fn type_allowing(permission: Permission) -> Type {
     match permission {
         Permission::Read => Type::Read,
         Permission::Write => Type::Write,
-        Permission::ReadWrite => Type::Readwrite,
+        Permission::ReadWrite | Permission::Manage => Type::Readwrite,
     }
 }
 

@@ -436,8 +436,10 @@ impl From<ChangeRefusal> for Error {
             ChangeRefusal::RoleNotFound => Self::RoleNotFound,
             ChangeRefusal::RoleNotGranted => Self::RoleNotGranted,
             ChangeRefusal::RightNotGranted => Self::PermissionNotGranted,
-            // `failure` has a text for each reason of the latter.
-            ChangeRefusal::Invalid | ChangeRefusal::Files(_) => Self::InvalidAuthMgmt,
+            // `failure` has a text for each reason of the last two.
+            ChangeRefusal::Invalid | ChangeRefusal::Files(_) | ChangeRefusal::Streams(_) => {
+                Self::InvalidAuthMgmt
+            }
             ChangeRefusal::OldCluster => Self::UsersNeedUpgrade,
         }
     }

@@ -4,7 +4,7 @@ use super::{Error, status};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
-use synod_auth::FilesRefusal;
+use synod_auth::{FilesRefusal, StreamsRefusal};
 use synod_backend::{AlarmRefusal, BroadcastRefusal, KeySpaceRefusal, PlanRefusal};
 use tonic::{Code, Status};
 
@@ -55,6 +55,17 @@ pub fn files_refused(reason: FilesRefusal) -> Status {
         FilesRefusal::OldCluster | FilesRefusal::KeySpace | FilesRefusal::TooManyKeys => {
             Code::FailedPrecondition
         }
+    };
+    status(code, &format!("synod: {reason}"), true)
+}
+
+/// The rights to topics or consumer groups cannot be changed so.
+pub(super) fn streams_refused(reason: StreamsRefusal) -> Status {
+    let code = match reason {
+        StreamsRefusal::InvalidTopic
+        | StreamsRefusal::InvalidGroup
+        | StreamsRefusal::ManageNeedsTopics => Code::InvalidArgument,
+        StreamsRefusal::OldCluster | StreamsRefusal::KeySpace => Code::FailedPrecondition,
     };
     status(code, &format!("synod: {reason}"), true)
 }

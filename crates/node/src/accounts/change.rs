@@ -5,7 +5,9 @@ use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
 use std::sync::Arc;
-use synod_auth::{Caller, Change, ChangeRefusal, FilesRefusal, Realm, settings_key};
+use synod_auth::{
+    Caller, Change, ChangeRefusal, FilesRefusal, Realm, StreamsRefusal, settings_key,
+};
 use synod_backend::{Backend, Context, Failure, Refused, Unknown, draw};
 use synod_consensus::GroupId;
 use synod_host::read_key;
@@ -59,7 +61,7 @@ impl NodeHandle {
                 let accounts = copy.accounts.read();
                 let denied = |reason| Failure::Refused(Refused::Denied(reason));
                 accounts.require_root(&caller).map_err(denied)?;
-                self.check_files(&change, copy.realm).map_err(refused)?;
+                self.check_services(&change, copy.realm).map_err(refused)?;
                 change.decide(&accounts, seen, draw()?).map_err(refused)?
             };
             let Some(decision) = decided else {
@@ -83,14 +85,19 @@ impl NodeHandle {
         self.reach_accounts(&copy, changed_at).await
     }
 
-    /// Refuses access keys and rights to files where there are no files.
-    fn check_files(&self, change: &Change, realm: Realm) -> Result<(), ChangeRefusal> {
-        if !change.is_about_files() {
-            Ok(())
-        } else if realm != Realm::Cluster {
-            Err(ChangeRefusal::Files(FilesRefusal::KeySpace))
+    /// Refuses access keys, and rights to files and streams, where there are no files and streams.
+    fn check_services(&self, change: &Change, realm: Realm) -> Result<(), ChangeRefusal> {
+        let [in_key_space, too_early] = if change.is_about_files() {
+            [FilesRefusal::KeySpace, FilesRefusal::OldCluster].map(ChangeRefusal::Files)
+        } else if change.is_about_streams() {
+            [StreamsRefusal::KeySpace, StreamsRefusal::OldCluster].map(ChangeRefusal::Streams)
+        } else {
+            return Ok(());
+        };
+        if realm != Realm::Cluster {
+            Err(in_key_space)
         } else if self.cluster_version() < ClusterVersion::V3 {
-            Err(ChangeRefusal::Files(FilesRefusal::OldCluster))
+            Err(too_early)
         } else {
             Ok(())
         }
