@@ -1,0 +1,25 @@
+//! Lists consumer groups.
+
+use crate::ErrorCode;
+use crate::field::structs;
+
+structs! {
+    /// The request.
+    ListGroupsRequest {
+        states_filter: Vec<String>, 4..;
+    }
+
+    /// The response.
+    ListGroupsResponse {
+        throttle_time_ms: i32, 1..;
+        error_code: ErrorCode;
+        groups: Vec<ListedGroup>;
+    }
+
+    /// An element of [`ListGroupsResponse::groups`].
+    ListedGroup {
+        group_id: String;
+        protocol_type: String;
+        group_state: String, 4..;
+    }
+}

@@ -1,0 +1,25 @@
+//! Kafka's protocol as bytes, for servers and clients.
+//!
+//! A server calls [`decode_request`] and [`encode_response`], a client [`encode_request`] and
+//! [`decode_response`]. Each call has a module with its messages, such as [`metadata`]. A message
+//! has the fields of all versions in [`ApiKey::versions`]. Encoding leaves out the fields that a
+//! version lacks, and decoding gives them their defaults.
+//!
+//! Decoding never panics, and allocates only for bytes that it has read.
+
+mod api;
+mod calls;
+mod error_code;
+mod field;
+mod frame;
+mod reader;
+mod writer;
+
+pub use api::{ApiKey, Request, Response};
+pub use calls::*;
+pub use error_code::ErrorCode;
+pub use frame::{
+    BadRequest, MAX_FRAME_BYTES, MAX_REQUEST_ELEMENTS, Problem, RequestHeader, decode_request,
+    decode_response, encode_request, encode_response,
+};
+pub use reader::Malformed;
