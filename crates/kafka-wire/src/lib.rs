@@ -13,6 +13,7 @@ mod error_code;
 mod field;
 mod frame;
 mod reader;
+pub mod records;
 mod writer;
 
 pub use api::{ApiKey, Request, Response};

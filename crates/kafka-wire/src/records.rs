@@ -1,0 +1,95 @@
+//! The records inside a batch: [`read`] decodes them, and a [`BatchBuilder`] writes a batch.
+//!
+//! A batch (magic 2) has a header of [`HEADER_BYTES`], and then its records, compressed as a whole.
+
+mod builder;
+mod codec;
+mod reading;
+
+use std::fmt;
+
+use bytes::Bytes;
+
+pub use builder::{BatchBuilder, Sequence, set_sequence};
+pub use codec::Codec;
+pub use reading::{Records, read, split_batch};
+
+/// The length of a batch's header.
+pub const HEADER_BYTES: usize = 61;
+
+/// The most headers of one record. Two bytes of input become a [`Header`] of 64, and users have
+/// a few dozen.
+pub const MAX_HEADERS: usize = 65_536;
+
+// Positions in a batch's header.
+const LENGTH_AT: usize = 8;
+const LEADER_EPOCH_AT: usize = 12;
+const MAGIC_AT: usize = 16;
+const CHECKSUM_AT: usize = 17;
+const ATTRIBUTES_AT: usize = 21;
+const LAST_DELTA_AT: usize = 23;
+const FIRST_TIMESTAMP_AT: usize = 27;
+const MAX_TIMESTAMP_AT: usize = 35;
+const PRODUCER_AT: usize = 43;
+const COUNT_AT: usize = 57;
+
+const MAGIC: u8 = 2;
+
+/// A message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Record {
+    /// Its offset minus the batch's base offset. A [`BatchBuilder`] ignores it.
+    pub offset_delta: i32,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// Its key.
+    pub key: Option<Bytes>,
+    /// Its value; `None` marks the key as deleted.
+    pub value: Option<Bytes>,
+    /// Its headers, in order. A key may occur more than once.
+    pub headers: Vec<Header>,
+}
+
+/// A header of a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Header {
+    /// Its name; UTF-8 by convention.
+    pub key: Bytes,
+    /// Its value.
+    pub value: Option<Bytes>,
+}
+
+/// Why the records of a batch cannot be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BadBatch {
+    /// The batch has another length than its header says.
+    Length,
+    /// The batch has this format instead of 2.
+    Magic(u8),
+    /// The checksum does not match.
+    Checksum,
+    /// No codec has this number.
+    UnknownCodec(u8),
+    /// The codec refuses the records.
+    Compression(Codec),
+    /// The decompressed records have more bytes than this limit.
+    TooLarge(usize),
+    /// A record is invalid, or their number differs from the header's.
+    Record,
+}
+
+impl fmt::Display for BadBatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Length => f.write_str("the batch has another length than its header says"),
+            Self::Magic(magic) => write!(f, "the batch has format {magic}, not 2 (Kafka 0.11)"),
+            Self::Checksum => f.write_str("the batch's checksum does not match"),
+            Self::UnknownCodec(number) => write!(f, "the batch has the unknown codec {number}"),
+            Self::Compression(codec) => write!(f, "the batch is not valid {}", codec.name()),
+            Self::TooLarge(limit) => write!(f, "the batch decompresses to more than {limit} bytes"),
+            Self::Record => f.write_str("the batch's records are invalid"),
+        }
+    }
+}
+
+impl std::error::Error for BadBatch {}
