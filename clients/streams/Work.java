@@ -1,0 +1,83 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** Produces or consumes with Kafka's own client. `streams_clients.py` describes the command line. */
+public class Work {
+    static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+
+    public static void main(String[] words) throws Exception {
+        var settings = connection(words[1]);
+        switch (words[0]) {
+            case "produce" -> produce(settings, words[2], words[3]);
+            case "consume" -> consume(settings, words[2], words[3]);
+            case "transact" -> transact(settings, words[3]);
+            default -> throw new IllegalArgumentException(words[0]);
+        }
+    }
+
+    static Map<String, Object> connection(String brokers) {
+        String ca = System.getenv("KAFKA_CA"), mechanism = System.getenv("KAFKA_MECHANISM");
+        var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", brokers));
+        settings.put("security.protocol", (mechanism == null ? "" : "SASL_") + (ca == null ? "PLAINTEXT" : "SSL"));
+        if (ca != null) {
+            settings.putAll(Map.of("ssl.truststore.type", "PEM", "ssl.truststore.location", ca));
+        }
+        if (mechanism != null) {
+            String module = mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
+            settings.put("sasl.mechanism", mechanism);
+            settings.put("sasl.jaas.config", "org.apache.kafka.common.security.%s required username=\"%s\" password=\"%s\";"
+                .formatted(module, System.getenv("KAFKA_USER"), System.getenv("KAFKA_PASSWORD")));
+        }
+        return settings;
+    }
+
+    static void produce(Map<String, Object> settings, String topic, String codec) throws Exception {
+        settings.put("compression.type", codec);
+        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+            for (String line; (line = INPUT.readLine()) != null;) {
+                String[] parts = line.split(":", 2);
+                producer.send(new ProducerRecord<>(topic, parts[0], parts[1]), (sent, error) -> {
+                    if (error != null) {
+                        error.printStackTrace();
+                        Runtime.getRuntime().halt(1);
+                    }
+                    System.out.println(parts[0]);
+                });
+            }
+        }
+    }
+
+    static void consume(Map<String, Object> settings, String topic, String group) {
+        settings.putAll(Map.of("group.id", group, "auto.offset.reset", "earliest", "session.timeout.ms", 6000,
+            "heartbeat.interval.ms", 1000));
+        var reader = new Thread(() -> INPUT.lines().forEach(line -> {}));
+        reader.setDaemon(true);
+        reader.start();
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of(topic));
+            while (reader.isAlive()) {
+                for (var it : consumer.poll(Duration.ofMillis(100))) {
+                    System.out.println(it.partition() + " " + it.offset() + " " + it.key() + ":" + it.value());
+                }
+            }
+        }
+    }
+
+    static void transact(Map<String, Object> settings, String id) {
+        settings.put("transactional.id", id);
+        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+            producer.initTransactions();
+        }
+    }
+}

@@ -1,0 +1,90 @@
+// Produces or consumes with one of two libraries. `streams_clients.py` describes the command line.
+
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+
+const [library, action, addresses, topic, argument] = process.argv.slice(2);
+const brokers = addresses.split(",");
+const { KAFKA_CA: ca, KAFKA_MECHANISM: mechanism, KAFKA_USER: username, KAFKA_PASSWORD: password } = process.env;
+const tls = ca ? { ca: [readFileSync(ca)] } : undefined;
+const session = { sessionTimeout: 6000, heartbeatInterval: 1000 };
+// Keeps a batch below the limit of 1 MiB.
+const MESSAGES_PER_SEND = 500;
+
+/** Calls `send` with the lines that have arrived, one call at a time. */
+async function produce(send) {
+  const waiting = [];
+  let sending = Promise.resolve();
+  for await (const line of createInterface({ input: process.stdin })) {
+    const colon = line.indexOf(":");
+    waiting.push({ topic, key: line.slice(0, colon), value: line.slice(colon + 1) });
+    sending = sending.then(async () => {
+      const messages = waiting.splice(0, MESSAGES_PER_SEND);
+      if (messages.length > 0) {
+        await send(messages);
+        console.log(messages.map((it) => it.key).join("\n"));
+      }
+    });
+  }
+  await sending;
+}
+
+function print(partition, { offset, key, value }) {
+  console.log(`${partition} ${offset} ${key}:${value}`);
+}
+
+function endOfInput() {
+  return once(process.stdin.resume(), "end");
+}
+
+async function kafkajs() {
+  const { Kafka, CompressionTypes } = (await import("kafkajs")).default;
+  const sasl = mechanism && { mechanism: mechanism.toLowerCase(), username, password };
+  const logCreator = () => (entry) => console.error(JSON.stringify(entry.log));
+  const kafka = new Kafka({ brokers, ssl: tls, sasl, logCreator });
+  if (action === "produce") {
+    const producer = kafka.producer({ idempotent: true });
+    const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[argument];
+    await producer.connect();
+    await produce((messages) => producer.send({ topic, messages, compression }));
+    await producer.disconnect();
+    return;
+  }
+  const consumer = kafka.consumer({ groupId: argument, maxWaitTimeInMs: 500, ...session });
+  await consumer.connect();
+  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.run({ eachMessage: async ({ partition, message }) => print(partition, message) });
+  await endOfInput();
+  await consumer.disconnect();
+}
+
+async function platformatic() {
+  const { Consumer, Producer, stringDeserializers, stringSerializers } = await import("@platformatic/kafka");
+  const settings = {
+    clientId: library,
+    bootstrapBrokers: brokers,
+    ...(tls && { tls }),
+    ...(mechanism && { sasl: { mechanism, username, password } }),
+  };
+  if (action === "produce") {
+    const producer = new Producer({
+      ...settings,
+      serializers: stringSerializers,
+      idempotent: true,
+      autocreateTopics: true,
+      compression: argument,
+    });
+    await produce((messages) => producer.send({ messages }));
+    await producer.close();
+    return;
+  }
+  const consumer = new Consumer({ ...settings, ...session, groupId: argument, deserializers: stringDeserializers });
+  const stream = await consumer.consume({ topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 });
+  stream.on("data", (message) => print(message.partition, message));
+  await endOfInput();
+  await stream.close();
+  await consumer.close();
+}
+
+await { kafkajs, platformatic }[library]();

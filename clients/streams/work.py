@@ -1,0 +1,120 @@
+"""Produces or consumes with one of three libraries. `streams_clients.py` describes the command line."""
+
+import asyncio
+import os
+import ssl
+import sys
+import threading
+from collections.abc import Iterator
+from typing import Any, NoReturn
+
+LIBRARY, ACTION, BROKERS, TOPIC, ARGUMENT = sys.argv[1:]
+CA, MECHANISM, USER, PASSWORD = (os.environ.get(f"KAFKA_{it}") for it in ("CA", "MECHANISM", "USER", "PASSWORD"))
+PROTOCOL = ("SASL_" if MECHANISM else "") + ("SSL" if CA else "PLAINTEXT")
+SESSION_MS, HEARTBEAT_MS = 6000, 1000
+
+
+def say(line: str) -> None:
+    os.write(1, f"{line}\n".encode())
+
+
+def fail(error: object) -> NoReturn:
+    print(f"failed: {error!r}", file=sys.stderr, flush=True)
+    os._exit(1)
+
+
+def messages() -> Iterator[list[bytes]]:
+    return (line.rstrip(b"\n").split(b":", 1) for line in sys.stdin.buffer)
+
+
+def end_of_input() -> threading.Event:
+    ended = threading.Event()
+
+    def wait() -> None:
+        sys.stdin.read()
+        ended.set()
+
+    threading.Thread(target=wait, daemon=True).start()
+    return ended
+
+
+def confluent() -> None:
+    from confluent_kafka import Consumer, Producer
+
+    given = {"bootstrap.servers": BROKERS, "security.protocol": PROTOCOL, "ssl.ca.location": CA,
+             "sasl.mechanism": MECHANISM, "sasl.username": USER, "sasl.password": PASSWORD}
+    settings = {name: value for name, value in given.items() if value}
+    if ACTION == "produce":
+        producer = Producer({**settings, "enable.idempotence": True, "compression.type": ARGUMENT})
+        for key, value in messages():
+            producer.produce(TOPIC, value, key,
+                             on_delivery=lambda error, sent: fail(error) if error else say(sent.key().decode()))
+            producer.poll(0)
+        producer.flush()
+        return
+    consumer = Consumer({**settings, "group.id": ARGUMENT, "auto.offset.reset": "earliest",
+                         "session.timeout.ms": SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS})
+    consumer.subscribe([TOPIC])
+    ended = end_of_input()
+    while not ended.is_set():
+        if (it := consumer.poll(0.1)) is not None:
+            if it.error():
+                fail(it.error())
+            say(f"{it.partition()} {it.offset()} {it.key().decode()}:{it.value().decode()}")
+    consumer.close()
+
+
+def python_settings() -> dict[str, Any]:
+    """kafka-python and aiokafka use the same names."""
+    given = {"bootstrap_servers": BROKERS.split(","), "security_protocol": PROTOCOL, "sasl_mechanism": MECHANISM,
+             "sasl_plain_username": USER, "sasl_plain_password": PASSWORD,
+             "ssl_context": CA and ssl.create_default_context(cafile=CA)}
+    if ACTION == "produce":
+        given |= {"enable_idempotence": True, "compression_type": None if ARGUMENT == "none" else ARGUMENT}
+    else:
+        given |= {"group_id": ARGUMENT, "auto_offset_reset": "earliest", "session_timeout_ms": SESSION_MS,
+                  "heartbeat_interval_ms": HEARTBEAT_MS}
+    return {name: value for name, value in given.items() if value}
+
+
+def print_records(polled: dict[Any, list[Any]]) -> None:
+    for records in polled.values():
+        for it in records:
+            say(f"{it.partition} {it.offset} {it.key.decode()}:{it.value.decode()}")
+
+
+def kafka_python() -> None:
+    from kafka import KafkaConsumer, KafkaProducer
+
+    if ACTION == "produce":
+        producer = KafkaProducer(**python_settings())
+        for key, value in messages():
+            producer.send(TOPIC, value, key).add_callback(lambda _, key=key: say(key.decode())).add_errback(fail)
+        producer.flush()
+        producer.close()
+        return
+    consumer, ended = KafkaConsumer(TOPIC, **python_settings()), end_of_input()
+    while not ended.is_set():
+        print_records(consumer.poll(100))
+    consumer.close()
+
+
+async def aiokafka() -> None:
+    from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+
+    if ACTION == "consume":
+        async with AIOKafkaConsumer(TOPIC, **python_settings()) as consumer:
+            ended = end_of_input()
+            while not ended.is_set():
+                print_records(await consumer.getmany(timeout_ms=100))
+        return
+    lines = asyncio.StreamReader()
+    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    async with AIOKafkaProducer(**python_settings()) as producer:
+        async for line in lines:
+            key, value = line.rstrip(b"\n").split(b":", 1)
+            sent = await producer.send(TOPIC, value, key)
+            sent.add_done_callback(lambda it, key=key: fail(it.exception()) if it.exception() else say(key.decode()))
+
+
+{"confluent-kafka": confluent, "kafka-python": kafka_python, "aiokafka": lambda: asyncio.run(aiokafka())}[LIBRARY]()
