@@ -39,7 +39,7 @@ pub use change::{Change, ChangeRefusal, Decision};
 pub use files::{ALL_BUCKETS, FileNeed, FilesRefusal};
 pub use limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX, PASSWORD_BYTES_MAX};
 pub use login::{Known, KnownLogins, LoginKey};
-pub use password::{HashCost, Password, Salts};
+pub use password::{HashCost, Password, Salts, Scram};
 pub use realm::Realm;
 pub use records::{ACCOUNTS_PREFIX, settings_key};
 pub use rights::{Denied, Grant, Need, Permission, Resource, Rights};

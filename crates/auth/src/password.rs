@@ -4,6 +4,7 @@
 //! log in without sending the password, and as a bcrypt hash, which a snapshot carries to etcd. A password
 //! from etcd has only the latter.
 
+use crate::Accounts;
 use crate::limits::PASSWORD_BYTES_MAX;
 use crate::records::read_array;
 use bytes::Bytes;
@@ -42,8 +43,9 @@ pub struct Password {
     bcrypt: Option<String>,
 }
 
+/// The keys with which a server checks a login by SCRAM-SHA-256.
 #[derive(Clone, PartialEq, Eq)]
-struct Scram {
+pub struct Scram {
     iterations: u32,
     salt: Bytes,
     stored_key: [u8; 32],
@@ -53,6 +55,25 @@ struct Scram {
 impl fmt::Debug for Password {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Password(..)")
+    }
+}
+
+impl fmt::Debug for Scram {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Scram(..)")
+    }
+}
+
+impl Accounts {
+    /// The SCRAM keys of a user. A name without any gets keys that never match, with a salt that is the same on every
+    /// node and at every attempt: so a login does not reveal whether the user exists.
+    #[must_use]
+    pub fn scram_of(&self, name: &str) -> Scram {
+        // No token begins with these bytes, so the salt is the signature of none.
+        let secret = hmac::Key::new(hmac::HMAC_SHA256, &self.settings.token_secret);
+        let salt = hmac::sign(&secret, format!("salt of {name}").as_bytes());
+        let stored = self.user(name).and_then(|user| user.password.as_ref()?.scram.clone());
+        stored.unwrap_or_else(|| Scram::of_nobody(Bytes::copy_from_slice(&salt.as_ref()[..16])))
     }
 }
 
@@ -81,9 +102,7 @@ impl Password {
     /// the user exists.
     #[must_use]
     pub fn of_nobody() -> Self {
-        let (salt, key) = (Bytes::from_static(&[0; 16]), [0; 32]);
-        let scram = Scram { iterations: ITERATIONS, salt, stored_key: key, server_key: key };
-        Self { scram: Some(scram), bcrypt: None }
+        Self { scram: Some(Scram::of_nobody(Bytes::from_static(&[0; 16]))), bcrypt: None }
     }
 
     /// A password that never matches. etcd stores one when a password is changed to nothing.
@@ -145,6 +164,35 @@ impl Password {
 }
 
 impl Scram {
+    /// How often the client must hash its password.
+    #[must_use]
+    pub fn iterations(&self) -> u32 {
+        self.iterations
+    }
+
+    /// The salt of that hash.
+    #[must_use]
+    pub fn salt(&self) -> &[u8] {
+        &self.salt
+    }
+
+    /// Checks a client's proof of `signed`, the `AuthMessage` of RFC 5802. If it is right, returns the server's signature.
+    #[must_use]
+    pub fn check_proof(&self, signed: &[u8], proof: &[u8; 32]) -> Option<[u8; 32]> {
+        let sign = |key: &[u8]| {
+            array(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), signed).as_ref())
+        };
+        let signature = sign(&self.stored_key);
+        let client_key: [u8; 32] = std::array::from_fn(|at| proof[at] ^ signature[at]);
+        // The client cannot choose the bytes of this hash, so the time of the comparison tells it nothing.
+        let is_right = digest::digest(&digest::SHA256, &client_key).as_ref() == self.stored_key;
+        is_right.then(|| sign(&self.server_key))
+    }
+
+    fn of_nobody(salt: Bytes) -> Self {
+        Self { iterations: ITERATIONS, salt, stored_key: [0; 32], server_key: [0; 32] }
+    }
+
     fn of(password: &str, salt: Bytes, iterations: u32) -> Self {
         let salted = salted(password, &salt, iterations);
         let client_key = hmac::sign(&salted, b"Client Key");
@@ -220,16 +268,21 @@ pub(crate) mod tests {
                        r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
                        s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096,c=biws,\
                        r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-        let sign = |key: &[u8]| {
-            let key = hmac::Key::new(hmac::HMAC_SHA256, key);
-            hmac::sign(&key, message.as_bytes()).as_ref().to_vec()
-        };
-        let server = STANDARD.encode(sign(&scram.server_key));
-        assert_eq!(server, "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
         let proof = STANDARD.decode("dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=").unwrap();
-        let signature = sign(&scram.stored_key);
-        let client_key: Vec<u8> =
-            proof.iter().zip(signature).map(|(one, other)| one ^ other).collect();
-        assert_eq!(digest::digest(&digest::SHA256, &client_key).as_ref(), scram.stored_key);
+        let server = scram.check_proof(message.as_bytes(), &array(&proof)).unwrap();
+        assert_eq!(STANDARD.encode(server), "6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
+        assert_eq!(scram.check_proof(&message.as_bytes()[1..], &array(&proof)), None);
+    }
+
+    #[test]
+    fn a_name_without_keys_looks_like_a_user() {
+        let mut accounts = Accounts::default();
+        let add = crate::Change::AddUser { name: "ann".into(), password: Some(cheap("secret")) };
+        accounts.carry_out(&add).unwrap();
+        let [ann, bob, eve] = ["ann", "bob", "eve"].map(|name| accounts.scram_of(name));
+        assert!(ann.verify("secret") && !bob.verify("secret") && !bob.verify(""));
+        assert_eq!((bob.iterations(), bob.salt().len()), (ann.iterations(), ann.salt().len()));
+        assert_eq!(bob.salt(), accounts.scram_of("bob").salt());
+        assert_ne!(bob.salt(), eve.salt());
     }
 }

@@ -17,7 +17,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
-use synod_auth::{Caller, Denied, HashCost, Settings};
+use synod_auth::{Caller, Denied, HashCost, Scram, Settings};
 use synod_consensus::GroupId;
 use tokio::time::{Instant, timeout};
 
@@ -186,6 +186,43 @@ impl AccessControl {
         let settings = self.verify(name, password, from).await?;
         let caller = Caller::User(name.into(), Some(settings.version));
         Ok(Access::new(self.clone(), context, caller))
+    }
+
+    /// The keys for the first step of a login by SCRAM: see [`synod_auth::Accounts::scram_of`].
+    ///
+    /// # Errors
+    /// Group 0 cannot confirm the users.
+    pub async fn scram_of(&self, name: &str) -> Result<Scram, Failure> {
+        self.0.backend.confirm_accounts().await?;
+        Ok(self.0.accounts.read().scram_of(name))
+    }
+
+    /// Like [`AccessControl::log_in_as`], for the last step of SCRAM: see [`Scram::check_proof`]. Also returns the server's
+    /// signature.
+    ///
+    /// # Errors
+    /// As [`AccessControl::log_in`].
+    pub async fn log_in_by_proof(
+        &self,
+        context: Context,
+        name: &str,
+        (signed, proof): (&[u8], &[u8; 32]),
+        from: Option<IpAddr>,
+    ) -> Result<(Access, [u8; 32]), Failure> {
+        // By the present keys: the password may have changed since the first step.
+        let check = || {
+            let accounts = self.0.accounts.read();
+            Some((accounts.scram_of(name).check_proof(signed, proof)?, accounts.settings().version))
+        };
+        let checked = self.0.logins.throttled(name, from, check).await;
+        match checked.map_err(|Crowded| Failure::Refused(Refused::TooManyRequests))? {
+            Some((signature, version)) => {
+                let caller = Caller::User(name.into(), Some(version));
+                Ok((Access::new(self.clone(), context, caller), signature))
+            }
+            None if self.0.accounts.open_check().is_some() => Err(denied(Denied::NotEnabled)),
+            None => Err(denied(Denied::WrongLogin)),
+        }
     }
 
     /// Verifies a password, and returns the settings with which it was right.

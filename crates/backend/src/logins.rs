@@ -93,6 +93,22 @@ impl Logins {
         Ok(right)
     }
 
+    /// Runs a check that needs no hash, such as that of a SCRAM proof, in the same line as the guesses of passwords.
+    pub(crate) async fn throttled<T>(
+        &self,
+        name: &str,
+        from: Address,
+        check: impl FnOnce() -> Option<T>,
+    ) -> Result<Option<T>, Crowded> {
+        let line = self.lines.join((name.to_owned(), from), LOGINS_WAITING_MAX)?;
+        let _turn = line.turn().await;
+        let checked = check();
+        if checked.is_none() {
+            sleep(GUESS_INTERVAL).await;
+        }
+        Ok(checked)
+    }
+
     async fn hash(&self, stored: Option<Password>, password: String) -> bool {
         let permit = Arc::clone(&self.hashes).acquire_owned().await.expect("it is never closed");
         let hashing = tokio::task::spawn_blocking(move || {
@@ -135,6 +151,18 @@ mod tests {
         assert!(guesses.await.iter().all(|right| !right));
         assert!(start.elapsed() >= GUESS_INTERVAL * 3);
         assert!(logins.lines.is_empty() && logins.addresses.is_empty());
+    }
+
+    #[tokio::test]
+    async fn wrong_proofs_wait_in_line_and_other_addresses_do_not() {
+        let (logins, start) = (Logins::new(&[1; 32]), Instant::now());
+        let guesses = (0..3).map(|_| logins.throttled("ann", None, || None::<()>));
+        let mut guesses = std::pin::pin!(futures::future::join_all(guesses));
+        assert!(futures::poll!(&mut guesses).is_pending());
+        let elsewhere = logins.throttled("ann", Some(IpAddr::from([127, 0, 0, 2])), || Some(()));
+        assert!(futures::poll!(std::pin::pin!(elsewhere)).is_ready());
+        guesses.await;
+        assert!(start.elapsed() >= GUESS_INTERVAL * 3);
     }
 
     /// Whatever an address tries, another one waits for one hash at most.
