@@ -38,7 +38,7 @@ pub enum ClusterVersion {
     /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
     /// - Moves of keys (`TxnOperation::Move`), and the compares of counts and lengths that bound them.
     /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
-    /// - Access keys and rights to files (`accounts.rs`).
+    /// - Access keys, and rights to files, topics and consumer groups (`accounts.rs`).
     /// - Transactions over several groups: their commands, records and requests to other nodes.
     /// - The definitions of tables and views with the files, and the records of jobs in group 0.
     /// - The records of backups in group 0 (`backup_records.rs`).

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_backend::{SharedAccounts, SharedAlarms};
-use synod_catalog::{GroupRecord, Service};
+use synod_catalog::{GroupRecord, Service, StreamGroups};
 use synod_consensus::GroupId;
 use synod_host::{BOOTSTRAP_GROUPS, StopReason};
 use synod_mvcc::{
@@ -78,6 +78,9 @@ impl Realms {
 }
 
 fn is_of_service(group: GroupId, meta: &Reader) -> Result<bool, ReadError> {
+    if StreamGroups::is_data_group(meta, group)? {
+        return Ok(true);
+    }
     // Spares key spaces, which are on few members, the records of all groups.
     if GroupRecord::read(meta, group)?.is_none_or(|record| record.hosts.is_some()) {
         return Ok(false);

@@ -2,13 +2,15 @@
 
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
-use crate::limits::{MEMBERS_STEP_INTERVAL, RIGHTS_CHECK_INTERVAL};
+use crate::key_spaces::Question;
+use crate::limits::{ANSWER_TIMEOUT, MEMBERS_STEP_INTERVAL, RIGHTS_CHECK_INTERVAL};
 use crate::members::unreadable;
 use synod_auth::{Caller, Change, Realm};
 use synod_backend::{Backend, Context, Failure, Refused, Unknown};
-use synod_catalog::{GroupState, Service};
+use synod_catalog::{GroupState, Service, StreamGroups};
 use synod_consensus::GroupId;
 use synod_mvcc::Command;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
@@ -45,7 +47,33 @@ impl NodeHandle {
                 sleep(MEMBERS_STEP_INTERVAL).await;
             }
         }
-        Ok(())
+        let mut data_groups = JoinSet::new();
+        for group in StreamGroups::read(&self.reader(&meta)?).map_err(unreadable)?.data {
+            data_groups.spawn(self.clone().require_in_data_group(group, version));
+        }
+        data_groups.join_all().await.into_iter().collect()
+    }
+
+    /// Tries the hosts of a data group until one succeeds. The caller limits the time.
+    async fn require_in_data_group(self, group: GroupId, version: u64) -> Result<(), Failure> {
+        loop {
+            let route = self.clone().find_route(group).await?;
+            let mut hosts = route.reachable;
+            hosts.sort_by_key(|host| (*host != self.store(), Some(*host) != route.leader));
+            for host in hosts {
+                let is_required = if host == self.store() {
+                    self.require_in(group, version).await.is_ok()
+                } else {
+                    let asked = self.ask_member(host, Question::RequireRights(group, version));
+                    let answer = timeout(ANSWER_TIMEOUT, asked).await;
+                    matches!(answer, Ok(Ok((answer, _))) if answer.starts_with(&[1]))
+                };
+                if is_required {
+                    return Ok(());
+                }
+            }
+            sleep(MEMBERS_STEP_INTERVAL).await;
+        }
     }
 
     /// Before version 3, the group of a service has no clients, and older releases do not know whose rights it requires.
@@ -55,7 +83,7 @@ impl NodeHandle {
     }
 
     /// Completes once `group` requires this version or a newer one, and the commits that it prepared before have ended.
-    async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
+    pub(crate) async fn require_in(&self, group: GroupId, version: u64) -> Result<(), Failure> {
         let context = Context::new(group);
         let deadline = Instant::now() + self.host().config().request_timeout;
         // The command can be repeated, so a change of rights outlasts the leader of any group.

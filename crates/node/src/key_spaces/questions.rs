@@ -26,6 +26,8 @@ pub(crate) enum Question {
     Pin(Vec<GroupId>),
     /// Who leads the groups that you host?
     Leaders,
+    /// Make this group require this version of the rights.
+    RequireRights(GroupId, u64),
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -45,6 +47,7 @@ impl Question {
             Self::Export(group) => out.u8(3).u64(group.0),
             Self::Pin(groups) => encode_groups(out.u8(4), groups),
             Self::Leaders => out.u8(5),
+            Self::RequireRights(group, version) => out.u8(6).u64(group.0).varint(*version),
         };
         out.into_bytes()
     }
@@ -60,6 +63,7 @@ impl Question {
             3 => Ok(Self::Export(GroupId(fields.u64()?))),
             4 => decode_groups(&mut fields).map(Self::Pin),
             5 => Ok(Self::Leaders),
+            6 => Ok(Self::RequireRights(GroupId(fields.u64()?), fields.varint()?)),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -103,6 +107,9 @@ impl NodeHandle {
             Question::Export(group) => return self.send_state(group, stream).await,
             Question::Pin(groups) => return self.pin_for(groups, stream).await,
             Question::Leaders => self.own_leaders().encode(),
+            Question::RequireRights(group, version) => {
+                vec![u8::from(self.require_in(group, version).await.is_ok())].into()
+            }
         };
         timeout(ANSWER_TIMEOUT, send(&mut stream, &answer)).await?
     }
@@ -116,12 +123,13 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 5] = [
+        let samples: [(_, &[u8]); 6] = [
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
             (Question::Pin(vec![GroupId(17)]), b"\x04\x01\x11\0\0\0\0\0\0\0"),
             (Question::Leaders, b"\x05"),
+            (Question::RequireRights(GroupId(17), 300), b"\x06\x11\0\0\0\0\0\0\0\xac\x02"),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);

@@ -6,7 +6,7 @@ use crate::common::{GROUP, TestEnv, put, until_done};
 use bytes::Bytes;
 use synod_auth::{
     AccessKey, Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password,
-    Permission, ROOT, Resource,
+    Permission, ROOT, Resource, StreamsRefusal,
 };
 use synod_backend::{
     ALARMS_MAX, AccessControl, Administration, Alarm, AlarmChange, AlarmKind, AlarmRefusal,
@@ -19,7 +19,7 @@ use synod_node::{ClusterVersion, Node, NodeConfig};
 
 const CONTEXT: Context = Context::new(GROUP);
 
-async fn found(node: &Node) {
+pub(crate) async fn found(node: &Node) {
     let password = Password::hash("secret", HashCost { bcrypt: 4 }, [[1; 16], [2; 16]]).unwrap();
     let found = || Change::Found { password: password.clone() };
     until_done(|| node.handle().change_accounts(found(), Caller::Node)).await;
@@ -143,7 +143,7 @@ async fn the_group_of_files_requires_a_change_of_rights_before_it_returns() {
 
 /// Members of an older release would stop at the records.
 #[tokio::test(flavor = "multi_thread")]
-async fn access_keys_and_rights_to_files_need_version_3() {
+async fn access_keys_and_rights_to_files_and_streams_need_version_3() {
     let env = TestEnv::new(&["n1"], Protocol::Paxos);
     let config = NodeConfig { founding_version: ClusterVersion::V2, ..env.config("n1") };
     let node = env.start_with(config).await.unwrap();
@@ -160,6 +160,14 @@ async fn access_keys_and_rights_to_files_need_version_3() {
             Err(Failure::Refused(refusal))
         );
     }
+    let resource = Resource::Topics { pattern: "*".into() };
+    let grant = Grant { resource, permission: Permission::Manage };
+    let to_topics = Change::GrantRight { role: "role".into(), grant };
+    let refusal = Refused::Accounts(ChangeRefusal::Streams(StreamsRefusal::OldCluster));
+    assert_eq!(
+        handle.change_accounts(to_topics.clone(), Caller::Node).await,
+        Err(Failure::Refused(refusal))
+    );
     let required = || handle.reader(&files).unwrap().required_rights();
     assert_eq!(required(), 0);
 
@@ -169,7 +177,7 @@ async fn access_keys_and_rights_to_files_need_version_3() {
         if required() > 0 { Ok(()) } else { Err(Failure::Refused(Refused::OldRights)) }
     })
     .await;
-    for change in changes {
+    for change in changes.into_iter().chain([to_topics]) {
         handle.change_accounts(change, Caller::Node).await.unwrap();
     }
     node.stop().await;

@@ -98,3 +98,21 @@ async fn a_member_that_was_down_gets_its_replicas_and_leads_its_group() {
     assert_eq!(leaders.len(), 3);
     stop_all(nodes).await;
 }
+
+/// A leader would also complete the change by itself, but only later.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_data_group_requires_a_change_of_rights_before_it_returns_also_on_other_nodes() {
+    let env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
+    let nodes = env.start_all(|_| {}).await;
+    let groups = create(&nodes["a"], 4).await;
+    let a = nodes["a"].handle();
+    assert!(groups.data.iter().any(|group| a.reader(&Context::new(*group)).is_err()));
+    crate::accounts::found(&nodes["a"]).await;
+    for group in groups.iter() {
+        let replicas =
+            nodes.values().filter_map(|it| it.handle().reader(&Context::new(group)).ok());
+        let required = replicas.map(|reader| reader.required_rights()).max();
+        assert_eq!(required, Some(a.accounts().version()), "{group}");
+    }
+    stop_all(nodes).await;
+}
