@@ -32,7 +32,7 @@ pub fn failure(failure: Failure) -> Status {
         Failure::Refused(Refused::Broadcast(reason)) => broadcast_refused(reason),
         Failure::Refused(Refused::Accounts(ChangeRefusal::Files(reason))) => files_refused(reason),
         Failure::Refused(Refused::Accounts(ChangeRefusal::Streams(reason))) => {
-            texts::streams_refused(reason)
+            streams_refused(reason)
         }
         Failure::Refused(Refused::Members(MemberRefusal::HandOver(reason))) => {
             status(Code::FailedPrecondition, &format!("synod: {reason}"), true)

@@ -1,11 +1,12 @@
-//! Synod's own Access service: access keys for S3's clients, and the rights of roles to files.
+//! Synod's own Access service: access keys for S3's clients, and the rights of roles to files, topics and consumer groups.
 
 use crate::errors::secret_needs_authentication;
 use bytes::Bytes;
 use std::time::UNIX_EPOCH;
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
-use synod_auth::{AccessKey, Accounts, Change, FilesRefusal, Grant, Resource};
+use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
+use synod_auth::{AccessKey, Accounts, Change, FilesRefusal, Grant, Permission, Resource};
 use synod_backend::draw;
 use synod_etcd::errors::{Error, failure, files_refused};
 use synod_etcd::extension::{Call, ServiceBase, allowed_by, header, type_allowing};
@@ -97,6 +98,33 @@ impl pb::access_server::Access for Access {
         Ok(Response::new(pb::RevokeFilesResponse { header }))
     }
 
+    async fn grant_streams(
+        &self,
+        request: Request<pb::GrantStreamsRequest>,
+    ) -> Result<Response<pb::GrantStreamsResponse>, Status> {
+        let (call, pb::GrantStreamsRequest { role, right }) = self.0.admit(request)?;
+        let right = right.unwrap_or_default();
+        let permission = match right.allowed() {
+            Allowed::Read => Permission::Read,
+            Allowed::Write => Permission::Write,
+            Allowed::Readwrite => Permission::ReadWrite,
+            Allowed::Manage => Permission::Manage,
+        };
+        let grant = Grant { resource: stream_resource(right.kind, right.pattern)?, permission };
+        let header = change(&call, Change::GrantRight { role, grant }).await?;
+        Ok(Response::new(pb::GrantStreamsResponse { header }))
+    }
+
+    async fn revoke_streams(
+        &self,
+        request: Request<pb::RevokeStreamsRequest>,
+    ) -> Result<Response<pb::RevokeStreamsResponse>, Status> {
+        let (call, pb::RevokeStreamsRequest { role, kind, pattern }) = self.0.admit(request)?;
+        let resource = stream_resource(kind, pattern)?;
+        let header = change(&call, Change::RevokeRight { role, resource }).await?;
+        Ok(Response::new(pb::RevokeStreamsResponse { header }))
+    }
+
     async fn list_rights(
         &self,
         request: Request<pb::ListRightsRequest>,
@@ -104,11 +132,15 @@ impl pb::access_server::Access for Access {
         let (call, pb::ListRightsRequest { role }) = self.0.admit(request)?;
         call.require_role(&role).await?;
         let rights = call.access.read_accounts(|accounts| {
-            Some(accounts.role(&role)?.grants.iter().filter_map(file_right).collect())
+            let grants = accounts.role(&role)?.grants.iter();
+            Some((
+                grants.clone().filter_map(file_right).collect(),
+                grants.filter_map(stream_right).collect(),
+            ))
         });
-        let rights = rights.await.map_err(failure)?.ok_or(Error::RoleNotFound)?;
+        let (rights, stream_rights) = rights.await.map_err(failure)?.ok_or(Error::RoleNotFound)?;
         let header = Some(header::without_revision(&call));
-        Ok(Response::new(pb::ListRightsResponse { header, rights }))
+        Ok(Response::new(pb::ListRightsResponse { header, rights, stream_rights }))
     }
 }
 
@@ -134,4 +166,26 @@ fn keys(accounts: &Accounts, user: &str) -> Option<Vec<pb::Key>> {
 fn file_right(Grant { resource, permission }: &Grant) -> Option<pb::FileRight> {
     let Resource::Files { bucket, prefix } = resource.clone() else { return None };
     Some(pb::FileRight { perm_type: type_allowing(*permission).into(), bucket, prefix })
+}
+
+fn stream_resource(kind: i32, pattern: String) -> Result<Resource, Status> {
+    Ok(match Kind::try_from(kind).map_err(|_| Error::InvalidAuthMgmt)? {
+        Kind::Topics => Resource::Topics { pattern },
+        Kind::ConsumerGroups => Resource::ConsumerGroups { pattern },
+    })
+}
+
+fn stream_right(Grant { resource, permission }: &Grant) -> Option<pb::StreamRight> {
+    let (kind, pattern) = match resource.clone() {
+        Resource::Topics { pattern } => (Kind::Topics, pattern),
+        Resource::ConsumerGroups { pattern } => (Kind::ConsumerGroups, pattern),
+        Resource::Keys { .. } | Resource::Files { .. } => return None,
+    };
+    let allowed = match permission {
+        Permission::Read => Allowed::Read,
+        Permission::Write => Allowed::Write,
+        Permission::ReadWrite => Allowed::Readwrite,
+        Permission::Manage => Allowed::Manage,
+    };
+    Some(pb::StreamRight { allowed: allowed.into(), kind: kind.into(), pattern })
 }

@@ -21,6 +21,98 @@ pub struct FileRight {
     pub prefix: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StreamRight {
+    #[prost(enumeration = "stream_right::Allowed", tag = "1")]
+    pub allowed: i32,
+    #[prost(enumeration = "stream_right::Kind", tag = "2")]
+    pub kind: i32,
+    /// A name, or a prefix followed by `*`.
+    #[prost(string, tag = "3")]
+    pub pattern: ::prost::alloc::string::String,
+}
+/// Nested message and enum types in `StreamRight`.
+pub mod stream_right {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        Topics = 0,
+        ConsumerGroups = 1,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Topics => "TOPICS",
+                Self::ConsumerGroups => "CONSUMER_GROUPS",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "TOPICS" => Some(Self::Topics),
+                "CONSUMER_GROUPS" => Some(Self::ConsumerGroups),
+                _ => None,
+            }
+        }
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Allowed {
+        Read = 0,
+        Write = 1,
+        Readwrite = 2,
+        /// Only for topics: also to create, alter and delete them.
+        Manage = 3,
+    }
+    impl Allowed {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Read => "READ",
+                Self::Write => "WRITE",
+                Self::Readwrite => "READWRITE",
+                Self::Manage => "MANAGE",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "READ" => Some(Self::Read),
+                "WRITE" => Some(Self::Write),
+                "READWRITE" => Some(Self::Readwrite),
+                "MANAGE" => Some(Self::Manage),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateKeyRequest {
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
@@ -109,6 +201,36 @@ pub struct RevokeFilesResponse {
     >,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GrantStreamsRequest {
+    #[prost(string, tag = "1")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub right: ::core::option::Option<StreamRight>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GrantStreamsResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeStreamsRequest {
+    #[prost(string, tag = "1")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(enumeration = "stream_right::Kind", tag = "2")]
+    pub kind: i32,
+    #[prost(string, tag = "3")]
+    pub pattern: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevokeStreamsResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListRightsRequest {
     #[prost(string, tag = "1")]
     pub role: ::prost::alloc::string::String,
@@ -121,6 +243,8 @@ pub struct ListRightsResponse {
     >,
     #[prost(message, repeated, tag = "2")]
     pub rights: ::prost::alloc::vec::Vec<FileRight>,
+    #[prost(message, repeated, tag = "3")]
+    pub stream_rights: ::prost::alloc::vec::Vec<StreamRight>,
 }
 /// Generated client implementations.
 pub mod access_client {
@@ -350,6 +474,55 @@ pub mod access_client {
                 .insert(GrpcMethod::new("synod.access.v1.Access", "RevokeFiles"));
             self.inner.unary(req, path, codec).await
         }
+        /// Replaces the role's right with the same kind and pattern.
+        pub async fn grant_streams(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GrantStreamsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GrantStreamsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.access.v1.Access/GrantStreams",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.access.v1.Access", "GrantStreams"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn revoke_streams(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RevokeStreamsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeStreamsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.access.v1.Access/RevokeStreams",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.access.v1.Access", "RevokeStreams"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Users may list the rights of their own roles.
         pub async fn list_rights(
             &mut self,
@@ -434,6 +607,21 @@ pub mod access_server {
             request: tonic::Request<super::RevokeFilesRequest>,
         ) -> std::result::Result<
             tonic::Response<super::RevokeFilesResponse>,
+            tonic::Status,
+        >;
+        /// Replaces the role's right with the same kind and pattern.
+        async fn grant_streams(
+            &self,
+            request: tonic::Request<super::GrantStreamsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GrantStreamsResponse>,
+            tonic::Status,
+        >;
+        async fn revoke_streams(
+            &self,
+            request: tonic::Request<super::RevokeStreamsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RevokeStreamsResponse>,
             tonic::Status,
         >;
         /// Users may list the rights of their own roles.
@@ -768,6 +956,96 @@ pub mod access_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RevokeFilesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.access.v1.Access/GrantStreams" => {
+                    #[allow(non_camel_case_types)]
+                    struct GrantStreamsSvc<T: Access>(pub Arc<T>);
+                    impl<
+                        T: Access,
+                    > tonic::server::UnaryService<super::GrantStreamsRequest>
+                    for GrantStreamsSvc<T> {
+                        type Response = super::GrantStreamsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GrantStreamsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Access>::grant_streams(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GrantStreamsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.access.v1.Access/RevokeStreams" => {
+                    #[allow(non_camel_case_types)]
+                    struct RevokeStreamsSvc<T: Access>(pub Arc<T>);
+                    impl<
+                        T: Access,
+                    > tonic::server::UnaryService<super::RevokeStreamsRequest>
+                    for RevokeStreamsSvc<T> {
+                        type Response = super::RevokeStreamsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RevokeStreamsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Access>::revoke_streams(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RevokeStreamsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

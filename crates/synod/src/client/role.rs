@@ -1,6 +1,7 @@
 //! `synod role`.
 
 mod files;
+mod streams;
 
 use super::connection::Cluster;
 use super::output::Report;
@@ -11,27 +12,33 @@ use super::{Global, text};
 use clap::{Subcommand, ValueEnum};
 use files::Files;
 use serde_json::{Map, Value, json};
+use streams::Streams;
 use synod_api::authpb::{Permission, permission::Type};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
-use synod_api::synod::access::v1::FileRight;
+use synod_api::synod::access::v1::{FileRight, ListRightsResponse};
+use synod_auth::StreamsRefusal;
 use synod_client::Kind;
 
 /// Notes for the help of `synod role grant-permission`.
 const GRANT_HELP: &str = "\
 Examples:
   synod role grant-permission reader read --prefix /config/
-  synod role grant-permission uploader write --files photos/incoming/";
+  synod role grant-permission uploader write --files photos/incoming/
+  synod role grant-permission billing read --topic 'orders.*'
+  synod role grant-permission billing readwrite --consumer-group billing";
 
 /// What a right allows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(crate) enum Allowed {
-    /// To read and watch keys, or to read and list files.
+    /// To read and watch keys, to read and list files, to consume topics, or to see consumer groups.
     Read,
-    /// To write and delete keys or files.
+    /// To write and delete keys or files, to produce to topics, or to consume in consumer groups.
     Write,
     /// Both.
     Readwrite,
+    /// Both, and to create, alter and delete topics.
+    Manage,
 }
 
 /// Subcommands of `synod role`.
@@ -54,7 +61,7 @@ pub(crate) enum Role {
     },
     /// Print all roles
     List,
-    /// Give a role the right to some keys or files. It replaces the role's right to exactly these
+    /// Give a role the right to some keys, files, topics or consumer groups. It replaces the role's right to exactly these
     #[command(after_help = GRANT_HELP)]
     GrantPermission {
         /// Name of the role
@@ -66,8 +73,10 @@ pub(crate) enum Role {
         keys: Keys,
         #[command(flatten)]
         files: Files,
+        #[command(flatten)]
+        streams: Streams,
     },
-    /// Take a right from a role. Give the keys or files as they were given to `grant-permission`
+    /// Take a right from a role. Name it as it was given to `grant-permission`
     RevokePermission {
         /// Name of the role
         role: String,
@@ -75,6 +84,8 @@ pub(crate) enum Role {
         keys: Keys,
         #[command(flatten)]
         files: Files,
+        #[command(flatten)]
+        streams: Streams,
     },
 }
 
@@ -114,11 +125,17 @@ impl Role {
                 };
                 Ok(names("role", cluster.call(Kind::Read, list).await?.roles))
             }
-            Self::GrantPermission { role, allowed, keys, files } => {
+            Self::GrantPermission { role, allowed, keys, files, streams } => {
+                if let Some(selected) = streams.selected() {
+                    return streams::grant(cluster, role, allowed, selected).await;
+                }
                 let perm_type = match allowed {
                     Allowed::Read => Type::Read,
                     Allowed::Write => Type::Write,
                     Allowed::Readwrite => Type::Readwrite,
+                    Allowed::Manage => {
+                        return Err(Problem::Usage(StreamsRefusal::ManageNeedsTopics.to_string()));
+                    }
                 };
                 if let Some(path) = files.path {
                     return files::grant(cluster, role, perm_type, &path).await;
@@ -137,7 +154,10 @@ impl Role {
                 cluster.call(Kind::Repeatable, grant).await?;
                 Ok(Report::default())
             }
-            Self::RevokePermission { role, keys, files } => {
+            Self::RevokePermission { role, keys, files, streams } => {
+                if let Some(selected) = streams.selected() {
+                    return streams::revoke(cluster, role, selected).await;
+                }
                 if let Some(path) = files.path {
                     return files::revoke(cluster, role, &path).await;
                 }
@@ -155,7 +175,8 @@ impl Role {
     }
 }
 
-fn rights(to_keys: &[Permission], to_files: &[FileRight]) -> Report {
+fn rights(to_keys: &[Permission], others: &ListRightsResponse) -> Report {
+    let (to_files, to_streams) = (&others.rights, &others.stream_rights);
     let row = |right: &Permission| {
         let end = match right.range_end.as_ref() {
             [] => String::new(),
@@ -176,11 +197,13 @@ fn rights(to_keys: &[Permission], to_files: &[FileRight]) -> Report {
         vec![allowed(right.perm_type()).to_owned(), path, "(files)".to_owned()]
     };
     let file_object = |right: &FileRight| json!({ "allowed": allowed(right.perm_type()), "bucket": right.bucket, "prefix": right.prefix });
-    let rows: Vec<_> = to_keys.iter().map(row).chain(to_files.iter().map(file_row)).collect();
+    let rows = to_keys.iter().map(row).chain(to_files.iter().map(file_row));
+    let rows: Vec<_> = rows.chain(to_streams.iter().map(streams::row)).collect();
+    let objects = to_keys.iter().map(object).chain(to_files.iter().map(file_object));
     Report {
         plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
         columns: vec!["allowed", "key", "range end"],
-        json: to_keys.iter().map(object).chain(to_files.iter().map(file_object)).collect(),
+        json: objects.chain(to_streams.iter().map(streams::object)).collect(),
         rows,
         ..Report::default()
     }

@@ -316,6 +316,30 @@ async fn wrong_arguments_are_found_before_anything_is_connected() {
 }
 
 #[tokio::test]
+async fn rights_to_topics_and_consumer_groups_are_granted_shown_and_revoked() {
+    let shell = Shell::start().await;
+    let role = async |line: &str| shell.plain(&line.split(' ').collect::<Vec<_>>()).await;
+    for line in [
+        "role add r",
+        "role grant-permission r manage --topic a*",
+        "role grant-permission r readwrite --consumer-group a*",
+    ] {
+        assert_eq!(role(line).await, said("", 0), "{line}");
+    }
+    let group = "readwrite\ta*\t(consumer group)\n";
+    assert_eq!(role("role get r").await, said(&format!("manage\ta*\t(topic)\n{group}"), 0));
+    let expected = json!({ "allowed": "manage", "topic": "a*" });
+    assert_eq!(shell.json(&["role", "get", "r"]).await[0], expected);
+    assert_eq!(role("role revoke-permission r --topic a").await.1, 5);
+    assert_eq!(role("role revoke-permission r --topic a*").await, said("", 0));
+    assert_eq!(role("role get r").await, said(group, 0));
+    for wrong in ["manage key", "manage --consumer-group g"] {
+        let (text, _) = role(&format!("role grant-permission r {wrong}")).await;
+        assert!(text.contains("a right to topics only"), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn rights_to_files_stand_beside_those_to_keys() {
     let shell = Shell::start().await;
     let role = async |line: &str| shell.plain(&line.split(' ').collect::<Vec<_>>()).await;

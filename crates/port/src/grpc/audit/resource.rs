@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 27] = [
+const NAMES: [&str; 32] = [
     "ID",
     "id",
     "isLearner",
@@ -34,6 +34,11 @@ const NAMES: [&str; 27] = [
     "key_space",
     "gid",
     "undo",
+    "allowed",
+    "kind",
+    "pattern",
+    "consumer_group",
+    "partitions",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

@@ -21,7 +21,11 @@ pub(crate) struct Files {
 }
 
 fn key_is_optional(argument: Arg) -> Arg {
-    if argument.get_id() == "key" { argument.required_unless_present("files") } else { argument }
+    if argument.get_id() == "key" {
+        argument.required_unless_present_any(["files", "topic", "consumer_group"])
+    } else {
+        argument
+    }
 }
 
 /// The bucket and the prefix.
@@ -69,8 +73,8 @@ pub(super) async fn revoke(cluster: &Cluster, role: String, path: &str) -> Resul
     Ok(Report::default())
 }
 
-/// The rights of a role whose rights to keys the user has just read.
-pub(super) async fn list(cluster: &Cluster, role: &str) -> Result<Vec<pb::FileRight>, Problem> {
+/// The rights to files and streams of a role whose rights to keys the user has just read.
+pub(super) async fn list(cluster: &Cluster, role: &str) -> Result<pb::ListRightsResponse, Problem> {
     let list = |channel| async move {
         let request = pb::ListRightsRequest { role: role.to_owned() };
         match AccessClient::new(channel).list_rights(request).await {
@@ -83,5 +87,5 @@ pub(super) async fn list(cluster: &Cluster, role: &str) -> Result<Vec<pb::FileRi
             response => response,
         }
     };
-    Ok(cluster.call(Kind::Read, list).await?.rights)
+    cluster.call(Kind::Read, list).await
 }
