@@ -129,6 +129,10 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/sagas.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients", "docs/examples")),
+    Check("streams", "Kafka's clients and tools beside a real Kafka, and Spark, while nodes and consumers are killed", (
+        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        (sys.executable, "clients/streams.py", "--resume"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/console.py", "--resume"),

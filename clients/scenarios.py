@@ -27,7 +27,7 @@ def parse(description: str, scenarios: dict[str, Scenario], tools: Sequence[str]
     parser.set_defaults(client=[])
     if tools:
         parser.add_argument("--client", action="append", choices=tools,
-                            help="for the scenario `clients`: only this one; can be repeated")
+                            help="for scenarios with several clients: only this one; can be repeated")
     parser.add_argument("--seed", type=int, default=1, help="chooses nodes, keys and orders; default: 1")
     parser.add_argument("--resume", action="store_true",
                         help="skip what has passed in an unfinished run with the same binary, checks and flags")

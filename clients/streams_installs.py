@@ -89,7 +89,7 @@ def class_path() -> str:
     return f"{classes}:{jars}/*"
 
 
-def java(*words: str | pathlib.Path) -> Command:
+def java(*words: str | pathlib.Path, options: Sequence[str] = JAVA_OPTIONS) -> Command:
     """The words are flags of the JVM, a class, and its arguments."""
-    return ["java", *JAVA_OPTIONS, f"-Dlog4j2.configurationFile={SOURCES / 'log4j2.properties'}",
+    return ["java", *options, f"-Dlog4j2.configurationFile={SOURCES / 'log4j2.properties'}",
             "--class-path", class_path(), *words]

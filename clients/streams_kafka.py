@@ -5,13 +5,12 @@ import contextlib
 import pathlib
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
 from cluster import TIMEOUT_SECONDS, free_ports
 from files_tools import clean_environment
 from secure_cluster import eventually, expect
-from streams_installs import java
-from users.programs import started
+from streams_installs import JAVA_OPTIONS, java
 
 TOOLS = {
     "topics": "org.apache.kafka.tools.TopicCommand",
@@ -26,23 +25,74 @@ TOOLS = {
 CLUSTER_ID = "c3lub2QgY29tcGFyaXNvbg"
 
 
+class Kafka:
+    """Nodes `n1` and so on, each broker and controller, on free ports."""
+
+    def __init__(self, directory: pathlib.Path, size: int, settings: Mapping[str, object],
+                 options: Sequence[str]) -> None:
+        self.directory, self.options = directory, options
+        self.members = [f"n{number + 1}" for number in range(size)]
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * size)]
+        self.addresses, controllers = dict(zip(self.members, addresses[:size], strict=True)), addresses[size:]
+        common = {
+            "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+            "controller.quorum.voters": ",".join(f"{at + 1}@{it}" for at, it in enumerate(controllers)),
+            "default.replication.factor": size, "offsets.topic.replication.factor": size,
+            "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
+            **({"min.insync.replicas": size // 2 + 1} if size > 1 else {}), **settings,
+        }
+        for at, name in enumerate(self.members):
+            own = {"node.id": at + 1, "log.dirs": directory / f"kafka-{name}",
+                   "listeners": f"PLAINTEXT://{self.broker(name)},CONTROLLER://{controllers[at]}"}
+            self.file(name, "properties").write_text("".join(f"{key}={it}\n" for key, it in (common | own).items()))
+            subprocess.run(java("kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config",
+                                self.file(name, "properties")), check=True, stdout=subprocess.DEVNULL)
+
+    def file(self, name: str, suffix: str) -> pathlib.Path:
+        return self.directory / f"kafka-{name}.{suffix}"
+
+    def broker(self, name: str) -> str:
+        return self.addresses[name]
+
+    def brokers(self) -> str:
+        return ",".join(self.addresses.values())
+
+    def name_of(self, broker: str) -> str:
+        return next(name for name in self.members if self.broker(name) == broker)
+
+    def start(self, *names: str) -> None:
+        for name in names:
+            command = java("-Dlevel=INFO", "kafka.Kafka", self.file(name, "properties"), options=self.options)
+            with open(self.file(name, "log"), "wb") as log:
+                self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log)
+        for path in (self.file(name, "log") for name in names):
+            eventually(lambda: expect("Kafka Server started" in path.read_text(), path.read_text()[-2000:]))
+
+    def kill(self, *names: str) -> None:
+        for name in names:
+            process = self.processes.pop(name)
+            process.kill()
+            process.wait()
+
+
+@contextlib.contextmanager
+def kafka_cluster(directory: pathlib.Path, size: int = 1, settings: Mapping[str, object] | None = None,
+                  options: Sequence[str] = JAVA_OPTIONS) -> Iterator[Kafka]:
+    """`options` are those of the JVMs. A benchmark needs others than the default."""
+    kafka = Kafka(directory, size, settings or {}, options)
+    try:
+        kafka.start(*kafka.members)
+        yield kafka
+    finally:
+        kafka.kill(*kafka.processes)
+
+
 @contextlib.contextmanager
 def real_kafka(directory: pathlib.Path) -> Iterator[str]:
-    """One node that is broker and controller. Yields its address."""
-    address, controller = (f"127.0.0.1:{port}" for port in free_ports(2))
-    settings = {
-        "node.id": 1, "process.roles": "broker,controller", "log.dirs": directory / "kafka",
-        "listeners": f"PLAINTEXT://{address},CONTROLLER://{controller}", "controller.listener.names": "CONTROLLER",
-        "controller.quorum.voters": f"1@{controller}", "offsets.topic.replication.factor": 1,
-        "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
-    }
-    file, log = directory / "kafka.properties", directory / "kafka.log"
-    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    subprocess.run(java("kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config", file),
-                   check=True, stdout=subprocess.DEVNULL)
-    with started(java("-Dlevel=INFO", "kafka.Kafka", file), log):
-        eventually(lambda: expect("Kafka Server started" in log.read_text(), f"no Kafka: {log.read_text()[-2000:]}"))
-        yield address
+    """Yields the address of a single node."""
+    with kafka_cluster(directory) as kafka:
+        yield kafka.brokers()
 
 
 class Tools:

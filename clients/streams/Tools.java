@@ -16,34 +16,40 @@ import org.apache.kafka.common.utils.internals.Exit;
 public class Tools {
     static final class Exited extends Error {}
 
-    static Integer code;
+    static final ByteArrayOutputStream PRINTED = new ByteArrayOutputStream();
+    static String result;
+
+    /** Only the first end counts, because some tools catch and print `Exited`. */
+    static void end(int code) {
+        if (result == null) {
+            result = code + " " + Base64.getEncoder().encodeToString(PRINTED.toByteArray());
+        }
+    }
 
     public static void main(String[] unused) throws Exception {
-        Exit.setExitProcedure((status, message) -> {
-            code = code == null ? status : code;
+        Exit.setExitProcedure((code, message) -> {
+            end(code);
             throw new Exited();
         });
         var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
-        var printed = new ByteArrayOutputStream();
-        PrintStream out = System.out, captured = new PrintStream(printed, true, UTF_8);
+        PrintStream out = System.out, captured = new PrintStream(PRINTED, true, UTF_8);
         // Binds the log to the real standard error.
         org.slf4j.LoggerFactory.getLogger(Tools.class);
         System.setOut(captured);
         System.setErr(captured);
         for (String line; (line = input.readLine()) != null;) {
             String[] words = line.split("\t", -1);
-            code = null;
-            printed.reset();
+            result = null;
+            PRINTED.reset();
             try {
                 Class.forName(words[0]).getMethod("main", String[].class)
                     .invoke(null, (Object) Arrays.copyOfRange(words, 1, words.length));
+                end(0);
             } catch (InvocationTargetException thrown) {
-                if (!(thrown.getCause() instanceof Exited)) {
-                    captured.println(thrown.getCause());
-                    code = 1;
-                }
+                captured.println(thrown.getCause());
+                end(1);
             }
-            out.println((code == null ? 0 : code) + " " + Base64.getEncoder().encodeToString(printed.toByteArray()));
+            out.println(result);
         }
     }
 }

@@ -1,0 +1,23 @@
+#!/usr/bin/env python3
+"""Checks Kafka's protocol on real nodes, with real clients, Kafka's tools and Spark. See README.md.
+
+    clients/streams.py [SCENARIO ...] [--client NAME] [--consensus raft|paxos] [--scale 0.1] [--resume]
+"""
+
+from scenarios import main
+from streams_basics import clients, dev, first_use, idle, transactions
+from streams_clients import CLIENTS
+from streams_kills import groups, kills
+from streams_members import cooperative, static_members
+from streams_quirks import quirks
+from streams_refusals import arbitrary_bytes, bad_input, no_room
+from streams_spark import spark
+from streams_suite import kafka_python
+from streams_tools import tools
+from streams_topics import add_partitions, delete_records, retention, seek
+
+if __name__ == "__main__":
+    main(__doc__, "streams", (
+        dev, first_use, clients, kills, groups, idle, static_members, cooperative, retention, delete_records,
+        add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python, tools, spark,
+    ), list(CLIENTS))

@@ -1,0 +1,179 @@
+"""Streams while nothing fails."""
+
+import contextlib
+import json
+import re
+import statistics
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterable
+
+from cluster import TIMEOUT_SECONDS, free_ports
+from files_cluster import Run
+from files_tools import clean_environment, output_of
+from secure_cluster import Failed, eventually, expect
+from streams_audit import expect_exactly, numbered
+from streams_clients import CLIENTS, CODECS, Target, consume, produce
+from streams_installs import java, kcat, library
+from streams_kafka import kafka_tools
+from streams_nodes import streams_cluster
+from streams_wire import batch, create_topic, leader, leaders
+
+# A Fetch waits for 500 ms.
+MOST_IDLE_FETCHES_PER_SECOND = 2.2
+MOST_DELIVERY_MS = 10
+# Clients retry for a minute if they take a refusal for a passing error.
+REFUSAL_SECONDS = 30
+
+
+def chosen(run: Run) -> list[str]:
+    return run.tools or list(CLIENTS)
+
+
+def for_each(names: Iterable[str], check: Callable[[str], None]) -> None:
+    """Goes on after a failure."""
+    failed = []
+    for name in names:
+        try:
+            check(name)
+        except Failed as failure:
+            print(f"  {name} FAILED: {failure}", flush=True)
+            failed.append(name)
+    expect(not failed, f"these fail: {', '.join(failed)}")
+
+
+def dev(run: Run) -> None:
+    """kcat and Kafka's ConsumerPerformance need nothing but the address that `synod dev` prints."""
+    log, numbers = run.directory / "dev.log", "".join(f"{it + 1}\n" for it in range(20_000))
+
+    def printed_address() -> str:
+        found = re.findall(r"Kafka's clients connect to (127\.0\.0\.1:[\d,.:]*\d)", log.read_text())
+        expect(bool(found), f"`synod dev` prints no address: {log.read_text()}")
+        return str(found[0])
+
+    port = free_ports(1)[0] % 5000 + 10000
+    command = [run.synod, "dev", "--nodes=3", f"--consensus={run.consensus}", f"--base-port={port}"]
+    with open(log, "wb") as output, subprocess.Popen(command, cwd=run.directory, stdout=output, stderr=output) as nodes:
+        try:
+            address = eventually(printed_address)
+            partition = [kcat(), "-b", address, "-t", "t", "-p", "0"]
+            subprocess.run([*partition, "-P", "-z", "lz4"], input=numbers, text=True, check=True,
+                           timeout=TIMEOUT_SECONDS)
+            expect(output_of([*partition, "-C", "-e", "-q"], clean_environment(run.directory)) == numbers,
+                   "kcat reads other messages than it has written")
+            with kafka_tools(run.directory) as tools:
+                table = tools.run("consumer-perf-test", address, "--topic", "t", "--num-records", "20000")
+            expect(", 20000, " in table, f"ConsumerPerformance prints {table}")
+        finally:
+            nodes.terminate()
+
+
+def write_and_read(run: Run, name: str, target: Target) -> None:
+    codecs, count = CLIENTS[name].codecs, run.scaled(10_000, 100)
+    create_topic(target.brokers, name, 3)
+    for place, codec in enumerate(codecs):
+        produce(name, target, name, numbered(place * count, count), codec)
+    with leader(target.brokers, name) as connection:
+        stored = {CODECS[it.codec] for it in connection.fetch(name, 0)[1]}
+    # Some send a batch uncompressed if that is smaller.
+    expect(stored >= set(codecs), f"only the codecs {stored} are used")
+    total = count * len(codecs)
+    expect_exactly(consume(name, target, name, name, total), total)
+    produce(name, target, name, numbered(total, 30))
+    again = sorted(int(it.key) for it in consume(name, target, name, name, 30))
+    expect(again == list(range(total, total + 30)), f"the group's next consumer reads {len(again)}, from {again[0]}")
+    run.say(f"{name}: {', '.join(codecs)}")
+
+
+def clients(run: Run) -> None:
+    """Each client writes and reads 10,000 messages with each codec, and continues from its group's offsets."""
+    with streams_cluster(run) as cluster:
+        for_each(chosen(run), lambda name: write_and_read(run, name, Target(cluster.brokers(), run.directory)))
+
+
+def first_use(run: Run) -> None:
+    """Each client is the first of a new cluster, and its topic is created on first use. With TLS, on one node."""
+    def check(name: str) -> None:
+        with streams_cluster(run, size=1, has_tls=True) as cluster:
+            target = Target(cluster.brokers(), run.directory, cluster.directory / "ca.pem")
+            produce(name, target, "new", numbered(0, 100))
+            expect_exactly(consume(name, target, "new", "new", 100), 100)
+
+    for_each(chosen(run), check)
+
+
+def idle(run: Run) -> None:
+    """An idle consumer sends two fetches a second to each leader, and has a message 10 ms after its producer."""
+    reports: list[dict[str, int]] = []
+    times: list[float] = []
+    arrivals: list[float] = []
+
+    def note(text: str) -> None:
+        report = json.loads(text)
+        times.append(report["ts"] / 1e6)
+        reports.append({name: it["req"]["Fetch"] for name, it in report["brokers"].items() if it["req"]["Fetch"]})
+
+    with streams_cluster(run) as cluster:
+        create_topic(cluster.brokers(), "quiet", 3)
+        settings = {"bootstrap.servers": cluster.brokers(), "group.id": "quiet", "auto.offset.reset": "earliest",
+                    "statistics.interval.ms": 1000, "stats_cb": note}
+        with contextlib.closing(library("confluent_kafka").Consumer(settings)) as consumer:
+            consumer.subscribe(["quiet"])
+            while len(reports) < 16:
+                consumer.poll(0.1)
+            rates = [(count - reports[4].get(name, 0)) / (times[-1] - times[4]) for name, count in reports[-1].items()]
+            run.say(f"fetches a second: {', '.join(f'{it:.2f}' for it in rates)}")
+            expect(len(rates) >= len(set(leaders(cluster.brokers(), "quiet"))), "a leader gets no fetch")
+            expect(max(rates) <= MOST_IDLE_FETCHES_PER_SECOND, "the consumer fetches too often")
+            count = run.scaled(500, 100)
+
+            def receive() -> None:
+                while len(arrivals) < count and consumer.poll(TIMEOUT_SECONDS / 10) is not None:
+                    arrivals.append(time.monotonic())
+
+            receiver, acknowledged = threading.Thread(target=receive), []
+            receiver.start()
+            with leader(cluster.brokers(), "quiet") as connection:
+                for _ in range(count):
+                    expect(connection.produce("quiet", batch([b"news"]))[0] == 0, "a message is refused")
+                    acknowledged.append(time.monotonic())
+                    time.sleep(run.chance.uniform(0.01, 0.03))
+            receiver.join()
+    delays = statistics.quantiles(((b - a) * 1000 for a, b in zip(acknowledged, arrivals, strict=True)), n=100)
+    run.say(f"from acknowledgement to delivery: p50 {delays[49]:.1f} ms, p99 {delays[98]:.1f} ms")
+    expect(delays[98] <= MOST_DELIVERY_MS, "delivery is too slow")
+
+
+def transactions(run: Run) -> None:
+    """A transactional producer fails at its start, with an error that says why."""
+    def in_java(brokers: str) -> None:
+        ended = subprocess.run(java("Work", "transact", brokers, "t", "id"), capture_output=True, text=True,
+                               timeout=TIMEOUT_SECONDS)
+        raise RuntimeError(ended.stderr.split("\n\tat ")[0])
+
+    def in_librdkafka(brokers: str) -> None:
+        library("confluent_kafka").Producer({"bootstrap.servers": brokers, "transactional.id": "id"}).init_transactions(
+            2 * REFUSAL_SECONDS)
+
+    def in_python(brokers: str) -> None:
+        producer = library("kafka").KafkaProducer(bootstrap_servers=brokers.split(","), transactional_id="id")
+        try:
+            producer.init_transactions()
+        finally:
+            producer.close(0)
+
+    starts = {"java": in_java, "confluent-kafka": in_librdkafka, "kafka-python": in_python}
+
+    def check(name: str) -> None:
+        began, said = time.monotonic(), "no error"
+        try:
+            starts[name](cluster.brokers())
+        except Exception as error:
+            said = str(error)
+        run.say(f"{name}: {said}")
+        expect(time.monotonic() - began < REFUSAL_SECONDS, "it fails only by a timeout")
+        expect("transaction" in said.lower() and "support" in said.lower(), "the error does not say why")
+
+    with streams_cluster(run) as cluster:
+        for_each(starts, check)

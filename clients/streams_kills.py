@@ -1,0 +1,176 @@
+"""Producers and consumer groups while nodes and consumers are killed."""
+
+import concurrent.futures
+import contextlib
+import threading
+import time
+from collections.abc import Iterator, Sequence
+
+from files_cluster import Run
+from secure_cluster import eventually, expect
+from streams_audit import expect_exactly, in_log_order, numbered
+from streams_basics import chosen, for_each
+from streams_clients import CLIENTS, SESSION_SECONDS, Message, Program, Target, consumer, producer
+from streams_nodes import StreamsCluster, streams_cluster
+from streams_wire import Group, coordinator, create_topic, leaders
+
+# Each producer gets so many messages at each step.
+STEP_MESSAGES, STEP_SECONDS = 10, 0.05
+# Twice the number of data groups, so that each node leads some of each topic.
+PARTITIONS = 6
+# What a rebalance may add to the session timeout: a heartbeat, a fetch, and the clients' backoffs.
+REBALANCE_SECONDS = 6
+# Each has three processes in `groups`.
+CLIENTS_AT_ONCE = 4
+
+
+class Feed:
+    """Gives a producer messages at a steady rate."""
+
+    def __init__(self, program: Program) -> None:
+        self.program, self.stopped = program, threading.Event()
+        # When each message was given.
+        self.times: list[float] = []
+
+    def work(self) -> None:
+        while not self.stopped.wait(STEP_SECONDS):
+            lines = numbered(len(self.times), STEP_MESSAGES)
+            self.times += [time.monotonic()] * STEP_MESSAGES
+            self.program.send(lines)
+
+    def longest_wait(self, begin: float, end: float) -> float | None:
+        """For an acknowledgement, among the messages of that time."""
+        given = ((self.times[int(key)], at) for at, key in self.program.lines)
+        return max((at - sent for sent, at in given if begin <= sent < end), default=None)
+
+
+@contextlib.contextmanager
+def fed(name: str, target: Target) -> Iterator[Feed]:
+    """A producer of the topic with the client's name."""
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, producer(name, target, name) as program:
+        feed = Feed(program)
+        # Its failure shows in `finish`.
+        pool.submit(feed.work)
+        try:
+            yield feed
+        finally:
+            feed.stopped.set()
+
+
+def read_by(consumers: Sequence[Program]) -> list[Message]:
+    return in_log_order(message for it in consumers for message in it.messages())
+
+
+def finish_and_audit(feed: Feed, consumers: Sequence[Program]) -> None:
+    """The last consumer runs."""
+    feed.stopped.set()
+    time.sleep(2 * STEP_SECONDS)
+    feed.program.finish()
+    count, client = len(feed.times), CLIENTS[feed.program.name]
+    expect(client.program is None or len(feed.program.lines) == count, "not every message is acknowledged")
+    consumers[-1].until(f"read {count} messages", lambda: len({it.key for it in read_by(consumers)}) >= count)
+    expect_exactly(read_by(consumers), count, allows_retries=not client.is_idempotent)
+
+
+def kills(run: Run) -> None:
+    """Each node is killed in turn while all clients write and read for 60 s: nothing is lost, doubled or reordered."""
+    names, outages = chosen(run), []
+    with streams_cluster(run) as cluster, contextlib.ExitStack() as stack:
+        target, feeds, consumers = Target(cluster.brokers(), run.directory), {}, {}
+        for name in names:
+            create_topic(target.brokers, name, PARTITIONS)
+            feeds[name] = stack.enter_context(fed(name, target))
+            consumers[name] = stack.enter_context(consumer(name, target, name, name))
+            consumers[name].until("read a first message", lambda: bool(consumers[name].lines))
+        seconds = run.scaled(10, 4)
+        for node in cluster.members:
+            eventually(lambda: expect(cluster.broker(node) in leaders(target.brokers, names[0]), f"{node} leads none"))
+            began = time.monotonic()
+            cluster.kill(node)
+            time.sleep(seconds)
+            outages.append((began - 1, time.monotonic()))
+            cluster.start(node)
+            time.sleep(seconds)
+        for feed in feeds.values():
+            feed.stopped.set()
+
+        def check(name: str) -> None:
+            finish_and_audit(feeds[name], [consumers[name]])
+            consumers[name].finish()
+            waits = [f"{wait:.1f}" for it in outages if (wait := feeds[name].longest_wait(*it)) is not None]
+            again = len(consumers[name].lines) - len(read_by([consumers[name]]))
+            run.say(f"{name}: {len(feeds[name].times)} messages, {again} read twice; "
+                    f"pauses: {', '.join(waits) + ' s' if waits else 'not reported'}")
+
+        for_each(names, check)
+
+
+def stable(brokers: str, group: str, size: int) -> tuple[int, Group]:
+    """Waits until the group has so many members and no rebalance. Returns its generation and its members."""
+    def find() -> tuple[int, Group]:
+        with coordinator(brokers, group) as connection:
+            found = connection.describe(group)
+            expect(found.state == "Stable" and len(found.members) == size, f"{group} is {found}")
+            generation = connection.generation(group, min(found.members))
+            expect(connection.describe(group) == found, f"{group} changes")
+            return generation, found
+
+    return eventually(find)
+
+
+def await_all_partitions(consumers: Sequence[Program], since: float) -> float:
+    """Waits until each of the consumers reads, and all partitions are read. Returns when that was."""
+    def first_reads() -> dict[str, float]:
+        lines = sorted(line for it in consumers for line in it.lines[:] if line[0] > since)
+        return {text.split()[0]: at for at, text in reversed(lines)}
+
+    for it in consumers:
+        it.until("read", lambda: bool(it.lines) and it.lines[-1][0] > since and len(first_reads()) == PARTITIONS)
+    return max(first_reads().values())
+
+
+def lose_coordinator_and_consumer(run: Run, cluster: StreamsCluster, names: Sequence[str]) -> None:
+    target = Target(cluster.brokers(), run.directory)
+    with contextlib.ExitStack() as stack:
+        feeds, members, before = {}, {}, {}
+        for name in names:
+            create_topic(target.brokers, name, PARTITIONS)
+            feeds[name] = stack.enter_context(fed(name, target))
+            members[name] = [stack.enter_context(consumer(name, target, name, name)) for _ in range(3)]
+        for name in names:
+            stable(target.brokers, name, 3)
+            await_all_partitions(members[name], time.monotonic())
+        for name in names:
+            before[name] = stable(target.brokers, name, 3)
+        with coordinator(target.brokers, names[0]) as connection:
+            node = cluster.name_of(connection.address)
+        cluster.kill(node)
+        # Long enough for the new coordinator to expel members that do not find it.
+        time.sleep(SESSION_SECONDS + 3)
+        cluster.start(node)
+
+        def check(name: str) -> None:
+            after = stable(target.brokers, name, 3)
+            expect(after == before[name] or not CLIENTS[name].keeps_generation,
+                   f"generation {before[name][0]} has become {after[0]}, or its members have changed")
+            await_all_partitions(members[name], time.monotonic())
+            members[name][0].close()
+            killed = time.monotonic()
+            took = await_all_partitions(members[name][1:], killed) - killed
+            finish_and_audit(feeds[name], members[name])
+            for it in members[name][1:]:
+                it.finish()
+            run.say(f"{name}: generation {before[name][0]}, then {after[0]}; all is read again after {took:.1f} s")
+            expect(took < SESSION_SECONDS + REBALANCE_SECONDS, "that is too late")
+
+        for_each(names, check)
+
+
+def groups(run: Run) -> None:
+    """Three consumers keep their generation when the coordinator is killed, and two take over from a killed one."""
+    def check(names: str) -> None:
+        with streams_cluster(run) as cluster:
+            lose_coordinator_and_consumer(run, cluster, names.split())
+
+    names = chosen(run)
+    for_each((" ".join(names[at:at + CLIENTS_AT_ONCE]) for at in range(0, len(names), CLIENTS_AT_ONCE)), check)

@@ -1,0 +1,56 @@
+"""The integration tests in the source package of kafka-python."""
+
+import pathlib
+import re
+import subprocess
+import tarfile
+
+from files_cluster import Run
+from files_tools import clean_environment
+from installs import run as install
+from secure_cluster import expect
+from streams_installs import SOURCES, built, library, python
+from streams_nodes import streams_cluster
+
+# Only grows.
+PASSING = SOURCES / "kafka-python-passing.txt"
+# The release whose calls Synod offers.
+KAFKA_VERSION = "3.0.0"
+# The package lacks the module that starts brokers. The tests need only its names.
+SERVICES = """
+class ExternalService:
+    def __init__(self, host, port): pass
+    def open(self): pass
+    def close(self): pass
+
+SpawnedService = None
+"""
+
+
+def unpack(place: pathlib.Path) -> None:
+    install([python(), "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-deps",
+             "--no-binary=kafka-python", f"--dest={place}", f"kafka-python=={library('kafka').__version__}"])
+    with tarfile.open(next(place.glob("*.tar.gz"))) as archive:
+        archive.extractall(place, filter="data")
+    source = next(place.glob("*/")).rename(place / "source")
+    (source / "servers" / KAFKA_VERSION / "kafka-bin").mkdir(parents=True)
+    (source / "test" / "__init__.py").touch()
+    (source / "test" / "service.py").write_text(SERVICES)
+
+
+def kafka_python(run: Run) -> None:
+    """The integration tests of kafka-python that `streams/kafka-python-passing.txt` lists still pass."""
+    source = built("kafka-python", [SOURCES / "requirements.txt"], unpack) / "source"
+    # They expect one broker.
+    with streams_cluster(run, size=1) as cluster:
+        variables = {"KAFKA_URI": f"kafka://{cluster.brokers()}", "KAFKA_VERSION": KAFKA_VERSION}
+        ended = subprocess.run([python(), "-m", "pytest", "test/integration", "-k", "not sasl and not ssl", "-rpfE",
+                                "--tb=line", "--timeout=60", "-p", "no:cacheprovider"], cwd=source,
+                               env=clean_environment(run.directory) | variables | {"COLUMNS": "300"},
+                               capture_output=True, text=True)
+    passed, listed = set(re.findall(r"^PASSED \S+::(.*)", ended.stdout, re.M)), set(PASSING.read_text().splitlines())
+    for line in re.findall(r"^(?:FAILED|ERROR) \S+::(.*)", ended.stdout, re.M):
+        run.say(f"fails: {line}")
+    run.say(f"{len(passed)} pass")
+    expect(listed <= passed, f"these no longer pass: {sorted(listed - passed)}\n{ended.stdout[-3000:]}{ended.stderr}")
+    expect(passed <= listed, "\n".join([f"add these to {PASSING.name}:", *sorted(passed - listed)]))

@@ -1,0 +1,128 @@
+"""What a topic keeps, and where consumers begin."""
+
+import contextlib
+from typing import Any
+
+from cluster import TIMEOUT_SECONDS
+from files_cluster import Run
+from secure_cluster import eventually, expect
+from streams_audit import expect_exactly, in_log_order, numbered
+from streams_clients import CODECS, Target, consume, consumer, produce
+from streams_installs import library
+from streams_nodes import streams_cluster
+from streams_wire import EARLIEST, batch, create_topic, leader, leaders, now_ms
+
+HOUR_MS = 3_600_000
+OFFSET_OUT_OF_RANGE = 1
+
+
+def only_result(futures: dict[Any, Any]) -> Any:
+    [future] = futures.values()
+    return future.result(TIMEOUT_SECONDS)
+
+
+def admin(brokers: str) -> Any:
+    return library("confluent_kafka.admin").AdminClient({"bootstrap.servers": brokers})
+
+
+def bounds(brokers: str, topic: str) -> tuple[int, int]:
+    with leader(brokers, topic) as connection:
+        return connection.offset(topic, EARLIEST), connection.offset(topic)
+
+
+def append(brokers: str, topic: str, batches: list[bytes]) -> None:
+    with leader(brokers, topic) as connection:
+        for it in batches:
+            error, _ = connection.produce(topic, it)
+            expect(error == 0, f"producing to {topic} has error {error}")
+
+
+def retention(run: Run) -> None:
+    """Messages leave by age and by size, also after a change of the setting. Offsets never go back."""
+    old, size = now_ms() - 2 * HOUR_MS, 100_000
+    with streams_cluster(run) as cluster:
+        brokers, calls = cluster.brokers(), library("confluent_kafka.admin")
+        settings = {"age": {"retention.ms": str(HOUR_MS)}, "size": {"retention.bytes": str(10 * size)},
+                    "forever": {"retention.ms": "-1"}, "default": {}}
+        for topic, given in settings.items():
+            create_topic(brokers, topic, 1, given)
+            append(brokers, topic, [batch([bytes(size)], [old if it < 20 else now_ms()]) for it in range(50)])
+
+        def expect_bounds(**starts: tuple[int, ...]) -> None:
+            found = {topic: bounds(brokers, topic) for topic in starts}
+            expect(all(start in starts[it] and end == 50 for it, (start, end) in found.items()), f"bounds: {found}")
+
+        eventually(lambda: expect_bounds(age=(20,), size=(40, 41), forever=(0,), default=(0,)), TIMEOUT_SECONDS)
+        client = admin(brokers)
+        entry = calls.ConfigEntry("retention.ms", "1", incremental_operation=calls.AlterConfigOpType.SET)
+        only_result(client.incremental_alter_configs([calls.ConfigResource("topic", "forever",
+                                                                           incremental_configs=[entry])]))
+        eventually(lambda: expect_bounds(forever=(50,)), TIMEOUT_SECONDS)
+        cluster.kill(*cluster.members)
+        cluster.start(*cluster.members)
+        expect_bounds(age=(20,), size=(40, 41), forever=(50,), default=(0,))
+        with leader(brokers, "forever") as connection:
+            expect(connection.fetch("forever", 49)[0] == OFFSET_OUT_OF_RANGE, "an expired message is not refused")
+            expect(connection.produce("forever", batch([b"next"])) == (0, 50), "an emptied partition begins anew")
+
+
+def delete_records(run: Run) -> None:
+    """Consumers begin at the new start, also within a batch, and at the next leader. A new topic begins at 0."""
+    with streams_cluster(run) as cluster:
+        target, client = Target(cluster.brokers(), run.directory), admin(cluster.brokers())
+        create_topic(target.brokers, "t")
+        produce("franz-go", target, "t", numbered(0, 1000), "lz4")
+        before = library("confluent_kafka").TopicPartition("t", 0, 333)
+        expect(only_result(client.delete_records([before])).low_watermark == 333, "another start is reported")
+        cluster.kill(cluster.name_of(leaders(target.brokers, "t")[0]))
+        for name in ("confluent-kafka", "java"):
+            offsets = [it.offset for it in consume(name, target, "t", name, 667)]
+            expect(offsets == list(range(333, 1000)), f"{name} reads {len(offsets)} messages from {offsets[0]} on")
+        only_result(client.delete_topics(["t"]))
+        create_topic(target.brokers, "t")
+        produce("franz-go", target, "t", numbered(0, 2000))
+        expect_exactly(consume("java", target, "t", "java", 2000), 2000)
+
+
+def add_partitions(run: Run) -> None:
+    """New partitions take messages at once, and the old ones keep theirs."""
+    with streams_cluster(run) as cluster:
+        target, client = Target(cluster.brokers(), run.directory), admin(cluster.brokers())
+        create_topic(target.brokers, "t", 2)
+        produce("franz-go", target, "t", numbered(0, 500))
+        with consumer("confluent-kafka", target, "t", "g") as first:
+            first.until("read", lambda: len(first.lines) >= 500)
+            only_result(client.create_partitions([library("confluent_kafka.admin").NewPartitions("t", 7)]))
+            for name in cluster.members:
+                expect(len(leaders(cluster.broker(name), "t")) == 7, f"{name} does not know the new partitions")
+            produce("franz-go", target, "t", numbered(500, 500))
+            # Its rebalance makes the first one look for new partitions, which it otherwise does after 5 minutes.
+            with consumer("confluent-kafka", target, "t", "g") as second:
+                second.until("read the rest", lambda: len({*first.messages(), *second.messages()}) >= 1000)
+                read = in_log_order([*first.messages(), *second.messages()])
+        expect_exactly(read, 1000)
+        expect({it.partition for it in read} == set(range(7)), "a partition has no messages")
+
+
+def seek(run: Run) -> None:
+    """A time leads to the first message at or after it: within compressed batches, and if times are out of order."""
+    kafka, calls, base = library("confluent_kafka"), library("confluent_kafka.admin"), now_ms() - HOUR_MS
+    times = [base + 10 * it + run.chance.randrange(300) for it in range(500)]
+    with streams_cluster(run) as cluster:
+        settings, client = {"bootstrap.servers": cluster.brokers()}, admin(cluster.brokers())
+        for codec in CODECS:
+            create_topic(cluster.brokers(), codec)
+            producer = kafka.Producer({**settings, "compression.type": codec, "batch.num.messages": 40,
+                                       "enable.idempotence": True})
+            for at in times:
+                producer.produce(codec, bytes(100), timestamp=at)
+            expect(producer.flush(TIMEOUT_SECONDS) == 0, "messages are not acknowledged")
+            with contextlib.closing(kafka.Consumer({**settings, "group.id": "g"})) as reader:
+                for at in [0, max(times), max(times) + 1, *(it + run.chance.randrange(2) for it in times[::13])]:
+                    [found] = reader.offsets_for_times([kafka.TopicPartition(codec, 0, at)], TIMEOUT_SECONDS)
+                    wanted = next((offset for offset, it in enumerate(times) if it >= at), kafka.OFFSET_END)
+                    expect(found.offset == wanted, f"{codec}: offset {found.offset} instead of {wanted}")
+            question = {kafka.TopicPartition(codec, 0): calls.OffsetSpec.max_timestamp()}
+            latest = only_result(client.list_offsets(question))
+            expect((latest.offset, latest.timestamp) == (times.index(max(times)), max(times)),
+                   f"{codec}: the largest timestamp is said to be {latest.timestamp}, at {latest.offset}")
