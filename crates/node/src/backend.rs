@@ -250,8 +250,8 @@ impl Administration for NodeHandle {
         Box::pin(self.clone().find_route(group))
     }
 
-    fn has_room_for_appends(&self, _group: GroupId) -> bool {
-        true
+    fn has_room_for_appends(&self, group: GroupId) -> bool {
+        self.have_hosts_room(group)
     }
 
     fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {

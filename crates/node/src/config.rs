@@ -2,6 +2,7 @@
 
 use crate::cluster_version::ClusterVersion;
 use crate::limits::{REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFAULT};
+use crate::room::StreamLimits;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -66,6 +67,8 @@ pub struct NodeConfig {
     pub request_timeout: Duration,
     /// Commands that add data are refused once the engine holds more than this many bytes.
     pub quota_bytes: Option<u64>,
+    /// When appends to topics are refused. Messages do not count for `quota_bytes`.
+    pub streams: StreamLimits,
     /// The least share of the time that bulk work gets beside small writes, in percent: see [`synod_pacer`].
     pub bulk_share_percent_min: u8,
     /// Settings that affect only speed, memory and disk space. Compression needs cluster version 3 at the start.
@@ -125,6 +128,7 @@ impl NodeConfig {
             heartbeat_interval: HEARTBEAT_INTERVAL_DEFAULT,
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
+            streams: StreamLimits::default(),
             bulk_share_percent_min: synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT,
             tuning: Tuning::default(),
             auto_compaction: None,

@@ -10,6 +10,7 @@ use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
 use std::path::PathBuf;
 use std::sync::Arc;
+use synod_backend::LackOfRoom;
 use synod_balance::Policy;
 use synod_consensus::StoreId;
 use synod_host::{HostHandle, StopReason, Transactions};
@@ -38,6 +39,8 @@ pub(crate) struct HandleShared {
     pub(crate) key_spaces: LocalKeySpaces,
     pub(crate) routes: Routes,
     pub(crate) complete_streams: CompleteStreams,
+    /// Why this node takes no more messages.
+    pub(crate) room: watch::Sender<Option<LackOfRoom>>,
     /// Counts how often other groups may have to be served.
     pub(crate) serving: watch::Sender<u64>,
 }

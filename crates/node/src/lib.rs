@@ -44,6 +44,7 @@ mod overview;
 mod peer_admission;
 pub mod recovery;
 mod restore;
+mod room;
 mod roster;
 mod services;
 mod start;
@@ -65,6 +66,7 @@ pub use restore::{
     FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
     RestoredState,
 };
+pub use room::StreamLimits;
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
 pub use synod_host::{NodeSize, StopReason, Tuning, paths};

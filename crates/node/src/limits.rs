@@ -140,6 +140,13 @@ pub const SAGAS_HISTORY: Duration = Duration::from_secs(60);
 /// the present state if they are too late.
 pub const STREAMS_HISTORY: Duration = Duration::from_secs(60);
 
+/// How much of its disk a node keeps free of messages by default, in bytes: what the engines have yet to flush, what arrives until
+/// the leaders know, and room for merges and for keys.
+pub const STREAMS_RESERVE_BYTES_DEFAULT: u64 = 1 << 30;
+
+/// How often a node with streams looks at its free space. A fast disk fills a tenth of the reserve meanwhile.
+pub const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
 /// How long the creation of the groups of streams waits for their intended leaders, so that the first client need not follow a
 /// change of leaders: an election and a transfer.
 pub const FIRST_LEADERS_TIMEOUT: Duration = Duration::from_secs(3);

@@ -10,6 +10,7 @@ use crate::identity::{IdentityFile, SharedIdentityFile};
 use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
 use crate::members::{follow_members, watch_members};
+use crate::room::watch_room;
 use crate::roster::NodeRecord;
 use crate::upgrade::{adopt_raised_version, publish_later, upgrade_automatically};
 use std::sync::Arc;
@@ -75,6 +76,7 @@ impl Node {
             tasks.spawn("absences", watch_members(handle.clone(), config.repair_after)),
             tasks.spawn("groups", follow_groups(handle.clone(), config.auto_compaction)),
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
+            tasks.spawn("room", watch_room(handle.clone(), config.streams)),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("events", handle.clone().tell_events()),
         ];

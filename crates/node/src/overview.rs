@@ -27,7 +27,7 @@ impl NodeHandle {
                 is_connected: self.reaches(store),
                 last_connected: self.shared.neighbours.last_connected(store),
                 can_report: self.member_supports(store, ClusterVersion::V3),
-                lacks_room: None,
+                lacks_room: self.lack_of_room(store),
                 member,
             }
         };
@@ -58,7 +58,7 @@ impl NodeHandle {
         Ok(Overview { members, groups })
     }
 
-    fn group_contents(&self) -> Result<BTreeMap<GroupId, GroupContent>, Failure> {
+    pub(crate) fn group_contents(&self) -> Result<BTreeMap<GroupId, GroupContent>, Failure> {
         let mut contents = BTreeMap::from([
             (GroupId::META, GroupContent::Members),
             (GroupId::DEFAULT, GroupContent::Keys),

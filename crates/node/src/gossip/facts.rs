@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use std::collections::BTreeSet;
+use synod_backend::LackOfRoom;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{MEMBERS_MAX, StoreId};
 
@@ -18,6 +19,7 @@ pub(crate) struct NodeFacts {
     pub(crate) load_percent: u32,
     /// The members to which it has no connection.
     pub(crate) unreached: BTreeSet<StoreId>,
+    pub(crate) lacks_room: Option<LackOfRoom>,
 }
 
 impl NodeFacts {
@@ -27,6 +29,11 @@ impl NodeFacts {
         out.u32(self.load_percent).varint(self.unreached.len() as u64);
         self.unreached.iter().for_each(|store| {
             out.u64(store.0);
+        });
+        out.u8(match self.lacks_room {
+            None => 0,
+            Some(LackOfRoom::Quota) => 1,
+            Some(LackOfRoom::Disk) => 2,
         });
         out.into_bytes()
     }
@@ -41,7 +48,12 @@ impl NodeFacts {
         let load_percent = fields.u32()?;
         let count = fields.count_up_to("members that are not reached", MEMBERS_MAX)?;
         let unreached = (0..count).map(|_| fields.u64().map(StoreId)).collect::<Result<_, _>>()?;
-        Ok(Self { name, zone, release, load_percent, unreached })
+        let lacks_room = match if fields.remaining() > 0 { fields.u8()? } else { 0 } {
+            0 => None,
+            1 => Some(LackOfRoom::Quota),
+            _ => Some(LackOfRoom::Disk),
+        };
+        Ok(Self { name, zone, release, load_percent, unreached, lacks_room })
     }
 }
 
@@ -55,8 +67,11 @@ mod tests {
         fn facts_survive_a_round_trip(
             name: String, zone: String, release: String, load_percent: u32,
             unreached in proptest::collection::btree_set(any::<u64>().prop_map(StoreId), 0..5),
+            lacks_room in prop::sample::select(vec![None, Some(LackOfRoom::Quota), Some(LackOfRoom::Disk)]),
         ) {
-            let facts = NodeFacts { name, zone, release, load_percent, unreached };
+            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_room };
+            let older = facts.encode().slice(..facts.encode().len() - 1);
+            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_room: None, ..facts.clone() }));
             let later = [&facts.encode()[..], b"more"].concat();
             prop_assert_eq!(NodeFacts::decode(facts.encode()), Ok(facts.clone()));
             prop_assert_eq!(NodeFacts::decode(later.into()), Ok(facts));
@@ -77,6 +92,7 @@ mod tests {
             release: long(32),
             load_percent: 100,
             unreached: (0..MEMBERS_MAX as u64).map(StoreId).collect(),
+            lacks_room: None,
         };
         assert!(facts.encode().len() <= synod_gossip::FACTS_BYTES_MAX);
     }

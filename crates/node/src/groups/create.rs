@@ -8,7 +8,7 @@ use crate::members::unreadable;
 use crate::roster::Roster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use synod_backend::{Backend, Context, Failure, Refused};
+use synod_backend::{Backend, Context, Failure, LackOfRoom, Refused};
 use synod_catalog::{
     GroupRecord, GroupRecords, GroupState, NoNewGroup, Places, REPLICAS, Replicas, Service,
 };
@@ -147,7 +147,10 @@ impl NodeHandle {
         if hosts.len() == REPLICAS && hosts.iter().all(is_there) {
             return Ok(None);
         }
-        Ok(self.group_records()?.repair(group, &members, &self.voters(Replicas::Few)?.1, in_group))
+        let (_, mut reachable) = self.voters(Replicas::Few)?;
+        // A new replica would fill the rest of such a disk, and stop its node.
+        reachable.retain(|store| self.lack_of_room(*store) != Some(LackOfRoom::Disk));
+        Ok(self.group_records()?.repair(group, &members, &reachable, in_group))
     }
 
     /// Begins to create the group of a service if it has none, once the cluster's version allows it. Returns whether it had one.

@@ -3,12 +3,12 @@
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::members::unreadable;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use synod_backend::{
     Backend, Context, Failure, KeySpaceMove, MemberShare, PlacementPlan, PlanRefusal, Refused,
 };
 use synod_catalog::{
-    GroupRecords, GroupState, KeySpaces, Placement, Plan, Replicas, SLOTS, SlotTable, group_sizes,
+    GroupRecords, GroupState, Placement, Plan, Replicas, SLOTS, SlotTable, group_sizes,
     has_store_notes, have_fetched, set_draining,
 };
 use synod_consensus::{GroupId, StoreId};
@@ -110,9 +110,7 @@ impl NodeHandle {
         has_begun: bool,
     ) -> Result<PlacementPlan, Failure> {
         let meta = self.host().status().meta().reader();
-        let spaces = KeySpaces::read(&meta).map_err(unreadable)?;
-        let names: BTreeMap<GroupId, &str> =
-            spaces.iter().map(|(name, record, _)| (record.group, name)).collect();
+        let contents = self.group_contents()?;
         let slots_to_move = slots_to_move(&meta, records, members).map_err(unreadable)?;
         let sizes = group_sizes(&meta).map_err(unreadable)?;
         let roster = self.roster().map_err(unreadable)?;
@@ -130,7 +128,7 @@ impl NodeHandle {
                 return None;
             }
             Some(KeySpaceMove {
-                name: names.get(group).map_or_else(|| group.to_string(), |it| (*it).to_owned()),
+                name: contents.get(group).map_or_else(|| group.to_string(), ToString::to_string),
                 bytes: sizes.get(group).copied().unwrap_or(0),
                 from: hosts.difference(&placement.hosts).map(name_of).collect(),
                 to: placement.hosts.difference(hosts).map(name_of).collect(),

@@ -21,12 +21,13 @@ use synod_api::synod::monitoring::v1 as pb;
 const NAMES_MAX: usize = 5;
 
 /// Causes come before their consequences. Among findings of equal severity, this order stays.
-const CHECKS: [fn(&Observation) -> Vec<Finding>; 13] = [
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 14] = [
     groups::without_majority,
     members::down,
     groups::without_leader,
     groups::alarms,
     space::quotas,
+    space::messages,
     space::disks,
     files::chunks,
     members::unreachable,

@@ -174,6 +174,16 @@ pub(crate) struct StartFlags {
     #[arg(value_name = "BYTES")]
     pub(crate) quota_backend_bytes: u64,
 
+    /// Size of the messages of topics on this node, in bytes, above which producers are refused; 0
+    /// sets no limit
+    #[arg(long, default_value_t = 0, value_name = "BYTES")]
+    pub(crate) streams_quota_bytes: u64,
+
+    /// Free space of the disk, in bytes, below which producers are refused [default: 1 GiB, or a
+    /// quarter of a smaller disk]
+    #[arg(long, value_name = "BYTES")]
+    pub(crate) streams_reserve_bytes: Option<u64>,
+
     /// Least share of the time, in percent, for large values, uploads, flushes and merges while
     /// other key spaces have small writes. More makes them faster, and small writes slower; 100
     /// never lets them wait

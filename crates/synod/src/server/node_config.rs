@@ -40,6 +40,7 @@ pub(super) fn node_config(
         repair_after: plan.repair_after,
         relay_policy: plan.relay_policy,
         quota_bytes: plan.quota_bytes,
+        streams: plan.stream_limits,
         bulk_share_percent_min: plan.bulk_share_percent_min,
         tuning: plan.tuning,
         auto_compaction: plan.auto_compaction,

@@ -63,6 +63,7 @@ pub(crate) struct Plan {
     /// `None`: the protocol of the data directory, or the default for a new one.
     pub(crate) consensus: Option<Protocol>,
     pub(crate) quota_bytes: Option<u64>,
+    pub(crate) stream_limits: synod_node::StreamLimits,
     pub(crate) bulk_share_percent_min: u8,
     pub(crate) tuning: Tuning,
     pub(crate) timing: Timing,
@@ -188,6 +189,10 @@ impl Plan {
             cluster_token: flags.initial_cluster_token.clone(),
             consensus: flags.consensus,
             quota_bytes: Some(flags.quota_backend_bytes).filter(|bytes| *bytes > 0),
+            stream_limits: synod_node::StreamLimits {
+                quota_bytes: Some(flags.streams_quota_bytes).filter(|bytes| *bytes > 0),
+                reserve_bytes: flags.streams_reserve_bytes,
+            },
             bulk_share_percent_min: flags.bulk_share_min,
             tuning: flags.tuning.tuning(),
             timing,

@@ -23,7 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const FINDINGS_OF_KIND_MAX: usize = 5;
 
 /// The findings that say that requests fail or wait, but not why.
-const OUTAGES: [&str; 3] = ["no-majority", "key-space-unavailable", "no-leader"];
+const OUTAGES: [&str; 4] =
+    ["no-majority", "key-space-unavailable", "messages-unavailable", "no-leader"];
 
 /// The findings that a member is not reached.
 const ABSENCES: [&str; 2] = ["member-down", "member-unreachable"];

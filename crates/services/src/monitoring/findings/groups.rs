@@ -13,13 +13,17 @@ pub(super) fn describe(group: &KnownGroup) -> String {
         GroupContent::Files => "the metadata of files".to_owned(),
         GroupContent::Sagas => "the sagas".to_owned(),
         GroupContent::Topics => "the topics and consumer groups".to_owned(),
-        GroupContent::Messages(number) => format!("the messages of data group {number}"),
+        GroupContent::Messages(number) => format!("data group {number} of the topics"),
         GroupContent::KeySpace(name) => format!("key space {name}"),
     }
 }
 
 fn is_of_team(group: &KnownGroup) -> bool {
     matches!(group.content, GroupContent::KeySpace(_))
+}
+
+pub(super) fn is_of_messages(group: &KnownGroup) -> bool {
+    matches!(group.content, GroupContent::Messages(_))
 }
 
 /// The command that shows a key space's state.
@@ -63,6 +67,7 @@ fn names(cluster: &Observation, members: impl IntoIterator<Item = u64>) -> Optio
 pub(super) fn without_majority(cluster: &Observation) -> Vec<Finding> {
     let lost = cluster.groups.iter().filter(|group| !has_majority(cluster, group));
     let (teams, own): (Vec<_>, Vec<_>) = lost.partition(|group| is_of_team(group));
+    let (messages, own): (Vec<_>, Vec<_>) = own.into_iter().partition(|it| is_of_messages(it));
     let finding = |kind, groups: &[&KnownGroup], what: String| {
         let down = names(cluster, groups.iter().flat_map(|group| voters_down(cluster, group)))?;
         let text =
@@ -80,7 +85,9 @@ pub(super) fn without_majority(cluster: &Observation) -> Vec<Finding> {
     let of_cluster = finding("no-majority", &own, "the cluster".to_owned());
     let of_teams = list(teams.iter().map(|group| describe(group)))
         .and_then(|what| finding("key-space-unavailable", &teams, what));
-    of_cluster.into_iter().chain(of_teams).collect()
+    let of_messages = finding("messages-unavailable", &messages, "some partitions".to_owned())
+        .filter(|_| of_cluster.is_none());
+    of_cluster.into_iter().chain(of_teams).chain(of_messages).collect()
 }
 
 pub(super) fn without_leader(cluster: &Observation) -> Vec<Finding> {

@@ -3,8 +3,8 @@
 use super::super::observation::{Observation, ObservedMember};
 use super::super::reports::State;
 use super::Finding;
-use super::groups::{describe, status_command};
-use synod_backend::{GroupContent, KnownGroup};
+use super::groups::{describe, is_of_messages, status_command};
+use synod_backend::{GroupContent, KnownGroup, LackOfRoom};
 
 /// From this share on, a quota or a disk is nearly full.
 const USED_PERCENT_MAX: u64 = 90;
@@ -59,6 +59,27 @@ fn quota(cluster: &Observation, group: &KnownGroup) -> Option<Finding> {
             status_command(group),
         ),
     })
+}
+
+pub(super) fn messages(cluster: &Observation) -> Vec<Finding> {
+    let finding = |member: &ObservedMember| {
+        let (name, lack) = (member.name(), member.known.lacks_room?);
+        let has_messages = |it: &KnownGroup| is_of_messages(it) && it.hosts.contains(&member.id());
+        let (cause, remedy) = match lack {
+            LackOfRoom::Quota => (
+                "its messages exceed the quota",
+                "Delete topics, shorten their retention, or raise --streams-quota-bytes.",
+            ),
+            LackOfRoom::Disk => (
+                "its disk is nearly full",
+                "Delete topics, shorten their retention, or enlarge the disk.",
+            ),
+        };
+        let text = format!("Producers of the partitions on {name} are refused, because {cause}.");
+        let finding = Finding::new("messages-refused", &name, text).critical().on(name);
+        cluster.groups.iter().any(has_messages).then(|| finding.remedy(remedy, &["topic", "list"]))
+    };
+    cluster.members.iter().filter_map(finding).collect()
 }
 
 pub(super) fn disks(cluster: &Observation) -> Vec<Finding> {

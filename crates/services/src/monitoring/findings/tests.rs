@@ -125,6 +125,22 @@ fn a_healthy_cluster_has_no_findings_even_with_members_that_cannot_report() {
 }
 
 #[test]
+fn a_data_group_is_named_when_it_lacks_room_or_a_majority() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].content = GroupContent::Messages(1);
+    for member in &mut cluster.members[..2] {
+        member.known.lacks_room = Some(synod_backend::LackOfRoom::Disk);
+    }
+    let refused = "!messages-refused: Producers of the partitions on n2 are refused, because its \
+                   disk is nearly full. [topic list]";
+    assert_eq!(cluster.lines(), [refused], "n1 has no partitions");
+    cluster.kill(4, 10);
+    cluster.kill(3, 20);
+    cluster.replica(2, ORDERS).leader = None;
+    assert_eq!(cluster.kinds()[0], ("messages-unavailable", Some(20)));
+}
+
+#[test]
 fn a_dead_leader_is_named_before_and_after_the_election() {
     let mut cluster = healthy();
     cluster.kill(2, 7);
