@@ -3,7 +3,8 @@
 use crate::{
     Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
     GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, Transactions,
+    MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
+    Transactions,
 };
 use std::time::Duration;
 use synod_catalog::Service;
@@ -36,6 +37,9 @@ pub trait Administration: Send + Sync + 'static {
     /// Pins the states for a backup of the cluster, during a short pause of the commits over several groups. Needs cluster
     /// version 3.
     fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster>;
+
+    /// Pins the states of the groups of streams for a backup; `None` if the cluster has none.
+    fn pin_streams(&self) -> Answer<Option<PinnedStreams>>;
 
     /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.

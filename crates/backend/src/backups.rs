@@ -3,7 +3,7 @@
 use crate::{Failure, KeySpaceSettings};
 use bytes::Bytes;
 use synod_auth::Accounts;
-use synod_consensus::{LogIndex, Protocol};
+use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{CHUNK_BYTES_MAX, Reader, RevisionPolicy};
 use tokio::sync::mpsc;
 
@@ -24,6 +24,8 @@ pub struct BackupSource {
     pub key_spaces: Vec<KeySpaceSettings>,
     /// Whether it still waits for the files of an earlier backup.
     pub is_restore_pending: bool,
+    /// Whether it has the groups of streams.
+    pub has_streams: bool,
 }
 
 /// The encoded chunks of one state, in order. They end early after an error; the last chunk says that it is the last.
@@ -66,6 +68,16 @@ pub struct PinnedCluster {
     pub files: Result<Option<Reader>, Failure>,
     /// The group of sagas; `None` if there is none.
     pub sagas: Option<Reader>,
+}
+
+/// States of the groups of streams, with every write that was acknowledged before they were asked for. The data groups were
+/// pinned after the service group, so they have the messages that its offsets refer to.
+#[derive(Debug)]
+pub struct PinnedStreams {
+    /// The service group.
+    pub topics: Reader,
+    /// Each data group, by id; `None` for one that is down.
+    pub messages: Vec<(GroupId, Option<Box<dyn PinnedState>>)>,
 }
 
 /// A team's key space in a [`PinnedCluster`].

@@ -55,7 +55,7 @@ pub use alarms::{
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
 pub use backups::{
     BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedState,
-    StateChunks, chunks_of,
+    PinnedStreams, StateChunks, chunks_of,
 };
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;

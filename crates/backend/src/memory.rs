@@ -455,6 +455,10 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
+    fn pin_streams(&self) -> Answer<Option<crate::PinnedStreams>> {
+        answer(Err(NO_CLUSTER))
+    }
+
     fn create_service_group(&self, _service: synod_catalog::Service) -> Answer<()> {
         answer(Err(NO_CLUSTER))
     }

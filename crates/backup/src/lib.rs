@@ -39,7 +39,9 @@ pub use chunk::ChunkName;
 pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
 pub use files_part::{BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter};
-pub use manifest::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source};
+pub use manifest::{
+    Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source, Streams,
+};
 pub use read::{Records, Verifier};
 pub use remove::Removed;
 pub use write::{BackupWriter, Format, PartWriter};

@@ -17,6 +17,10 @@ pub struct Manifest {
     pub parts: Vec<Part>,
     /// The sagas; `None` if the cluster never had any.
     pub sagas: Option<Part>,
+    /// The topics, consumer groups and messages; `None` if the cluster never had any, or if they were left out.
+    pub streams: Option<Streams>,
+    /// Whether the cluster had streams that were not saved.
+    pub leaves_out_streams: bool,
     /// The key spaces that could not be saved.
     pub missing: Vec<Missing>,
     /// The buckets and objects; `None` if there were none, or if they were left out.
@@ -25,6 +29,17 @@ pub struct Manifest {
     pub leaves_out_files: bool,
     /// Whether the cluster still waited for the files of an earlier backup, which this one then lacks.
     pub is_restore_pending: bool,
+}
+
+/// The groups of streams.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Streams {
+    /// The service group: topics, consumer groups and offsets.
+    pub topics: Part,
+    /// The data groups that were saved.
+    pub messages: Vec<Part>,
+    /// The ids of the other data groups, each with the reason why it could not be saved.
+    pub missing: Vec<(u64, String)>,
 }
 
 /// The files of a cluster at one moment.
@@ -172,13 +187,20 @@ impl Manifest {
         self.all_chunks().map(ChunkName::length).fold(objects, u64::saturating_add)
     }
 
+    /// The state of every group but that of the files, with what it is of.
+    pub(crate) fn all_parts(&self) -> impl Iterator<Item = (&Part, String)> {
+        let keys = self.parts.iter().map(|part| (part, part.to_string()));
+        let sagas = self.sagas.iter().map(|part| (part, "sagas".to_owned()));
+        let topics = self.streams.iter().map(|it| (&it.topics, "topics".to_owned()));
+        let messages = self.streams.iter().flat_map(|it| &it.messages);
+        let messages = messages.map(|it| (it, format!("messages of group {}", it.source.group)));
+        keys.chain(sagas).chain(topics).chain(messages)
+    }
+
     /// The chunks with records.
     pub(crate) fn all_chunks(&self) -> impl Iterator<Item = &ChunkName> {
-        let of_parts = self
-            .parts
-            .iter()
-            .chain(&self.sagas)
-            .flat_map(|part| part.chunks.iter().chain(&part.accounts));
+        let parts = self.all_parts().map(|(part, _)| part);
+        let of_parts = parts.flat_map(|part| part.chunks.iter().chain(&part.accounts));
         of_parts.chain(self.files.iter().flat_map(|files| &files.chunks))
     }
 }

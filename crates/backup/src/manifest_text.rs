@@ -1,11 +1,11 @@
 //! The text of a manifest, which people can read and `sha256sum --check` understands.
 //!
-//! Format 3 has every part, format 4 adds files, and format 5 sagas. Formats 1 and 2 have one: in backups of older releases, and in the extract that is written
-//! for them beside a manifest of format 3.
+//! Format 3 has every part, format 4 adds files, format 5 sagas, and format 6 streams. Formats 1 and 2 have one: in backups of older
+//! releases, and in the extract that is written for them beside a manifest of format 3.
 
 use crate::chunk::{ChunkName, hexadecimal, sha256};
 use crate::manifest::CLUSTER_GROUP;
-use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source};
+use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source, Streams};
 use std::iter::Peekable;
 use std::str::FromStr;
 
@@ -20,6 +20,15 @@ const ACCOUNTS: &str = "# users and roles:";
 
 /// The line before the part with the sagas.
 const SAGAS: &str = "# sagas: saved";
+
+/// The line before the part with the topics and consumer groups.
+const STREAMS: &str = "# streams: saved";
+
+/// The line instead of it.
+const STREAMS_LEFT_OUT: &str = "# streams: left out";
+
+/// The line before the part of a data group.
+const MESSAGES: &str = "# messages: saved";
 
 /// The line before the fields of the files.
 const FILES: &str = "# files: saved";
@@ -48,7 +57,13 @@ impl Manifest {
     /// The text in the oldest format that has all its lines, from 3 on.
     pub(crate) fn encode(&self) -> String {
         let Cluster { id, predecessor, consensus } = &self.cluster;
-        let format = if self.sagas.is_some() { 5 } else { 3 + u8::from(self.mentions_files()) };
+        let format = if self.streams.is_some() || self.leaves_out_streams {
+            6
+        } else if self.sagas.is_some() {
+            5
+        } else {
+            3 + u8::from(self.mentions_files())
+        };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
@@ -61,6 +76,8 @@ impl Manifest {
             text += &part.encode();
         }
         text.extend(self.sagas.as_ref().map(|part| format!("{SAGAS}\n{}", part.encode())));
+        text.extend(self.streams.as_ref().map(Streams::encode));
+        text.extend(self.leaves_out_streams.then(|| format!("{STREAMS_LEFT_OUT}\n")));
         for Missing { key_space, reason } in &self.missing {
             let (name, reason) = (one_line(key_space), one_line(reason));
             text += &format!("# missing key space: {name}\n# reason: {reason}\n");
@@ -91,13 +108,13 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3", "4", "5"].contains(&format.as_str())
+        if !["1", "2", "3", "4", "5", "6"].contains(&format.as_str())
             && rest[format.len()..].starts_with('.')
         {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let is_whole = ["3", "4", "5"].contains(&format.as_str());
+        let is_whole = ["3", "4", "5", "6"].contains(&format.as_str());
         let manifest = if is_whole { lines.whole() } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
@@ -117,6 +134,17 @@ impl Part {
         );
         text.extend(self.chunks.iter().map(ChunkName::line));
         text.extend(self.accounts.map(|chunk| format!("{ACCOUNTS}\n{}", chunk.line())));
+        text
+    }
+}
+
+impl Streams {
+    fn encode(&self) -> String {
+        let mut text = format!("{STREAMS}\n{}", self.topics.encode());
+        text.extend(self.messages.iter().map(|part| format!("{MESSAGES}\n{}", part.encode())));
+        text.extend(self.missing.iter().map(|(group, reason)| {
+            format!("# missing messages: {group}\n# reason: {}\n", one_line(reason))
+        }));
         text
     }
 }
@@ -173,6 +201,8 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             parts,
             missing,
             sagas: None,
+            streams: None,
+            leaves_out_streams: false,
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -200,6 +230,12 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             Some(_) => Some(self.part(None)?),
             None => None,
         };
+        let streams = match self.0.next_if_eq(&STREAMS) {
+            Some(_) => Some(self.streams()?),
+            None => None,
+        };
+        let leaves_out_streams =
+            streams.is_none() && self.0.next_if_eq(&STREAMS_LEFT_OUT).is_some();
         while let Some(key_space) = self.field("missing key space").map(str::to_owned) {
             missing.push(Missing { key_space, reason: self.field("reason")?.to_owned() });
         }
@@ -216,11 +252,24 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             cluster,
             parts,
             sagas,
+            streams,
+            leaves_out_streams,
             missing,
             files,
             leaves_out_files,
             is_restore_pending: self.0.next_if_eq(&RESTORE_PENDING).is_some(),
         })
+    }
+
+    fn streams(&mut self) -> Option<Streams> {
+        let (topics, mut messages, mut missing) = (self.part(None)?, Vec::new(), Vec::new());
+        while self.0.next_if_eq(&MESSAGES).is_some() {
+            messages.push(self.part(None)?);
+        }
+        while let Some(group) = self.field("missing messages") {
+            missing.push((group.parse().ok()?, self.field("reason")?.to_owned()));
+        }
+        Some(Streams { topics, messages, missing })
     }
 
     fn files(&mut self) -> Option<FilesPart> {
@@ -286,6 +335,8 @@ mod tests {
             ],
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
             sagas: None,
+            streams: None,
+            leaves_out_streams: false,
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -314,6 +365,11 @@ mod tests {
         let with_sagas =
             Manifest { sagas: Some(part(OTHER_PARTS_DIRECTORY, 18, None)), ..with_files() };
         assert!(with_sagas.encode().starts_with("# Synod backup, format 5."));
+        let group = |group| part(OTHER_PARTS_DIRECTORY, group, None);
+        let missing = vec![(22, "no leader".to_owned())];
+        let streams = Streams { topics: group(19), messages: vec![group(20), group(21)], missing };
+        let with_streams = Manifest { streams: Some(streams), ..with_sagas.clone() };
+        assert!(with_streams.encode().starts_with("# Synod backup, format 6."));
         let pending = |manifest| Manifest { is_restore_pending: true, ..manifest };
         assert!(pending(manifest()).encode().contains("\n# restore of files: pending\n"));
         for manifest in [
@@ -321,6 +377,8 @@ mod tests {
             bare,
             with_files(),
             with_sagas,
+            with_streams,
+            Manifest { leaves_out_streams: true, ..manifest() },
             left_out,
             pending(manifest()),
             pending(with_files()),

@@ -22,10 +22,8 @@ impl Verifier {
     pub fn verify(&mut self, backup: &Backup) -> Vec<BackupError> {
         let mut found: Vec<_> = backup
             .manifest
-            .parts
-            .iter()
-            .chain(&backup.manifest.sagas)
-            .flat_map(|part| self.verify_part(backup, part))
+            .all_parts()
+            .flat_map(|(part, _)| self.verify_part(backup, part))
             .collect();
         found.extend(self.verify_files(backup, |_| true).errors);
         found

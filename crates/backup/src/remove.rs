@@ -47,10 +47,7 @@ impl Retention {
     /// Of what this backup has the newest intact state. Reads only the parts that could be that.
     fn newly_covers(&mut self, backup: &Backup) -> Vec<String> {
         let mut covers = Vec::new();
-        let sagas = backup.manifest.sagas.iter().map(|part| (part, "sagas".to_owned()));
-        for (part, description) in
-            backup.manifest.parts.iter().map(|part| (part, part.to_string())).chain(sagas)
-        {
+        for (part, description) in backup.manifest.all_parts() {
             let state = (backup.manifest.origin_of(part), part.source.applied);
             let is_intact = |verifier: &mut Verifier| verifier.verify_part(backup, part).is_empty();
             covers.extend(self.cover(backup, description, state, is_intact));

@@ -10,7 +10,7 @@ use crate::read::read_chunk;
 use crate::time::utc;
 use crate::{
     Backup, BackupDirectory, BackupError, Cluster, FilesPart, KeySpace, Manifest, Missing, Part,
-    Record, Source,
+    Record, Source, Streams,
 };
 use bytes::Bytes;
 use std::fs;
@@ -36,6 +36,8 @@ pub struct BackupWriter {
     time: String,
     parts: Vec<Part>,
     sagas: Option<Part>,
+    streams: Option<Streams>,
+    leaves_out_streams: bool,
     missing: Vec<Missing>,
     pub(crate) files: Option<FilesPart>,
     leaves_out_files: bool,
@@ -72,6 +74,8 @@ impl BackupDirectory {
             time: utc(now.as_secs()),
             parts: Vec::new(),
             sagas: None,
+            streams: None,
+            leaves_out_streams: false,
             missing: Vec::new(),
             files: None,
             leaves_out_files: false,
@@ -153,8 +157,43 @@ impl BackupWriter {
     /// # Panics
     /// If that part is the backup's origin.
     pub fn mark_as_sagas(&mut self) {
+        self.sagas = Some(self.take_last_part());
+    }
+
+    /// The same for the service group of streams.
+    ///
+    /// # Panics
+    /// If that part is the backup's origin.
+    pub fn mark_as_topics(&mut self) {
+        let topics = self.take_last_part();
+        self.streams = Some(Streams { topics, messages: Vec::new(), missing: Vec::new() });
+    }
+
+    /// The same for a data group.
+    ///
+    /// # Panics
+    /// If the backup has no topics yet.
+    pub fn mark_as_messages(&mut self) {
+        let part = self.take_last_part();
+        self.streams.as_mut().expect("the topics come first").messages.push(part);
+    }
+
+    /// Records that a data group could not be saved.
+    ///
+    /// # Panics
+    /// If the backup has no topics yet.
+    pub fn lacks_messages(&mut self, group: u64, reason: String) {
+        self.streams.as_mut().expect("the topics come first").missing.push((group, reason));
+    }
+
+    /// Records that the cluster has streams, which are not saved.
+    pub fn leave_out_streams(&mut self) {
+        self.leaves_out_streams = true;
+    }
+
+    fn take_last_part(&mut self) -> Part {
         assert!(self.parts.len() > 1, "the first part has the cluster's keys");
-        self.sagas = self.parts.pop();
+        self.parts.pop().expect("there are several")
     }
 
     pub(crate) fn part_in(&mut self, chunk_directory: &'static str) -> PartWriter<'_> {
@@ -214,13 +253,16 @@ impl BackupWriter {
             time,
             parts,
             sagas,
+            streams,
+            leaves_out_streams,
             missing,
             files,
             leaves_out_files,
             is_restore_pending,
             new_bytes,
         } = self;
-        let format = if files.is_some() || sagas.is_some() { Format::Parts } else { format };
+        let has_services = files.is_some() || sagas.is_some() || streams.is_some();
+        let format = if has_services { Format::Parts } else { format };
         assert!(!parts.is_empty(), "a backup has its origin");
         CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
         let manifest = Manifest {
@@ -228,6 +270,8 @@ impl BackupWriter {
             cluster,
             parts,
             sagas,
+            streams,
+            leaves_out_streams,
             missing,
             files,
             leaves_out_files,

@@ -12,7 +12,8 @@ use synod_backend::{
     ClusterEvent, ClusterVersions, Context, Failure, GroupRoute, Identity, InboundStream, KeySpace,
     KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, LocalGroup,
     Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers, PinnedCluster,
-    PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, Transactions,
+    PinnedStreams, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
+    Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -233,6 +234,10 @@ impl Administration for NodeHandle {
 
     fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster> {
         self.host().explained(in_task(self.clone().pin_all(with_files)))
+    }
+
+    fn pin_streams(&self) -> Answer<Option<PinnedStreams>> {
+        self.host().explained(in_task(self.clone().pin_stream_groups()))
     }
 
     fn create_service_group(&self, service: synod_catalog::Service) -> Answer<()> {

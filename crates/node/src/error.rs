@@ -47,6 +47,10 @@ pub enum StartErrorCause {
     FilesWouldBeLost,
     /// The same for its sagas.
     SagasWouldBeLost,
+    /// The same for some of its messages, or its topics.
+    MessagesWouldBeLost,
+    /// This member has the last replica of no data group.
+    NoMessagesToContinue,
     /// The data directory has chunks of files but no member, and the node would be among the founders of a new cluster.
     ChunksWouldBeFreed,
     /// The members in group 0 cannot be read.
@@ -109,6 +113,7 @@ impl StartError {
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
             Cause::FilesWouldBeLost | Cause::SagasWouldBeLost | Cause::ChunksWouldBeFreed => false,
+            Cause::MessagesWouldBeLost | Cause::NoMessagesToContinue => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -186,6 +191,18 @@ impl fmt::Display for StartError {
                 "continuing from {directory} would lose all sagas, because it has no replica of them. Nothing \
                  was changed. Continue from another member, or accept the loss with `synod recover \
                  --data-dir {directory} --confirm --drop-sagas`"
+            ),
+            Cause::MessagesWouldBeLost => write!(
+                f,
+                "continuing from {directory} would lose messages of topics, because it lacks replicas of their \
+                 groups. Nothing was changed. Continue from another member, or back up all survivors (see `synod \
+                 recover --help`), or accept the loss with `synod recover --data-dir {directory} --confirm \
+                 --drop-messages`"
+            ),
+            Cause::NoMessagesToContinue => write!(
+                f,
+                "{directory} has the last replica of no data group. Remove the lost members with `synod member \
+                 remove` while this member runs, and try again, or try the other members"
             ),
             Cause::ChunksWouldBeFreed => write!(
                 f,

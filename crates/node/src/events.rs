@@ -9,8 +9,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use synod_backend::{ClusterEvent, Peers, Service};
-use synod_catalog::{KeySpaceRecord, KeySpaces};
+use synod_backend::{ClusterEvent, GroupContent, Peers, Service};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{GroupId, StoreId};
 use tokio::task::JoinSet;
@@ -88,14 +87,11 @@ impl NodeHandle {
 
     /// What a group is, for people.
     pub(crate) fn describe_group(&self, group: GroupId) -> String {
-        let spaces = KeySpaces::read(&self.host().status().meta().reader());
-        let is_it = |(_, record, _): &(&str, &KeySpaceRecord, _)| record.group == group;
-        let space = spaces.as_ref().ok().and_then(|spaces| spaces.iter().find(is_it));
-        match (group, space) {
-            (GroupId::META, _) => "group 0 (members)".to_owned(),
-            (GroupId::DEFAULT, _) => "group 1 (keys)".to_owned(),
-            (_, Some((name, ..))) => format!("group {group} (key space {name})"),
-            _ => format!("group {group}"),
+        match self.group_contents().ok().and_then(|mut contents| contents.remove(&group)) {
+            Some(GroupContent::Members) => "group 0 (members)".to_owned(),
+            Some(GroupContent::KeySpace(name)) => format!("group {group} (key space {name})"),
+            Some(content) => format!("group {group} ({content})"),
+            None => format!("group {group}"),
         }
     }
 

@@ -63,8 +63,8 @@ pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
 pub use node::Node;
 pub use restore::{
-    FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
-    RestoredState,
+    FirstMember, FitTopics, History, RestoreError, RestoredCluster, RestoredKeySpace,
+    RestoredRecord, RestoredServices, RestoredState, RestoredStreams,
 };
 pub use room::StreamLimits;
 pub use roster::NodeRecord;

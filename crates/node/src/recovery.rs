@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
-//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files and sagas.
+//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files, sagas and streams.
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
 
 mod stopped;
@@ -23,11 +23,11 @@ use crate::data::{Data, make_only_voter, newest_membership};
 use crate::error::StartErrorCause;
 use crate::identity::IdentityFile;
 use crate::limits::ANSWER_TIMEOUT;
-use crate::roster::host_port;
+use crate::roster::{Roster, host_port};
 use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
-use synod_catalog::{LeftGroup, Service};
-use synod_consensus::{GroupId, LogIndex};
+use synod_catalog::{LeftGroup, Service, StreamGroups};
+use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_host::random;
 use synod_storage::{GroupLog, RealDisk};
 use synod_transport::ClusterId;
@@ -53,6 +53,10 @@ pub struct Survivor {
     pub sagas: Option<GroupId>,
     /// Whether this member has no replica of that group.
     pub lacks_sagas: bool,
+    /// The groups of streams.
+    pub streams: StreamGroups,
+    /// Those of them of which this member has no replica.
+    pub absent_streams: Vec<GroupId>,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
     /// The peer URL that the cluster knows the member by, if any.
@@ -68,6 +72,8 @@ pub struct AcceptedLoss {
     pub files: bool,
     /// All sagas.
     pub sagas: bool,
+    /// The messages in the data groups that the member lacks, or all topics if it lacks the service group.
+    pub streams: bool,
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
@@ -141,6 +147,8 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
         member.knows_of_chunks()? && files.and_then(|it| member.replica(it)).is_none();
     let sagas = member.service_group(Service::Sagas)?;
     let lacks_sagas = sagas.is_some_and(|group| member.replica(group).is_none());
+    let streams = member.stream_groups()?;
+    let absent_streams = streams.iter().filter(|group| member.replica(*group).is_none()).collect();
     Ok(Survivor {
         cluster,
         groups,
@@ -149,6 +157,8 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
         lacks_files,
         sagas,
         lacks_sagas,
+        streams,
+        absent_streams,
         others,
         peer_url,
     })
@@ -163,7 +173,8 @@ fn answers(url: &str) -> bool {
 ///
 /// # Errors
 /// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
-/// [`StartErrorCause::KeySpacesWouldBeLost`], [`StartErrorCause::FilesWouldBeLost`] and [`StartErrorCause::SagasWouldBeLost`].
+/// [`StartErrorCause::KeySpacesWouldBeLost`], [`StartErrorCause::FilesWouldBeLost`], [`StartErrorCause::SagasWouldBeLost`] and
+/// [`StartErrorCause::MessagesWouldBeLost`].
 pub fn continue_alone(
     config: &NodeConfig,
     accepted: &AcceptedLoss,
@@ -181,6 +192,9 @@ pub fn continue_alone(
     }
     if survivor.lacks_sagas && !accepted.sagas {
         return Err(StartErrorCause::SagasWouldBeLost);
+    }
+    if !survivor.absent_streams.is_empty() && !accepted.streams {
+        return Err(StartErrorCause::MessagesWouldBeLost);
     }
     let mut data = Data::open(config)?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
@@ -221,10 +235,8 @@ pub fn continue_key_space(config: &NodeConfig, name: &str) -> Result<(), StartEr
     let group = key_spaces.iter().find(|it| it.name == name).ok_or_else(elsewhere)?.group;
     let log = member.replica(group).ok_or_else(elsewhere)?.clone();
     let (roster, mut data) = (member.roster()?, member.data);
-    let (own, membership) = (data.identity.identity().store, newest_membership(&log));
-    let others = membership.stores().filter(|store| *store != own);
-    let others = others.filter_map(|store| Some(roster.members.get(&store)?.node.name.clone()));
-    let others: Vec<String> = others.collect();
+    let own = data.identity.identity().store;
+    let others = other_hosts(own, &log, &roster);
     if !others.is_empty() {
         return Err(StartErrorCause::KeySpaceShared(others));
     }
@@ -232,6 +244,33 @@ pub fn continue_key_space(config: &NodeConfig, name: &str) -> Result<(), StartEr
         .map_err(StartErrorCause::LogWrite)?;
     info!(key_space = name, %group, "this node continues the key space alone");
     Ok(())
+}
+
+/// The same for the data groups of streams: continues each one whose other hosts were all removed, and returns their ids.
+///
+/// # Errors
+/// [`StartErrorCause::NoMessagesToContinue`] if there is none.
+pub fn continue_messages(config: &NodeConfig) -> Result<Vec<GroupId>, StartErrorCause> {
+    let member = StoppedMember::open(config)?;
+    let (own, roster) = (member.data.identity.identity().store, member.roster()?);
+    let is_last = |log: &&GroupLog| other_hosts(own, log, &roster).is_empty();
+    let groups = member.stream_groups()?.data.into_iter();
+    let logs = groups.filter_map(|it| Some((it, member.replica(it).filter(is_last)?.clone())));
+    let (mut logs, mut data): (BTreeMap<_, _>, _) = (logs.collect(), member.data);
+    if logs.is_empty() {
+        return Err(StartErrorCause::NoMessagesToContinue);
+    }
+    make_only_voter(own, &mut data.log, &mut logs).map_err(StartErrorCause::LogWrite)?;
+    let groups: Vec<GroupId> = logs.into_keys().collect();
+    info!(?groups, "this node continues data groups alone");
+    Ok(groups)
+}
+
+/// The names of the other members of a group that still belong to the cluster.
+fn other_hosts(own: StoreId, log: &GroupLog, roster: &Roster) -> Vec<String> {
+    let membership = newest_membership(log);
+    let others = membership.stores().filter(|store| *store != own);
+    others.filter_map(|store| Some(roster.members.get(&store)?.node.name.clone())).collect()
 }
 
 /// Like [`continue_alone`], but only if the member has data, and has not continued a cluster before:

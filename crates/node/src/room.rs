@@ -9,6 +9,7 @@ use synod_backend::LackOfRoom;
 use synod_consensus::{GroupId, StoreId};
 use synod_storage::Space;
 use tokio::time::timeout;
+use tracing::warn;
 
 /// The limits of the messages that one node stores.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -85,6 +86,7 @@ impl NodeHandle {
             ),
             None => ("room", format!("{name} has room for messages again")),
         };
+        warn!(used_bytes, free_bytes = disk.map(|it| it.free_bytes), "{text}");
         self.note(kind, name, text);
     }
 

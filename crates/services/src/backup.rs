@@ -130,6 +130,8 @@ fn cluster(source: BackupSource) -> pb::Cluster {
         key_spaces: source.key_spaces.into_iter().map(|key_space| key_space.name).collect(),
         is_restore_pending: source.is_restore_pending,
         has_sagas: false,
+        has_streams: source.has_streams,
+        data_groups: Vec::new(),
     }
 }
 

@@ -78,6 +78,8 @@ impl Exit {
             | StartErrorCause::KeySpacesWouldBeLost(_)
             | StartErrorCause::FilesWouldBeLost
             | StartErrorCause::SagasWouldBeLost
+            | StartErrorCause::MessagesWouldBeLost
+            | StartErrorCause::NoMessagesToContinue
             | StartErrorCause::ChunksWouldBeFreed
             | StartErrorCause::KeySpaceShared(_) => Self::CannotStart,
             StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Self::Refused,

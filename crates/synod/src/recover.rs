@@ -6,8 +6,10 @@ use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use synod_consensus::GroupId;
 use synod_node::recovery::{
-    AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, survey,
+    AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, continue_messages,
+    survey,
 };
 use synod_node::{StartError, StartErrorCause};
 
@@ -28,9 +30,13 @@ before they are restored:
   synod backup create /mnt/backups --data-dir OTHER_SURVIVOR --keyspace orders
   synod backup restore /mnt/backups --keyspace orders      # once the new cluster runs
 
+In a cluster of more than three, a member lacks the messages of some partitions. --drop-messages gives
+them up. To keep them, back up the survivors together, and restore that backup instead:
+  synod backup create /mnt/backups --data-dir SURVIVOR --messages-from OTHER_SURVIVOR
+
 A key space has replicas on three members, and can lose two of them while the cluster still works.
 Remove the lost members with `synod member remove`. Then stop the third member, run the command
-there with --keyspace and --confirm, and start it again.";
+there with --keyspace and --confirm, and start it again. --messages does the same for partitions.";
 
 /// Flags of `synod recover`.
 #[derive(Args, Clone, Debug)]
@@ -42,6 +48,11 @@ pub(crate) struct RecoverFlags {
     /// Recover only the key space NAME; the rest of the cluster keeps running
     #[arg(long, value_name = "NAME", requires = "confirm")]
     keyspace: Option<String>,
+
+    /// Recover only the partitions of which this member has the last replica; the rest of the cluster keeps running
+    #[arg(long, requires = "confirm")]
+    #[arg(conflicts_with_all = ["keyspace", "drop_keyspaces", "drop_files", "drop_sagas", "drop_messages"])]
+    messages: bool,
 
     /// Recover the cluster, or the key space, from this member
     #[arg(long)]
@@ -64,6 +75,10 @@ pub(crate) struct RecoverFlags {
     /// Accept the loss of all sagas, if this member has no replica of them
     #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
     drop_sagas: bool,
+
+    /// Accept the loss of the messages and topics of which this member has no replica
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_messages: bool,
 }
 
 pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
@@ -87,11 +102,25 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
             config.name
         ));
     }
+    if flags.messages {
+        let groups: Vec<_> =
+            continue_messages(&config)?.iter().map(|it| it.0.to_string()).collect();
+        return Ok(format!(
+            "{} continues the messages of group {}: start its node, and other members will get copies\n",
+            config.name,
+            groups.join(", ")
+        ));
+    }
     if flags.confirm {
         let key_spaces = flags.drop_keyspaces.clone();
         let cluster = continue_alone(
             &config,
-            &AcceptedLoss { key_spaces, files: flags.drop_files, sagas: flags.drop_sagas },
+            &AcceptedLoss {
+                key_spaces,
+                files: flags.drop_files,
+                sagas: flags.drop_sagas,
+                streams: flags.drop_messages,
+            },
         )?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
@@ -102,15 +131,22 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
     Ok(describe(&config.name, &survey(&config)?))
 }
 
+fn service_of(survivor: &Survivor, group: GroupId) -> Option<String> {
+    let streams = &survivor.streams;
+    let services =
+        [(survivor.files, "files"), (survivor.sagas, "sagas"), (streams.service, "topics")];
+    let service = services.iter().find(|it| it.0 == Some(group)).map(|it| it.1.to_owned());
+    service.or_else(|| Some(format!("messages {}", streams.data.binary_search(&group).ok()? + 1)))
+}
+
 fn describe(name: &str, survivor: &Survivor) -> String {
     let mut text = format!("member {name} of cluster {}\n\n", survivor.cluster);
     text.push_str("GROUP  LAST TERM  LAST INDEX  KNOWN TO BE COMMITTED  KEY SPACE\n");
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
         let (last, committed) = (group.last.0, group.committed.0);
-        let services = [(survivor.files, "(files)"), (survivor.sagas, "(sagas)")];
-        let service = services.iter().find(|it| it.0 == Some(group.group)).map_or("", |it| it.1);
-        let key_space = group.key_space.as_deref().unwrap_or(service);
+        let service = service_of(survivor, group.group).map(|name| format!("({name})"));
+        let key_space = group.key_space.clone().or(service).unwrap_or_default();
         let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
         let _ = writeln!(text, "{}", line.trim_end());
     }
@@ -123,6 +159,9 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     }
     if survivor.lacks_sagas {
         let _ = writeln!(text, "would be lost, because {name} has no replica: all sagas");
+    }
+    for absent in survivor.absent_streams.iter().filter_map(|it| service_of(survivor, *it)) {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
     }
     for other in &survivor.others {
         let state = if other.answers { "answers" } else { "does not answer" };

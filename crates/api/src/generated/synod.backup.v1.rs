@@ -510,6 +510,9 @@ pub struct ExportClusterRequest {
     /// From the third request on: as in ExportFilesRequest.
     #[prost(uint32, repeated, tag = "2")]
     pub wanted: ::prost::alloc::vec::Vec<u32>,
+    /// In the first request: send no states of streams.
+    #[prost(bool, tag = "3")]
+    pub skip_streams: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ExportClusterResponse {
@@ -558,6 +561,12 @@ pub struct Cluster {
     /// Only in ExportCluster: the state of the sagas follows those of the key spaces.
     #[prost(bool, tag = "6")]
     pub has_sagas: bool,
+    /// It has topics. Unless they are skipped, ExportCluster sends the state of their service group after that of the sagas.
+    #[prost(bool, tag = "7")]
+    pub has_streams: bool,
+    /// Only in ExportCluster: the ids of the data groups, whose states follow that one.
+    #[prost(uint64, repeated, tag = "8")]
+    pub data_groups: ::prost::alloc::vec::Vec<u64>,
     /// It still waits for the files of an earlier backup.
     #[prost(bool, tag = "15")]
     pub is_restore_pending: bool,
@@ -748,8 +757,8 @@ pub mod backup_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas. After the second
-        /// request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas,
+        /// then those of streams. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         pub async fn export_cluster(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -853,8 +862,8 @@ pub mod backup_server {
             + std::marker::Send
             + 'static;
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas. After the second
-        /// request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas,
+        /// then those of streams. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         async fn export_cluster(
             &self,
             request: tonic::Request<tonic::Streaming<super::ExportClusterRequest>>,

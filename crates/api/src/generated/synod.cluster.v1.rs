@@ -136,7 +136,7 @@ pub struct Event {
     /// Name of the node that has noticed it.
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
-    /// `silent`, `down`, `up`, `misjudged`, `leader`, `no-leader`, `away` or `back`. Later releases may add others.
+    /// `silent`, `down`, `up`, `misjudged`, `leader`, `no-leader`, `away`, `back`, `full` or `room`. Later releases may add others.
     #[prost(string, tag = "3")]
     pub kind: ::prost::alloc::string::String,
     /// Name of the member or the group that it is about; may be empty.

@@ -4,7 +4,7 @@ use super::{Access, Listener, denied};
 use crate::{
     Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
     Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route,
+    MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
 };
 use std::time::Duration;
 #[cfg(doc)]
@@ -64,6 +64,15 @@ impl Access {
     pub async fn pin_cluster(&self, with_files: bool) -> Result<PinnedCluster, Failure> {
         self.require_root().await?;
         self.administration()?.pin_cluster(with_files).await
+    }
+
+    /// See [`Administration::pin_streams`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn pin_streams(&self) -> Result<Option<PinnedStreams>, Failure> {
+        self.require_root().await?;
+        self.administration()?.pin_streams().await
     }
 
     /// See [`Administration::create_service_group`].

@@ -17,7 +17,7 @@ use synod_backend::{
     Backend, BackupSource, Context, Failure, InboundStream, KeySpaceExport, KeySpaceSettings,
     StateChunks, Stream, Unknown, chunks_of,
 };
-use synod_catalog::{KeySpaceRefusal, KeySpaces, is_restore_pending};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, StreamGroups, is_restore_pending};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Fatal, KeyRange, Range, ReadError, Reader};
 use tokio::sync::mpsc;
@@ -46,6 +46,7 @@ pub(crate) fn backup_source(
         port_of: None,
         key_spaces: key_spaces.collect(),
         is_restore_pending: is_restore_pending(meta)?,
+        has_streams: StreamGroups::read(meta)?.service.is_some(),
     })
 }
 

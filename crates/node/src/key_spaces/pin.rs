@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::Realm;
 use synod_backend::{
     Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedState,
-    Refused,
+    PinnedStreams, Refused,
 };
 use synod_catalog::{GroupState, Service};
 use synod_consensus::GroupId;
@@ -94,6 +94,34 @@ impl NodeHandle {
     async fn pin_sagas(&self) -> Result<Option<Reader>, Failure> {
         let Some(group) = self.running_group(Service::Sagas)? else { return Ok(None) };
         self.pin_own([group]).await.remove(&group).map(Some).ok_or(UNAVAILABLE)
+    }
+
+    /// See [`synod_backend::Administration::pin_streams`]. Streams are in no commit over several groups, so they need no pause.
+    pub(crate) async fn pin_stream_groups(self) -> Result<Option<PinnedStreams>, Failure> {
+        self.linearize(&META).await?;
+        let Some(service) = self.stream_groups()?.service else { return Ok(None) };
+        let mut topics = None;
+        for _ in 0..PIN_ATTEMPTS_MAX {
+            topics = self.pin_own([service]).await.remove(&service);
+            if topics.is_some() {
+                break;
+            }
+            sleep(PIN_RETRY_DELAY).await;
+        }
+        let topics = topics.ok_or(UNAVAILABLE)?;
+        // Every data group that these topics name runs by now.
+        self.linearize(&META).await?;
+        let (groups, mut pinned) = (self.stream_groups()?.data, BTreeMap::new());
+        for attempt in 1..=PIN_ATTEMPTS_MAX {
+            let left = groups.iter().copied().filter(|group| !pinned.contains_key(group));
+            pinned.extend(self.pin_anywhere(left.collect()).await);
+            if pinned.len() == groups.len() || attempt == PIN_ATTEMPTS_MAX {
+                break;
+            }
+            sleep(PIN_RETRY_DELAY).await;
+        }
+        let messages = groups.into_iter().map(|group| (group, pinned.remove(&group))).collect();
+        Ok(Some(PinnedStreams { topics, messages }))
     }
 
     /// Returns the groups that respond and can end their transactions. The pause then need not wait for dead coordinators.

@@ -14,7 +14,7 @@ use crate::roster::Roster;
 use std::path::Path;
 use synod_auth::{Accounts, Realm};
 use synod_backend::BackupSource;
-use synod_catalog::{GroupRecord, KeySpaces, Service, has_store_notes};
+use synod_catalog::{GroupRecord, KeySpaces, Service, StreamGroups, has_store_notes};
 use synod_consensus::GroupId;
 use synod_host::BOOTSTRAP_GROUPS;
 use synod_mvcc::{KeySpace, ReadError, Reader};
@@ -123,6 +123,14 @@ impl StoppedMember {
     /// Group 0 is damaged.
     pub fn service_group(&self, service: Service) -> Result<Option<GroupId>, StartErrorCause> {
         service.group(&self.meta).map_err(unreadable)
+    }
+
+    /// The groups of streams, with those that this member has only seen being founded.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn stream_groups(&self) -> Result<StreamGroups, StartErrorCause> {
+        StreamGroups::read_existing(&self.meta).map_err(unreadable)
     }
 
     /// Whether any member has chunks of files, as far as this one knows.

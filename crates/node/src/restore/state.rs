@@ -1,7 +1,7 @@
 //! Writes the records of a backup to the engine.
 
 use super::history::apply;
-use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster};
+use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, RestoredStreams};
 use crate::limits::{ENGINE_MEMORY_BYTES_MAX, SNAPSHOT_CHUNK_BYTES};
 use bytes::Bytes;
 use std::error::Error;
@@ -11,7 +11,8 @@ use synod_backend::KeySpaceSettings;
 use synod_catalog::{KeySpaceRecord, KeySpaces, Service};
 use synod_consensus::{GroupId, LogIndex};
 use synod_mvcc::{
-    Fatal, ImportError, Importer, KeySpace, RevisionPolicy, SnapshotChunk, SnapshotState,
+    Command, Fatal, ImportError, Importer, KeySpace, ReadError, RevisionPolicy, SnapshotChunk,
+    SnapshotState,
 };
 use synod_storage::Engine;
 
@@ -38,6 +39,15 @@ pub struct RestoredKeySpace<R> {
     pub state: RestoredState<R>,
 }
 
+/// The groups of services in a backup.
+#[derive(Clone, Debug)]
+pub struct RestoredServices<R> {
+    /// The group of sagas.
+    pub sagas: Option<(GroupId, RestoredState<R>)>,
+    /// The groups of streams.
+    pub streams: Option<RestoredStreams<R>>,
+}
+
 impl FirstMember {
     /// Creates a cluster with these keys of its own, and these key spaces of teams.
     ///
@@ -49,21 +59,22 @@ impl FirstMember {
         key_spaces: Vec<RestoredKeySpace<R>>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
-        self.restore_with_sagas(keys, key_spaces, None, policy)
+        let services = RestoredServices { sagas: None, streams: None };
+        self.restore_with_services(keys, key_spaces, services, policy)
     }
 
-    /// The same, and with this group of sagas.
+    /// The same, and with the groups of these services.
     ///
     /// # Errors
     /// As [`FirstMember::restore`].
-    pub fn restore_with_sagas<
+    pub fn restore_with_services<
         E: Error + Send + Sync + 'static,
         R: Iterator<Item = RestoredRecord<E>>,
     >(
         &self,
         keys: RestoredState<R>,
         key_spaces: Vec<RestoredKeySpace<R>>,
-        sagas: Option<(GroupId, RestoredState<R>)>,
+        services: RestoredServices<R>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
         self.create(|filling| {
@@ -73,25 +84,21 @@ impl FirstMember {
                 filling.write_accounts(Realm::KeySpace(settings.group), &accounts)?;
                 filling.import(settings.group, state, policy)?;
             }
-            if let Some((group, state)) = sagas {
-                let command =
-                    Service::Sagas.restored_on(&filling.meta.reader(), filling.store, group);
-                let taken = || {
-                    RestoreError::Source("the group of sagas has the id of another group".into())
-                };
-                apply(
-                    &mut filling.meta,
-                    &command.map_err(RestoreError::engine)?.ok_or_else(taken)?,
-                )?;
+            if let Some((group, state)) = services.sagas {
+                filling.record_group(Service::Sagas.restored_on(
+                    &filling.meta.reader(),
+                    filling.store,
+                    group,
+                ))?;
                 filling.import(group, state, policy)?;
             }
-            Ok(())
+            services.streams.map_or(Ok(()), |streams| filling.import_streams(streams, policy))
         })
     }
 }
 
 impl Filling {
-    fn import<E: Error + Send + Sync + 'static>(
+    pub(super) fn import<E: Error + Send + Sync + 'static>(
         &mut self,
         group: GroupId,
         RestoredState { records, applied }: RestoredState<impl Iterator<Item = RestoredRecord<E>>>,
@@ -100,6 +107,15 @@ impl Filling {
         let engine = self.engines.of(group).map_err(RestoreError::engine)?;
         self.applied.insert(group, import_state(&engine, group, records, applied, policy)?);
         Ok(())
+    }
+
+    /// Takes the command that records a service's group, or `None` if its id is taken.
+    pub(super) fn record_group(
+        &mut self,
+        command: Result<Option<Command>, ReadError>,
+    ) -> Result<(), RestoreError> {
+        let taken = || RestoreError::Source("two groups have the same id".into());
+        apply(&mut self.meta, &command.map_err(RestoreError::engine)?.ok_or_else(taken)?)
     }
 
     fn record_key_space(&mut self, settings: &KeySpaceSettings) -> Result<(), RestoreError> {

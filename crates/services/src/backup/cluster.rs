@@ -12,7 +12,7 @@ use std::pin::pin;
 use synod_api::synod::backup::v1::export_cluster_response::Kind as Sent;
 use synod_api::synod::backup::v1::export_files_response::Kind as SentOfFiles;
 use synod_api::synod::backup::v1::{self as pb, ExportClusterRequest, ExportClusterResponse};
-use synod_backend::{PinnedCluster, PinnedKeySpace, StateChunks, chunks_of};
+use synod_backend::{PinnedCluster, PinnedKeySpace, PinnedStreams, StateChunks, chunks_of};
 use synod_etcd::errors::failure;
 use synod_etcd::extension::{Call, header};
 use synod_files::{Export, Files, State};
@@ -25,6 +25,9 @@ pub(super) const CLUSTER_VERSION: u32 = 3;
 
 const NOT_PINNED: &str = "the key space has no leader, or a commit in it waits for one that has none: \
                           `synod keyspace list` shows which replicas are down";
+
+const MESSAGES_NOT_PINNED: &str =
+    "the group has no leader: `synod status` shows which members are down";
 
 /// One call.
 pub(super) struct ClusterExport {
@@ -41,8 +44,17 @@ impl ClusterExport {
         let patience = self.call.limits.snapshot_stall_timeout;
         let start = next(&mut requests, patience).await?.ok_or_else(unexpected)?;
         let files = files.filter(|_| !start.skip_files);
-        let (pinned, export) = self.keeping_alive(self.pin(files.as_ref())).await?;
-        self.send_key_spaces(pinned).await?;
+        let (mut pinned, export) = self.keeping_alive(self.pin(files.as_ref())).await?;
+        let mut streams = None;
+        if !start.skip_streams {
+            streams = self.keeping_alive(self.call.access.pin_streams()).await.map_err(failure)?;
+            pinned.source.has_streams = streams.is_some();
+        }
+        let data_groups = streams.iter().flat_map(|it| &it.messages).map(|(group, _)| group.0);
+        self.send_key_spaces(pinned, data_groups.collect()).await?;
+        if let Some(streams) = streams {
+            self.send_streams(streams).await?;
+        }
         if start.skip_files {
             return Ok(());
         }
@@ -76,25 +88,45 @@ impl ClusterExport {
         Err(files_not_saved(synod_files::Error::Unavailable("buckets come and go")))
     }
 
-    async fn send_key_spaces(&self, pinned: PinnedCluster) -> Result<(), Status> {
+    async fn send_key_spaces(
+        &self,
+        pinned: PinnedCluster,
+        data_groups: Vec<u64>,
+    ) -> Result<(), Status> {
         let PinnedCluster { source, keys, key_spaces, sagas, .. } = pinned;
         let first = pb::ExportResponse {
             header: Some(header::at(&self.call, keys.revision())),
             accounts: self.call.access.read_accounts(account_records).await.map_err(failure)?,
-            cluster: Some(pb::Cluster { has_sagas: sagas.is_some(), ..cluster(source) }),
+            cluster: Some(pb::Cluster {
+                has_sagas: sagas.is_some(),
+                data_groups,
+                ..cluster(source)
+            }),
             ..pb::ExportResponse::default()
         };
-        self.send_state(first, Some(chunks_of(keys))).await?;
+        self.send_state(first, Ok(chunks_of(keys))).await?;
         for PinnedKeySpace { settings, accounts, state } in key_spaces {
             let first = pb::ExportResponse {
                 accounts: account_records(&accounts),
                 key_space: Some(key_space(settings)),
                 ..pb::ExportResponse::default()
             };
-            self.send_state(first, state.map(|state| state.chunks())).await?;
+            self.send_state(first, state.map(|state| state.chunks()).ok_or(NOT_PINNED)).await?;
         }
         if let Some(sagas) = sagas {
-            self.send_state(pb::ExportResponse::default(), Some(chunks_of(sagas))).await?;
+            self.send_state(pb::ExportResponse::default(), Ok(chunks_of(sagas))).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_streams(
+        &self,
+        PinnedStreams { topics, messages }: PinnedStreams,
+    ) -> Result<(), Status> {
+        self.send_state(pb::ExportResponse::default(), Ok(chunks_of(topics))).await?;
+        for (_, state) in messages {
+            let chunks = state.map(|state| state.chunks()).ok_or(MESSAGES_NOT_PINNED);
+            self.send_state(pb::ExportResponse::default(), chunks).await?;
         }
         Ok(())
     }
@@ -103,12 +135,15 @@ impl ClusterExport {
     async fn send_state(
         &self,
         mut first: pb::ExportResponse,
-        mut chunks: Option<StateChunks>,
+        mut chunks: Result<StateChunks, &str>,
     ) -> Result<(), Status> {
         let stall_timeout = self.call.limits.snapshot_stall_timeout;
         let mut pace = Pace::start(stall_timeout);
         let problem = loop {
-            let Some(chunks) = &mut chunks else { break NOT_PINNED.to_owned() };
+            let chunks = match &mut chunks {
+                Ok(chunks) => chunks,
+                Err(why) => break (*why).to_owned(),
+            };
             let chunk = match self.keeping_alive(timeout(stall_timeout, chunks.recv())).await {
                 Ok(Some(Ok(chunk))) => chunk,
                 Ok(Some(Err(cause))) => break format!("its replica cannot be read: {cause}"),

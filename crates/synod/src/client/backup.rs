@@ -107,6 +107,7 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
             "missing": missing(manifest),
             "files": files_json(manifest),
             "sagas": manifest.sagas.is_some(),
+            "streams": manifest.streams.is_some(),
         }),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
     };
@@ -187,7 +188,7 @@ fn missing(manifest: &Manifest) -> Vec<&str> {
     manifest.missing.iter().map(|missing| missing.key_space.as_str()).collect()
 }
 
-/// One sentence for each key space that a backup lacks, and then those about its files.
+/// One sentence for each key space that a backup lacks, and then those about its messages and files.
 fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
     let lost = manifest.files.iter().map(|files| files.lost).filter(|lost| *lost > 0);
     let key_spaces = manifest
@@ -196,7 +197,13 @@ fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
         .map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason));
     let lost = lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}"));
     let pending = "lacks files: their restore from an earlier backup was still pending";
-    key_spaces.chain(lost).chain(manifest.is_restore_pending.then(|| pending.to_owned()))
+    let messages = manifest.streams.iter().flat_map(|streams| &streams.missing);
+    let messages =
+        messages.map(|(group, reason)| format!("lacks the messages of group {group}: {reason}"));
+    key_spaces
+        .chain(messages)
+        .chain(lost)
+        .chain(manifest.is_restore_pending.then(|| pending.to_owned()))
 }
 
 fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, Problem> {

@@ -27,7 +27,8 @@ acknowledged before the command, and with revisions, history, leases and users. 
 space, it has that key space. One directory holds many backups; what an earlier one has is not
 stored again. Every new byte is read back before the backup counts.
 
-The backup has the sagas and the files, too. An object that the last backup in the directory has is not read again.
+The backup has the sagas, the topics with their messages and consumer groups, and the files, too. An
+object that the last backup in the directory has is not read again.
 
 A commit over several key spaces or files is in a backup of the cluster completely or not at all;
 such commits pause for some milliseconds when it begins. A backup of one key space, or of
@@ -36,8 +37,8 @@ such commits pause for some milliseconds when it begins. A backup of one key spa
 Prints the backup's name, its revision, its size, and how many bytes were new. Reports a complete
 backup to the cluster, for `synod cluster backups` and the metrics.
 
-Exit code 4: a key space, files or lost objects could not be saved, or a restore of files is pending.
-The backup has everything else, and records what it lacks.
+Exit code 4: a key space, messages, files or lost objects could not be saved, or a restore of files is
+pending. The backup has everything else, and records what it lacks.
 
 Example:
   synod backup create /mnt/backups --endpoints n1:2379,n2:2379,n3:2379";
@@ -56,6 +57,13 @@ pub(crate) struct Create {
     /// Save everything but the files
     #[arg(long, conflicts_with = "keyspace")]
     skip_files: bool,
+    /// Save no topics, messages and consumer groups
+    #[arg(long, conflicts_with = "keyspace")]
+    skip_streams: bool,
+    /// Data directories of other stopped members, for the messages that --data-dir lacks
+    #[arg(long, value_name = "DIRECTORIES", value_delimiter = ',', requires = "data_dir")]
+    #[arg(conflicts_with_all = ["keyspace", "skip_streams"])]
+    messages_from: Vec<PathBuf>,
     /// Go on without objects of which no member has an intact copy
     #[arg(long, conflicts_with_all = ["keyspace", "data_dir", "skip_files"])]
     skip_lost_files: bool,
@@ -66,10 +74,10 @@ type Written = (BackupWriter, Cluster, u32);
 
 impl Create {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
-        let (directory, only) = (BackupDirectory::at(&self.directory), self.keyspace.as_deref());
+        let directory = BackupDirectory::at(&self.directory);
         let mut endpoints = None;
         let ((writer, cluster, version), read) = match &self.data_dir {
-            Some(data) => (stopped::save(&directory, data, only).await?, files::Read::default()),
+            Some(data) => (stopped::save(&directory, data, &self).await?, files::Read::default()),
             None => {
                 let endpoints = endpoints.insert(connection::Cluster::new(global)?);
                 running::save(&directory, endpoints, global, &self).await?
@@ -116,7 +124,7 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
         json: json!({
             "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
             "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
-            "sagas": manifest.sagas.is_some(),
+            "sagas": manifest.sagas.is_some(), "streams": manifest.streams.is_some(),
         }),
         exit_code: lacks(manifest).next().map(|_| 4),
         ..Report::default()
@@ -140,6 +148,20 @@ fn go_on_without(writer: &mut BackupWriter, name: &str, error: NotStored) -> Res
             writer.lacks(Missing { key_space: name.to_owned(), reason })
         }
         NotStored::Failed(problem) => return Err(problem),
+    }
+    Ok(())
+}
+
+/// Records the outcome of storing a data group. The backup goes on without one that cannot be read.
+fn note_messages(
+    writer: &mut BackupWriter,
+    group: u64,
+    stored: Result<(), NotStored>,
+) -> Result<(), Problem> {
+    match stored {
+        Ok(()) => writer.mark_as_messages(),
+        Err(NotStored::Incomplete(reason)) => writer.lacks_messages(group, reason),
+        Err(NotStored::Failed(problem)) => return Err(problem),
     }
     Ok(())
 }

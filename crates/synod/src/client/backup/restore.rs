@@ -4,6 +4,7 @@ mod files;
 mod files_offline;
 mod files_online;
 mod key_space;
+mod streams;
 
 use super::{lacks, lines, origin, refused, saved};
 use crate::client::output::Report;
@@ -25,7 +26,8 @@ use synod_etcd_file::{FileError, Member};
 use synod_mvcc::RevisionPolicy;
 use synod_node::bootstrap::RestoredFrom;
 use synod_node::{
-    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
+    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredServices,
+    RestoredState,
 };
 
 /// Notes for the help.
@@ -35,6 +37,8 @@ has the keys, versions and leases of the backup, the users with their passwords 
 key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
 on one node only: every restore is a cluster of its own. Access keys are kept only with
 --key-secret-file.
+
+Topics keep their messages, and consumer groups their offsets.
 
 Files are checked first, and then written to the data directory too. If that is interrupted, no node
 starts in it, and the same command continues. With --keys-first the cluster begins without them, and
@@ -68,8 +72,9 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 8] = [
+const OF_NEW_CLUSTER: [&str; 9] = [
     "skip_sagas",
+    "skip_streams",
     "keys_first",
     "name",
     "data_dir",
@@ -118,6 +123,9 @@ pub(crate) struct Restore {
     /// Omit the sagas from the new cluster, so that those that were open do not continue
     #[arg(long)]
     skip_sagas: bool,
+    /// Omit the topics, messages and consumer groups from the new cluster
+    #[arg(long)]
+    skip_streams: bool,
     /// The file of `synod user key export-secret`; without it, access keys must be created anew
     #[arg(long, value_name = "FILE")]
     key_secret_file: Option<PathBuf>,
@@ -257,8 +265,14 @@ impl Restore {
                 let keys = state(&backup, manifest.first());
                 let sagas = manifest.sagas.as_ref().filter(|_| !self.skip_sagas);
                 let sagas = sagas.map(|part| (GroupId(part.source.group), state(&backup, part)));
+                let streams = streams::of(&backup).filter(|_| !self.skip_streams);
                 let cluster = member
-                    .restore_with_sagas(keys, key_spaces, sagas, policy)
+                    .restore_with_services(
+                        keys,
+                        key_spaces,
+                        RestoredServices { sagas, streams },
+                        policy,
+                    )
                     .map_err(not_restored)?;
                 warn_of_lost_keys(&member.accounts);
                 cluster
@@ -357,6 +371,9 @@ impl Restore {
                 "sagas that were open continue as of the backup, although they may have ended since. To look at \
                  them first, start the node without --saga-urls, and run `synod saga list`"
             );
+        }
+        if !self.skip_streams {
+            streams::describe(manifest);
         }
         if self.keys_first && manifest.mentions_files() {
             eprintln!(

@@ -2,7 +2,7 @@
 
 use super::files::{self, Read};
 use super::running::{client, written};
-use super::{Create, Written, go_on_without, without_origin};
+use super::{Create, Written, go_on_without, note_messages, without_origin};
 use crate::client::backup::export::{Export, NotStored};
 use crate::client::backup::refused;
 use crate::client::connection::Cluster;
@@ -47,7 +47,8 @@ impl ClusterExport {
         flags: &Create,
     ) -> Result<(Written, Read), Problem> {
         let mut writer = directory.begin().map_err(refused)?;
-        self.send(ExportClusterRequest { skip_files: flags.skip_files, wanted: Vec::new() }).await;
+        let Create { skip_files, skip_streams, .. } = *flags;
+        self.send(ExportClusterRequest { skip_files, skip_streams, wanted: Vec::new() }).await;
         let source = self.store_state(&mut writer).await?.map_err(without_origin)?;
         let source = source.ok_or_else(|| broken("the member does not describe its cluster"))?;
         for name in &source.key_spaces {
@@ -59,8 +60,18 @@ impl ClusterExport {
             self.store_state(&mut writer).await?.map_err(without_origin)?;
             writer.mark_as_sagas();
         }
+        if source.has_streams && skip_streams {
+            writer.leave_out_streams();
+        } else if source.has_streams {
+            self.store_state(&mut writer).await?.map_err(without_origin)?;
+            writer.mark_as_topics();
+            for group in &source.data_groups {
+                let stored = self.store_state(&mut writer).await?;
+                note_messages(&mut writer, *group, stored.map(drop))?;
+            }
+        }
         let mut read = Read::default();
-        if flags.skip_files {
+        if skip_files {
             writer.leave_out_files();
         } else {
             if source.is_restore_pending {

@@ -73,7 +73,12 @@ impl Export {
         let wanted = (0..).zip(&saved).filter_map(|(at, saved)| {
             matches!(saved, Saved::Object(_, object) if is_new(files, object)).then_some(at)
         });
-        self.call.send(ExportClusterRequest { wanted: wanted.collect(), skip_files: false }).await;
+        self.call
+            .send(ExportClusterRequest {
+                wanted: wanted.collect(),
+                ..ExportClusterRequest::default()
+            })
+            .await;
         for (FileRecord { key, value }, saved) in page.records.into_iter().zip(saved) {
             match saved {
                 Saved::Bucket(..) => files.add_bucket((key, value)).map_err(refused)?,
