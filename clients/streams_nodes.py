@@ -5,7 +5,7 @@ import pathlib
 import tempfile
 from collections.abc import Iterator
 
-from files_cluster import FilesCluster, Run
+from files_cluster import RESERVE_BYTES, FilesCluster, Run
 
 KAFKA_PORT = 22092
 
@@ -15,7 +15,8 @@ class StreamsCluster(FilesCluster):
 
     def node_flags(self, name: str, binary: str) -> list[str]:
         scheme = "https" if self.tls else "http"
-        return [f"--listen-kafka-urls={scheme}://{self.broker(name)}", *super().node_flags(name, binary)]
+        return [f"--listen-kafka-urls={scheme}://{self.broker(name)}", f"--streams-reserve-bytes={RESERVE_BYTES}",
+                *super().node_flags(name, binary)]
 
     def broker(self, name: str) -> str:
         return f"{self.host(name)}:{KAFKA_PORT}"

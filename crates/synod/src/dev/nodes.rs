@@ -47,8 +47,8 @@ const SAGA_URLS: &str = "http://127.0.0.1:*,http://localhost:*,http://[::1]:*";
 /// The distance from a client port to the port for WebHDFS: from 2379 to 9870, that of HDFS's name node.
 const WEBHDFS_PORT_AFTER: u16 = 7491;
 
-/// The disk space that chunks of files leave free: less than a node's default, so that small disks can store files.
-const FILES_RESERVE_BYTES: u64 = 512 << 20;
+/// The disk space that files and messages leave free: less than a node's default, so that small disks can store them.
+const RESERVE_BYTES: u64 = 512 << 20;
 
 impl NodePlan {
     pub(crate) fn client_url(&self) -> String {
@@ -153,7 +153,8 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         format!("--consensus={consensus}"),
         // Files need the newest version, which a directory of an older release does not have.
         "--auto-upgrade".to_owned(),
-        format!("--files-reserve-bytes={FILES_RESERVE_BYTES}"),
+        format!("--files-reserve-bytes={RESERVE_BYTES}"),
+        format!("--streams-reserve-bytes={RESERVE_BYTES}"),
         format!("--saga-urls={SAGA_URLS}"),
     ];
     let ports =
