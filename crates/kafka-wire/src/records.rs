@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 pub use builder::{BatchBuilder, Sequence, set_sequence};
 pub use codec::Codec;
-pub use reading::{Records, read, split_batch};
+pub use reading::{Records, next_offset, read, split_batch};
 
 /// The length of a batch's header.
 pub const HEADER_BYTES: usize = 61;

@@ -25,18 +25,28 @@ fn whole_length(batch: &[u8]) -> Option<usize> {
     LEADER_EPOCH_AT.checked_add(length as usize)
 }
 
-/// Verifies one whole batch and decompresses its records, to at most `max_bytes`. Records that are
-/// not compressed share the batch's memory, and have no limit.
+/// Returns the offset after one whole batch, from its header alone.
 ///
 /// # Errors
-/// If the header, the checksum or the compression is invalid. The iterator reports invalid records.
-pub fn read(batch: &Bytes, max_bytes: usize) -> Result<Records, BadBatch> {
+/// If the batch has another format or length.
+pub fn next_offset(batch: &[u8]) -> Result<i64, BadBatch> {
     if let Some(&magic) = batch.get(MAGIC_AT).filter(|&&magic| magic != MAGIC) {
         return Err(BadBatch::Magic(magic));
     }
     if batch.len() < HEADER_BYTES || whole_length(batch) != Some(batch.len()) {
         return Err(BadBatch::Length);
     }
+    let last_delta = i64::from((&batch[LAST_DELTA_AT..]).get_i32());
+    Ok((&batch[..]).get_i64().saturating_add(last_delta + 1))
+}
+
+/// Verifies one whole batch and decompresses its records, to at most `max_bytes`. Records that are
+/// not compressed share the batch's memory, and have no limit.
+///
+/// # Errors
+/// If the header, the checksum or the compression is invalid. The iterator reports invalid records.
+pub fn read(batch: &Bytes, max_bytes: usize) -> Result<Records, BadBatch> {
+    let next_offset = next_offset(batch)?;
     let at = |position: usize| &batch[position..];
     if at(CHECKSUM_AT).get_u32() != crc32c::crc32c(at(ATTRIBUTES_AT)) {
         return Err(BadBatch::Checksum);
@@ -44,10 +54,9 @@ pub fn read(batch: &Bytes, max_bytes: usize) -> Result<Records, BadBatch> {
     let attributes = batch[ATTRIBUTES_AT + 1];
     let number = attributes & CODEC_BITS;
     let codec = *Codec::ALL.get(usize::from(number)).ok_or(BadBatch::UnknownCodec(number))?;
-    let base_offset = at(0).get_i64();
     Ok(Records {
-        base_offset,
-        next_offset: base_offset.saturating_add(i64::from(at(LAST_DELTA_AT).get_i32()) + 1),
+        base_offset: at(0).get_i64(),
+        next_offset,
         is_control: attributes & CONTROL != 0,
         first_timestamp: at(FIRST_TIMESTAMP_AT).get_i64(),
         append_time: (attributes & LOG_APPEND_TIME != 0).then(|| at(MAX_TIMESTAMP_AT).get_i64()),

@@ -1,0 +1,282 @@
+//! Finds brokers and the leaders of partitions, and creates and deletes topics.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
+use synod_kafka_wire::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
+use synod_kafka_wire::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use synod_tls::ClientTls;
+use tokio::time::{Instant, sleep};
+
+use crate::connection::Connection;
+use crate::{Error, Login};
+
+/// The pause before a retry: a small part of a failover.
+pub(crate) const BACKOFF: Duration = Duration::from_millis(25);
+
+/// How to reach a cluster.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// `HOST:PORT` of some brokers.
+    pub bootstrap: Vec<String>,
+    /// The TLS configuration, if connections are encrypted.
+    pub tls: Option<ClientTls>,
+    /// The user, if connections log in with SASL.
+    pub login: Option<Login>,
+    /// How long a call retries without progress.
+    pub timeout: Duration,
+}
+
+impl Options {
+    /// How long a broker may be silent. It leaves time to try another.
+    pub(crate) fn attempt_timeout(&self) -> Duration {
+        self.timeout / 2
+    }
+
+    /// The same, for the `timeout_ms` of requests.
+    pub(crate) fn attempt_timeout_ms(&self) -> i32 {
+        self.attempt_timeout().as_millis().try_into().unwrap_or(i32::MAX)
+    }
+}
+
+/// What to do about a topic that does not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfMissing {
+    /// Return [`Error::Absent`].
+    Fail,
+    /// Ask the broker to create it, and wait for it.
+    Create,
+}
+
+/// The address of each partition's leader, if it has one.
+pub(crate) struct Leaders(Vec<Option<String>>);
+
+impl Leaders {
+    pub(crate) fn of(&self, partition: i32) -> Result<&str, Error> {
+        let known = usize::try_from(partition).ok().and_then(|index| self.0.get(index));
+        let leader = known.and_then(Option::as_deref);
+        leader.ok_or_else(|| Error::Unavailable(format!("partition {partition} has no leader")))
+    }
+
+    /// Groups partitions by their leader.
+    pub(crate) fn group(
+        &self,
+        partitions: impl Iterator<Item = i32>,
+    ) -> Result<BTreeMap<&str, Vec<i32>>, Error> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for partition in partitions {
+            groups.entry(self.of(partition)?).or_default().push(partition);
+        }
+        Ok(groups)
+    }
+}
+
+/// A client of one cluster. It connects when it is first used. Clones share their connections.
+#[derive(Clone)]
+pub struct Client {
+    pub(crate) options: Arc<Options>,
+    known: Arc<Mutex<Known>>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// Whom to ask for metadata, in order.
+    addresses: Vec<String>,
+    /// For everything but Produce and Fetch, which would delay other requests.
+    connections: BTreeMap<String, Connection>,
+}
+
+/// Retries a call while it is [`Error::Unavailable`].
+pub(crate) struct Retry(Instant);
+
+impl Retry {
+    /// Returns the final result, or `None` after a pause if the caller should try again.
+    pub(crate) async fn settle<T>(&self, outcome: Result<T, Error>) -> Option<Result<T, Error>> {
+        if matches!(outcome, Err(Error::Unavailable(_))) && Instant::now() < self.0 {
+            sleep(BACKOFF).await;
+            return None;
+        }
+        Some(outcome)
+    }
+}
+
+/// Evaluates an attempt again and again, until [`Retry`] settles it.
+macro_rules! retrying {
+    ($client:expr, $attempt:expr) => {{
+        let retry = $client.retry();
+        loop {
+            if let Some(outcome) = retry.settle($attempt).await {
+                break outcome;
+            }
+        }
+    }};
+}
+pub(crate) use retrying;
+
+impl Client {
+    /// Creates a client.
+    #[must_use]
+    pub fn new(options: Options) -> Self {
+        let known = Known { addresses: options.bootstrap.clone(), ..Known::default() };
+        Self { options: Arc::new(options), known: Arc::new(Mutex::new(known)) }
+    }
+
+    pub(crate) fn retry(&self) -> Retry {
+        Retry(Instant::now() + self.options.timeout)
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().expect("no holder of the lock panics")
+    }
+
+    pub(crate) async fn connection(&self, address: &str) -> Result<Connection, Error> {
+        let open = self.known().connections.get(address).filter(|it| !it.is_closed()).cloned();
+        if let Some(connection) = open {
+            return Ok(connection);
+        }
+        let connection = Connection::open(address, &self.options).await?;
+        self.known().connections.insert(address.to_owned(), connection.clone());
+        Ok(connection)
+    }
+
+    /// Asks the first of the known brokers. Every call asks another one, because a broker that
+    /// responds may still be cut off from the others.
+    async fn metadata(&self, request: MetadataRequest) -> Result<MetadataResponse, Error> {
+        let asked = self.known().addresses.first().cloned();
+        let asked = asked.ok_or_else(|| Error::Refused("no broker is given".into()))?;
+        let outcome = async { self.connection(&asked).await?.call(request).await }.await;
+        let addresses = &mut self.known().addresses;
+        addresses.rotate_left(1);
+        let response: MetadataResponse = outcome?;
+        for broker in &response.brokers {
+            let address = address(&broker.host, broker.port);
+            if !addresses.contains(&address) {
+                addresses.push(address);
+            }
+        }
+        Ok(response)
+    }
+
+    /// A connection to some broker; for Kafka, any forwards requests to the controller.
+    pub(crate) async fn any_broker(&self) -> Result<Connection, Error> {
+        let response = self.metadata(MetadataRequest::default()).await?;
+        let mut brokers = response.brokers.iter();
+        let named = brokers.clone().find(|broker| broker.node_id == response.controller_id);
+        let broker = named.or(brokers.next()).ok_or_else(Error::incomplete)?;
+        self.connection(&address(&broker.host, broker.port)).await
+    }
+
+    /// Returns the id and the address of every broker.
+    ///
+    /// # Errors
+    /// If no broker responds.
+    pub async fn brokers(&self) -> Result<Vec<(i32, String)>, Error> {
+        let response = retrying!(self, self.metadata(MetadataRequest::default()).await)?;
+        Ok(response.brokers.iter().map(|it| (it.node_id, address(&it.host, it.port))).collect())
+    }
+
+    pub(crate) async fn leaders(&self, topic: &str, missing: IfMissing) -> Result<Leaders, Error> {
+        let request = MetadataRequest {
+            topics: Some(vec![MetadataRequestTopic {
+                name: Some(topic.into()),
+                topic_id: [0; 16],
+            }]),
+            allow_auto_topic_creation: missing == IfMissing::Create,
+            ..MetadataRequest::default()
+        };
+        let response = self.metadata(request).await?;
+        let found = response.topics.first().ok_or_else(Error::incomplete)?;
+        if found.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
+            return Err(Error::Absent(format!("the topic `{topic}` does not exist")));
+        }
+        Error::check(found.error_code, None)?;
+        let mut leaders = vec![None; found.partitions.len()];
+        for partition in &found.partitions {
+            let index = usize::try_from(partition.partition_index).ok();
+            let place =
+                index.and_then(|index| leaders.get_mut(index)).ok_or_else(Error::incomplete)?;
+            let leader = response.brokers.iter().find(|it| it.node_id == partition.leader_id);
+            *place = leader.map(|broker| address(&broker.host, broker.port));
+        }
+        if leaders.is_empty() { Err(Error::incomplete()) } else { Ok(Leaders(leaders)) }
+    }
+
+    /// The leaders of a topic that is known to exist. Some brokers learn of it later than others.
+    pub(crate) async fn leaders_again(&self, topic: &str) -> Result<Leaders, Error> {
+        self.leaders(topic, IfMissing::Fail).await.map_err(|error| match error {
+            Error::Absent(text) => Error::Unavailable(text),
+            error => error,
+        })
+    }
+
+    /// Returns the number of a topic's partitions.
+    ///
+    /// # Errors
+    /// If the topic does not exist, the user may not see it, or no broker responds.
+    pub async fn partitions(&self, topic: &str, missing: IfMissing) -> Result<i32, Error> {
+        let retry = self.retry();
+        loop {
+            match self.leaders(topic, missing).await {
+                // Kafka says so while it creates the topic.
+                Err(Error::Absent(_))
+                    if missing == IfMissing::Create && Instant::now() < retry.0 =>
+                {
+                    sleep(BACKOFF).await;
+                }
+                outcome => {
+                    if let Some(leaders) = retry.settle(outcome).await {
+                        return i32::try_from(leaders?.0.len()).map_err(|_| Error::incomplete());
+                    }
+                }
+            }
+        }
+    }
+
+    /// Creates a topic with the cluster's default number of replicas, unless it exists.
+    ///
+    /// # Errors
+    /// If the broker refuses, or none responds.
+    pub async fn create_topic(&self, name: &str, partitions: i32) -> Result<(), Error> {
+        retrying!(self, self.try_create_topic(name, partitions).await)
+    }
+
+    async fn try_create_topic(&self, name: &str, num_partitions: i32) -> Result<(), Error> {
+        let name = name.to_owned();
+        let topic =
+            CreatableTopic { name, num_partitions, replication_factor: -1, ..Default::default() };
+        let timeout_ms = self.options.attempt_timeout_ms();
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms, validate_only: false };
+        let response: CreateTopicsResponse = self.any_broker().await?.call(request).await?;
+        match response.topics.first().ok_or_else(Error::incomplete)? {
+            result if result.error_code == ErrorCode::TOPIC_ALREADY_EXISTS => Ok(()),
+            result => Error::check(result.error_code, result.error_message.as_deref()),
+        }
+    }
+
+    /// Deletes a topic, if it exists.
+    ///
+    /// # Errors
+    /// If the broker refuses, or none responds.
+    pub async fn delete_topic(&self, name: &str) -> Result<(), Error> {
+        retrying!(self, self.try_delete_topic(name).await)
+    }
+
+    async fn try_delete_topic(&self, name: &str) -> Result<(), Error> {
+        let timeout_ms = self.options.attempt_timeout_ms();
+        let request =
+            DeleteTopicsRequest { topic_names: vec![name.into()], timeout_ms, topics: vec![] };
+        let response: DeleteTopicsResponse = self.any_broker().await?.call(request).await?;
+        match response.responses.first().ok_or_else(Error::incomplete)? {
+            result if result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => Ok(()),
+            result => Error::check(result.error_code, result.error_message.as_deref()),
+        }
+    }
+}
+
+pub(crate) fn address(host: &str, port: i32) -> String {
+    let is_bare_ipv6 = host.contains(':') && !host.starts_with('[');
+    if is_bare_ipv6 { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
