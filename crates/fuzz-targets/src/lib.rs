@@ -19,6 +19,7 @@ mod etcd_api;
 mod etcd_files;
 mod gossip;
 mod input;
+mod kafka;
 mod loopback;
 mod peer;
 mod replication;
@@ -46,6 +47,9 @@ pub struct Target {
 pub const TARGETS: &[Target] = &[
     zookeeper::FRAMES,
     zookeeper::PORT,
+    kafka::REQUESTS,
+    kafka::RESPONSES,
+    kafka::RECORDS,
     peer::FRAMES,
     peer::HELLO,
     peer::SERVICES,

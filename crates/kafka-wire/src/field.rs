@@ -60,6 +60,20 @@ macro_rules! structs {
                 writer.no_tagged_fields();
             }
         }
+
+        #[cfg(test)]
+        impl $crate::tests::sample::Sample for $name {
+            fn sample(random: &mut $crate::tests::sample::Random, version: i16) -> Self {
+                let mut this = Self::default();
+                $(if structs!(@or true $(, ($versions).contains(&version))?) {
+                    this.$field = $crate::tests::sample::Sample::sample(random, version);
+                    $(if version < $null_from {
+                        this.$field.get_or_insert_default();
+                    })?
+                })*
+                this
+            }
+        }
     )*};
     (@or $otherwise:expr) => { $otherwise };
     (@or $otherwise:expr, $given:expr) => { $given };

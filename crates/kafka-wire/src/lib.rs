@@ -6,6 +6,10 @@
 //! version lacks, and decoding gives them their defaults.
 //!
 //! Decoding never panics, and allocates only for bytes that it has read.
+//!
+//! # Tests
+//! `tests/` compares random messages of every version, and batches of every codec, with the crate
+//! `kafka-protocol`. Each decoder has a fuzz target.
 
 mod api;
 mod calls;
@@ -15,6 +19,9 @@ mod frame;
 mod reader;
 pub mod records;
 mod writer;
+
+#[cfg(test)]
+mod tests;
 
 pub use api::{ApiKey, Request, Response};
 pub use calls::*;
