@@ -27,7 +27,7 @@ use tokio::time::sleep;
 const CONTEXT: Context = Context::new(GROUP);
 
 /// Revisions and history continue.
-const AS_IT_WAS: RevisionPolicy = RevisionPolicy { skipped: 0, compact: false };
+pub(crate) const AS_IT_WAS: RevisionPolicy = RevisionPolicy { skipped: 0, compact: false };
 
 /// The key of the record that every entry changes.
 const STATE: &[u8] = &[0x7f];
@@ -51,7 +51,7 @@ fn without_state(mut records: BTreeMap<Bytes, Bytes>) -> BTreeMap<Bytes, Bytes> 
     records
 }
 
-fn first_member(env: &TestEnv, name: &str) -> FirstMember {
+pub(crate) fn first_member(env: &TestEnv, name: &str) -> FirstMember {
     FirstMember {
         awaits_files: false,
         lacks_files: false,
@@ -65,7 +65,7 @@ fn first_member(env: &TestEnv, name: &str) -> FirstMember {
 }
 
 /// A node alone, which knows no other one from its command line.
-fn alone(env: &TestEnv, name: &str) -> NodeConfig {
+pub(crate) fn alone(env: &TestEnv, name: &str) -> NodeConfig {
     let initial_cluster = BTreeMap::from([(name.to_owned(), env.url(name).to_owned())]);
     NodeConfig { initial_cluster, ..env.config(name) }
 }

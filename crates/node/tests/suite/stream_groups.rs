@@ -1,15 +1,19 @@
-//! The groups of streams: how they are created, and how every node finds their leaders.
+//! The groups of streams: their creation, their leaders, their room, and their backup.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::{TestEnv, until_done, with_timeout};
-use crate::groups::stop_all;
+use crate::common::{TestEnv, put_command, until, until_done, with_timeout};
+use crate::groups::{read, stop_all, write};
+use crate::restore::{AS_IT_WAS, alone, first_member};
+use bytes::Bytes;
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::time::Duration;
-use synod_backend::{Administration, Backend, Context, GroupRoute};
+use synod_backend::{Administration, Backend, Context, GroupRoute, StateChunks, chunks_of};
 use synod_catalog::StreamGroups;
-use synod_consensus::{GroupId, Protocol};
-use synod_node::Node;
+use synod_consensus::{GroupId, LogIndex, Protocol};
+use synod_mvcc::SnapshotChunk;
+use synod_node::{Node, RestoredServices, RestoredState, RestoredStreams};
 use tokio::time::sleep;
 
 const META: Context = Context::new(GroupId::META);
@@ -115,4 +119,75 @@ async fn every_data_group_requires_a_change_of_rights_before_it_returns_also_on_
         assert_eq!(required, Some(a.accounts().version()), "{group}");
     }
     stop_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_knows_which_groups_are_on_a_member_without_room() {
+    let env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
+    let reserve_of = |name: &str| Some(if name == "d" { u64::MAX } else { 0 });
+    let nodes =
+        env.start_all(|config| config.streams.reserve_bytes = reserve_of(&config.name)).await;
+    let (groups, full) = (create(&nodes["a"], 4).await, nodes["d"].handle());
+    for group in groups.data {
+        let is_on_full =
+            route_when(&nodes["a"], group, |_| true).await.hosts.contains(&full.store());
+        for node in nodes.values() {
+            until(|| node.handle().has_room_for_appends(group) != is_on_full).await;
+        }
+        if is_on_full {
+            write(&nodes["d"], group, "only appends are refused").await;
+        }
+    }
+    stop_all(nodes).await;
+}
+
+type Records = std::vec::IntoIter<Result<(Bytes, Bytes), Infallible>>;
+
+async fn state_of(mut chunks: StateChunks) -> RestoredState<Records> {
+    let (mut records, mut applied) = (Vec::new(), LogIndex::ZERO);
+    while let Some(chunk) = chunks.recv().await {
+        let chunk = SnapshotChunk::decode(chunk.unwrap()).unwrap();
+        applied = chunk.applied;
+        records.extend(chunk.records.into_iter().map(Ok));
+    }
+    RestoredState { records: records.into_iter(), applied }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_groups_keep_their_ids_wherever_they_were_hosted() {
+    let mut env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
+    let nodes = env.start_all(|_| {}).await;
+    let (groups, asked) = (create(&nodes["a"], 4).await, nodes["a"].handle());
+    for group in groups.iter() {
+        let host = route_when(&nodes["a"], group, |_| true).await.hosts[0];
+        let host = nodes.values().find(|node| node.handle().store() == host).unwrap();
+        read(host, group).await;
+        write(host, group, &group.to_string()).await;
+    }
+    let keys = state_of(chunks_of(asked.pin_cluster(false).await.unwrap().keys)).await;
+    let pinned = asked.pin_streams().await.unwrap().unwrap();
+    let topics = (groups.service.unwrap(), state_of(chunks_of(pinned.topics)).await);
+    let mut messages = Vec::new();
+    for (group, state) in pinned.messages {
+        messages.push((group, Some(state_of(state.unwrap().chunks()).await)));
+    }
+    stop_all(nodes).await;
+
+    messages[0].1 = None;
+    let streams = RestoredStreams {
+        topics,
+        messages,
+        fit: |_, data| Ok(vec![put_command("key", &format!("fits {} groups", data.len()))]),
+    };
+    env.add("new");
+    let services = RestoredServices { sagas: None, streams: Some(streams) };
+    first_member(&env, "new").restore_with_services(keys, Vec::new(), services, AS_IT_WAS).unwrap();
+    let node = env.start_with(alone(&env, "new")).await.unwrap();
+    assert_eq!(create(&node, 4).await, groups);
+    assert_eq!(read(&node, groups.service.unwrap()).await.unwrap(), "fits 4 groups");
+    assert_eq!(read(&node, groups.data[0]).await, None);
+    for group in &groups.data[1..] {
+        assert_eq!(read(&node, *group).await, Some(group.to_string()));
+    }
+    node.stop().await;
 }
