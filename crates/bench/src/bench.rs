@@ -3,7 +3,9 @@
 use crate::host::{Counters, Processes};
 use crate::load::{self, Progress, RunError, Settings, Tracker};
 use crate::record::Measurement;
-use crate::wire::{Channel, Connection, Endpoint, Failure, Protocol, ResponseStream};
+use crate::wire::{
+    Channel, Connection, Endpoint, Failure, KafkaChannel, KafkaLoad, Protocol, ResponseStream,
+};
 use std::fmt;
 use std::pin::Pin;
 use synod_api::etcdserverpb as pb;
@@ -45,6 +47,8 @@ pub struct Target {
     pub consensus: Option<String>,
     /// All members, including those that receive no requests.
     pub members: Vec<Member>,
+    /// With Kafka's protocol: the topic, with the partitions that it really has.
+    pub kafka: Option<KafkaLoad>,
 }
 
 /// A connected benchmark client. Dropping the future of [`Self::fill`] or [`Self::run`] stops its
@@ -75,8 +79,14 @@ impl Bench {
             // An endpoint of S3 opens more as they are needed.
             let connections = if is_s3 { 1 } else { connections };
             let mut pool = Vec::new();
-            for endpoint in std::iter::repeat_n(endpoints, connections).flatten() {
-                pool.push(Connection::open(endpoint.clone()).await.map_err(unreachable)?);
+            if let Some(Protocol::Kafka(load)) = endpoints.first().map(|it| &it.protocol) {
+                let producers = KafkaChannel::open(endpoints, load, connections).await;
+                let channels = producers.map_err(|error| no_topic(load, &error))?.into_iter();
+                pool.extend(channels.map(Channel::Kafka).map(Connection::lasting));
+            } else {
+                for endpoint in std::iter::repeat_n(endpoints, connections).flatten() {
+                    pool.push(Connection::open(endpoint.clone()).await.map_err(unreachable)?);
+                }
             }
             let Some(first) = pool.first() else { return Err(unreachable("no endpoints".into())) };
             let addresses = endpoints.iter().map(|endpoint| endpoint.address.clone()).collect();
@@ -152,6 +162,10 @@ impl Bench {
                 load::run(pool, processes, tracker, settings, *insert_offset, on_progress).await;
             measured.map_err(|error| match error {
                 RunError::Timer(cause) => BenchError(format!("cannot create a timer: {cause}")),
+                RunError::Watchers(failure) if self.target.kafka.is_some() => BenchError(format!(
+                    "a consumer did not receive every message: {failure}. Use fewer --consumers, or \
+                     a longer --timeout"
+                )),
                 RunError::Watchers(failure) => BenchError(format!(
                     "a watcher did not receive every write: {failure}. Use fewer `watchers`, or a \
                      longer --timeout"
@@ -168,6 +182,9 @@ impl Bench {
         Box::pin(async move {
             self.tracker.ended().await;
             load::clean(&self.pool[0], workload, self.insert_offset).await.map_err(|failure| {
+                if let Some(KafkaLoad { topic, .. }) = &self.target.kafka {
+                    return BenchError(format!("cannot delete the topic `{topic}`: {failure}"));
+                }
                 if self.pool[0].is_s3() {
                     return BenchError(format!(
                         "cannot delete the benchmark's objects: {failure}. Use \
@@ -180,6 +197,16 @@ impl Bench {
             })
         })
     }
+}
+
+fn no_topic(load: &KafkaLoad, error: &synod_kafka_client::Error) -> BenchError {
+    let advice = match error {
+        synod_kafka_client::Error::Unavailable(_) => {
+            ". Name the ports for Kafka's clients with --endpoints HOST:PORT,...; `synod dev` prints its own"
+        }
+        _ => "",
+    };
+    BenchError(format!("cannot use the topic `{}`: {error}{advice}", load.topic))
 }
 
 fn unreachable(text: String, is_s3: bool) -> BenchError {
@@ -205,6 +232,13 @@ async fn ask(connection: &Connection, endpoints: Vec<String>) -> Result<Target, 
         load::create_bucket(channel).await.map_err(refused)?;
         return Ok(Target { endpoints, version: "S3".to_owned(), ..Target::default() });
     }
+    if let Channel::Kafka(channel) = &channel {
+        let member =
+            |(id, address)| Member { name: format!("broker {id}"), addresses: vec![address] };
+        let members = channel.client().brokers().await?.into_iter().map(member).collect();
+        let (version, kafka) = ("Kafka".to_owned(), Some(channel.load().clone()));
+        return Ok(Target { endpoints, version, consensus: None, members, kafka });
+    }
     let mut answers: ResponseStream<pb::StatusResponse> =
         channel.ask(&pb::StatusRequest {}).await?;
     let consensus = answers.head().get(synod_api::CONSENSUS_KEY);
@@ -213,7 +247,7 @@ async fn ask(connection: &Connection, endpoints: Vec<String>) -> Result<Target, 
     let listed = channel.call(&pb::MemberListRequest::default()).await?.members;
     let member = |one: pb::Member| Member { name: one.name, addresses: one.client_ur_ls };
     let members = listed.into_iter().map(member).collect();
-    Ok(Target { endpoints, version, consensus, members })
+    Ok(Target { endpoints, version, consensus, members, kafka: None })
 }
 
 /// Returns the loopback ports of members and endpoints on this machine, with the members' names.

@@ -1,4 +1,4 @@
-//! A benchmark of Synod and any etcd v3, ZooKeeper or S3 server that detects invalid measurements.
+//! A benchmark of Synod and any etcd v3, ZooKeeper, S3 or Kafka server that detects invalid measurements.
 //!
 //! [`Bench`] connects to a cluster and runs loads on it. An open loop ([`Pace::Open`]) sends
 //! operations at intended times, regardless of the server's speed; in a closed loop
@@ -14,7 +14,8 @@
 //! - A run in which the generator was too slow is [invalid](InvalidReason), and every report says so.
 //! - A search reports a rate only if none of its runs contradicts it.
 //! - Every byte of an object that is read is verified.
-//! - Only keys below [`synod_workload::KEY_PREFIX`] are written; they are deleted at the end.
+//! - Only keys below [`synod_workload::KEY_PREFIX`] are written, or one topic; they are deleted at
+//!   the end.
 //!
 //! # Tests
 //! Pure code is tested beside its module. `tests/` covers servers that stall, fail or do nothing.
@@ -35,4 +36,4 @@ pub use bench::{Bench, BenchError, Member, Target, Work};
 pub use host::{Counters, Machine, MemberUtilization, Processes, Usage, Utilization};
 pub use load::{Pace, Progress, Settings};
 pub use record::{Delivery, InvalidReason, Measurement, Record, Timeline, Times, Window};
-pub use wire::{Endpoint, Login, Protocol, S3Bucket};
+pub use wire::{Endpoint, KafkaLoad, Login, Protocol, S3Bucket};

@@ -3,6 +3,7 @@
 mod closed;
 mod executor;
 mod keys;
+mod messages;
 mod objects;
 mod open;
 mod precise_timer;

@@ -124,8 +124,8 @@ impl Record {
     }
 }
 
-/// The events received by watchers.
-#[derive(Clone, Copy, Debug)]
+/// The events received by watchers, or the messages received by consumers.
+#[derive(Clone, Debug)]
 pub struct Delivery {
     /// The number of watchers.
     pub watchers: u32,
@@ -133,6 +133,8 @@ pub struct Delivery {
     pub events: u64,
     /// The time until the last watcher had received every event.
     pub lasted: Duration,
+    /// For consumers: the time from the sending of a batch to its arrival.
+    pub latency: Option<Times>,
 }
 
 impl Delivery {
@@ -184,7 +186,7 @@ impl Measurement {
     /// writes.
     #[must_use]
     pub fn cpu_micros_per_event(&self) -> Option<f64> {
-        self.cpu_micros_for_one_of(self.delivered?.events)
+        self.cpu_micros_for_one_of(self.delivered.as_ref()?.events)
     }
 
     fn cpu_micros_for_one_of(&self, count: u64) -> Option<f64> {

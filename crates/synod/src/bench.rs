@@ -5,6 +5,7 @@ mod cluster;
 mod compare;
 mod flags;
 mod interrupt;
+mod kafka;
 mod merge;
 mod null;
 mod progress;
@@ -32,6 +33,8 @@ Examples:
   synod bench -o json >> results.jsonl  one line per run, with all settings
   synod bench --protocol s3 --endpoints 127.0.0.1:9000 --object-size 1MiB --clients 32
                                         puts and gets of objects, with the access key in AWS_...
+  synod bench --protocol kafka --endpoints 127.0.0.1:9092 --batch-messages 64 --consumers 2
+                                        producers and consumers, with end-to-end latency
 
 With --rate, each operation has an intended time, and its latency counts from then: a stall of the
 server delays every operation that was due meanwhile. With --clients, a client sends nothing while

@@ -3,14 +3,17 @@
 //! `mapreduce` and `job`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; the last three use
-//! Synod's compute API. A write without an id is sent at most once, and the exit code tells its outcome
+//! Synod's compute API, and `produce` and `consume` use Kafka's protocol.
+//! A write without an id is sent at most once, and the exit code tells its outcome
 //! ([`problem::Problem`]). Commands return a [`Report`], which [`output`] prints.
 
 mod auth;
 mod backup;
 mod broadcast;
+pub(crate) mod brokers;
 mod cluster;
 mod connection;
+mod consume;
 pub(crate) mod credentials;
 mod del;
 mod doctor;
@@ -28,8 +31,10 @@ mod lock;
 mod lock_session;
 pub(crate) mod mapreduce;
 pub(crate) mod member;
+mod message_json;
 pub(crate) mod output;
 mod problem;
+mod produce;
 mod proxy;
 mod proxy_reports;
 mod put;
@@ -139,6 +144,12 @@ pub(crate) enum Command {
     /// Store and read files, and check that they have all their copies
     #[command(subcommand)]
     Files(files::Files),
+    /// Write messages to a topic
+    #[command(after_help = produce::HELP)]
+    Produce(produce::Produce),
+    /// Print the messages of a topic
+    #[command(after_help = consume::HELP)]
+    Consume(consume::Consume),
     /// List, show, retry and stop sagas and other transactions over services
     #[command(subcommand)]
     Saga(saga::Saga),
@@ -242,6 +253,8 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Cluster(command) => command.run(&cluster, global.output).await,
         Command::Keyspace(command) => command.run(&cluster).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
+        Command::Produce(command) => command.run(&cluster, global).await,
+        Command::Consume(command) => command.run(&cluster, global).await,
         Command::Saga(command) => command.run(&cluster).await,
         Command::Spark(command) => command.run(&cluster, global).await,
         Command::User(command) => command.run(&cluster).await,

@@ -30,8 +30,10 @@ impl Outcome {
         }
         if record.from_due.at(0.99) <= limit {
             // The watchers' time includes one more write, and its event.
-            let behind =
-                measurement.delivered.map(|it| it.lasted.saturating_sub(measurement.lasted));
+            let behind = measurement
+                .delivered
+                .as_ref()
+                .map(|it| it.lasted.saturating_sub(measurement.lasted));
             return if behind > Some(limit * 2) { Self::WatchersBehind } else { Self::Kept };
         }
         let is_lag = |reason: &InvalidReason| matches!(reason, InvalidReason::Lagged { .. });
@@ -160,7 +162,8 @@ mod tests {
         let mut measured = measurement(1_000, |_| (0, Some(1)));
         for (behind, expected) in [(LIMIT, Outcome::Kept), (LIMIT * 3, Outcome::WatchersBehind)] {
             let lasted = measured.lasted + behind;
-            measured.delivered = Some(Delivery { watchers: 1, events: 1_000, lasted });
+            measured.delivered =
+                Some(Delivery { watchers: 1, events: 1_000, lasted, latency: None });
             assert_eq!(Outcome::of(&measured, LIMIT), expected);
         }
     }

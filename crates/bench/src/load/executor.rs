@@ -2,13 +2,14 @@
 
 use super::objects::Objects;
 use super::values::Values;
-use super::znodes;
+use super::{messages, znodes};
 use crate::wire::{Channel, Connection, Failure};
 use bytes::Bytes;
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::request_op::Request;
 use synod_api::v3lockpb::LockRequest;
+use synod_kafka_wire::records::Codec;
 use synod_workload::{KEY_PREFIX, Kind, Operation, Workload, key_name};
 
 /// The time to live of leases, in seconds. Operations revoke their leases; this limits how long
@@ -27,7 +28,11 @@ impl Executor {
     pub(super) fn new(workload: &Workload, pool: &[Connection]) -> Self {
         let objects = pool.iter().any(Connection::is_s3).then(|| Objects::new(workload));
         let longest = if objects.is_some() { 0 } else { workload.value_bytes.longest() };
-        Self { key_bytes: workload.key_bytes, values: Values::new(longest), objects }
+        let values = match pool.first().and_then(Connection::kafka_load) {
+            Some(load) if load.codec != Codec::None => Values::of_words(longest),
+            _ => Values::new(longest),
+        };
+        Self { key_bytes: workload.key_bytes, values, objects }
     }
 
     /// Executes an operation, and returns after its last answer.
@@ -38,6 +43,9 @@ impl Executor {
         if let (Channel::S3(channel), Some(objects)) = (channel, &self.objects) {
             // Boxed, so that the futures of other protocols stay small.
             return Box::pin(objects.execute(channel, asked)).await;
+        }
+        if let Channel::Kafka(channel) = channel {
+            return Box::pin(messages::produce(channel, asked.key, &self.values)).await;
         }
         match asked.kind {
             Kind::Read => drop(channel.call(&self.range(asked.key)).await?),

@@ -2,7 +2,7 @@
 
 use super::executor::{Executor, keys_end, operation};
 use super::tracker::{Running, Tracker};
-use super::{PROGRESS_INTERVAL, objects, znodes};
+use super::{PROGRESS_INTERVAL, messages, objects, znodes};
 use crate::wire::{Channel, Connection, Failure};
 use std::ops::Range;
 use std::sync::Arc;
@@ -92,8 +92,11 @@ pub(crate) async fn fill(
     workload: &Workload,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<(), Failure> {
-    if let Some(Channel::Zookeeper(channel)) = first_channel(pool).await {
-        znodes::prepare(&channel).await?;
+    match first_channel(pool).await {
+        Some(Channel::Zookeeper(channel)) => znodes::prepare(&channel).await?,
+        // A topic begins empty.
+        Some(Channel::Kafka(_)) => return Ok(()),
+        _ => {}
     }
     let (_stop, running) = tracker.begin();
     let batches = Arc::new(Batches::new(workload, pool, running));
@@ -129,6 +132,9 @@ pub(crate) async fn clean(
     }
     if let Channel::S3(channel) = &channel {
         return objects::clean(channel).await;
+    }
+    if let Channel::Kafka(channel) = &channel {
+        return messages::clean(channel).await;
     }
     let delete = async |key, range_end| {
         let request = pb::DeleteRangeRequest { key, range_end, ..Default::default() };

@@ -149,7 +149,7 @@ pub(crate) async fn run(
     };
     sleep_until(run.begins.into()).await;
     let (before, busy_before, steal_before) = (processes.usage(), busy(), CpuTimes::read().steal);
-    let delivered_before = (watchers.delivered(), Instant::now());
+    let delivered_before = watchers.begin_counting();
     let mut ticks = interval(PROGRESS_INTERVAL);
     let loaded = loop {
         tokio::select! {

@@ -17,8 +17,19 @@ pub(super) struct Values {
 impl Values {
     pub(super) fn new(longest_bytes: usize) -> Self {
         let mut random = Random::new(0);
+        Self::of(longest_bytes, || random.draw())
+    }
+
+    /// Values that every codec can compress, for a load that asks for compression.
+    pub(super) fn of_words(longest_bytes: usize) -> Self {
+        let mut random = Random::new(0);
+        let vocabulary = [(); 256].map(|()| random.draw());
+        Self::of(longest_bytes, || vocabulary[usize::from(random.draw().to_le_bytes()[0])])
+    }
+
+    fn of(longest_bytes: usize, mut word: impl FnMut() -> u64) -> Self {
         let words = (CYCLE_BYTES + longest_bytes).div_ceil(8);
-        let words: Vec<_> = (0..words).map(|_| random.draw().to_le_bytes()).collect();
+        let words: Vec<_> = (0..words).map(|_| word().to_le_bytes()).collect();
         Self { buffer: words.into_flattened().into(), taken_bytes: AtomicUsize::new(0) }
     }
 

@@ -5,6 +5,7 @@
 //! events count. All watchers must have received the same number of events.
 
 use super::executor::watch_everything;
+use super::messages::Consumers;
 use super::znodes;
 use crate::record::Delivery;
 use crate::wire::{Channel, Connection, Failure, ResponseStream, ZookeeperChannel};
@@ -29,6 +30,8 @@ pub(super) struct Watchers {
     watching: JoinSet<Result<u64, Failure>>,
     /// Those of a ZooKeeper, which count their events themselves.
     sessions: Vec<ZookeeperChannel>,
+    /// Those of a topic.
+    consumers: Option<Consumers>,
     count: u32,
 }
 
@@ -39,8 +42,12 @@ impl Watchers {
         let (events, mut watching) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
         let mut sessions = Vec::new();
         let Some(connection) = pool.first().filter(|_| count > 0) else {
-            return Ok(Self { events, watching, sessions, count });
+            return Ok(Self { events, watching, sessions, consumers: None, count });
         };
+        if let Channel::Kafka(channel) = connection.channel().await {
+            let consumers = Some(Consumers::start(channel, count, events.clone()).await?);
+            return Ok(Self { events, watching, sessions, consumers, count });
+        }
         if let Channel::Zookeeper(_) = connection.channel().await {
             for connection in pool.iter().take(count as usize) {
                 let Channel::Zookeeper(session) = connection.channel().await else { continue };
@@ -51,7 +58,7 @@ impl Watchers {
                 let text = "each watcher of a ZooKeeper needs a session: use more --connections";
                 return Err(Failure::Refused(text.into()));
             }
-            return Ok(Self { events, watching, sessions, count });
+            return Ok(Self { events, watching, sessions, consumers: None, count });
         }
         // The explicit revision excludes earlier writes, which a member that lags would report.
         let newest = pb::RangeRequest { key: last_key(), ..pb::RangeRequest::default() };
@@ -64,11 +71,17 @@ impl Watchers {
             changes.next().await?;
             watching.spawn(listen(changes, events.clone()));
         }
-        Ok(Self { events, watching, sessions, count })
+        Ok(Self { events, watching, sessions, consumers: None, count })
+    }
+
+    /// Ends the warm-up. Returns the number of events so far, and the time.
+    pub(super) fn begin_counting(&self) -> (u64, Instant) {
+        drop(self.consumers.as_ref().map(Consumers::take_latency));
+        (self.delivered(), Instant::now())
     }
 
     /// Returns the number of events received so far by all watchers together.
-    pub(super) fn delivered(&self) -> u64 {
+    fn delivered(&self) -> u64 {
         let of_sessions = self.sessions.iter().map(ZookeeperChannel::events).sum::<u64>();
         self.events.load(Ordering::Relaxed) + of_sessions
     }
@@ -83,6 +96,9 @@ impl Watchers {
     ) -> Result<Delivery, Failure> {
         let last = pb::PutRequest { key: last_key(), ..pb::PutRequest::default() };
         let heard = timeout(time_limit, async {
+            if let Some(consumers) = &mut self.consumers {
+                return consumers.finish().await;
+            }
             for session in &self.sessions {
                 znodes::sync(session).await?;
             }
@@ -106,6 +122,7 @@ impl Watchers {
             watchers: self.count,
             events: self.delivered() - delivered_before,
             lasted: since.elapsed(),
+            latency: self.consumers.as_ref().map(Consumers::take_latency),
         })
     }
 }

@@ -44,6 +44,13 @@ pub(super) fn target(target: &Target) -> Value {
         "version": target.version,
         "consensus": target.consensus,
         "members": target.members.iter().map(|member| &member.name).collect::<Vec<_>>(),
+        "topic": target.kafka.as_ref().map(|load| json!({
+            "name": load.topic,
+            "partitions": load.partitions,
+            "message_bytes": load.message_bytes,
+            "batch_messages": load.batch_messages,
+            "compression": load.codec.name(),
+        })),
     })
 }
 
@@ -86,7 +93,7 @@ fn settings(settings: &Settings) -> Value {
 }
 
 fn result(measurement: &Measurement) -> Value {
-    let record = &measurement.record;
+    let (record, delivered) = (&measurement.record, measurement.delivered.as_ref());
     let kind = |(kind, kind_times): (&Kind, &Times)| (kind.name().to_owned(), times(kind_times));
     let usage = measurement.usage.iter().map(|usage| {
         json!({
@@ -108,8 +115,9 @@ fn result(measurement: &Measurement) -> Value {
         "generator_busy": measurement.busy,
         "kinds_micros": record.kinds.iter().map(kind).collect::<Map<_, _>>(),
         "cpu_micros_per_operation": measurement.cpu_micros(),
-        "events": measurement.delivered.map(|delivered| delivered.events),
-        "events_per_second": measurement.delivered.map(|delivered| delivered.per_second()),
+        "events": delivered.map(|delivered| delivered.events),
+        "events_per_second": delivered.map(|delivered| delivered.per_second()),
+        "end_to_end_micros": delivered.and_then(|delivered| delivered.latency.as_ref()).map(times),
         "cpu_micros_per_event": measurement.cpu_micros_per_event(),
         "stolen_micros": micros(measurement.steal_time),
         "members": usage.collect::<Vec<_>>(),

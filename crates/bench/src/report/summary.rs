@@ -18,6 +18,10 @@ pub fn summary(report: &Report) -> String {
     let pace = pace(settings);
     let mut out = format!("{pace}: {} answers/s\n", number(measurement.throughput()));
     out += &table(settings, &measurement.record);
+    if let Some(latency) = measurement.delivered.as_ref().and_then(|it| it.latency.as_ref()) {
+        out += &row("from sending to a consumer", latency);
+    }
+    out += &produced(report);
     out += &usage(measurement);
     out += &steal_time(measurement);
     out += &delivered(measurement);
@@ -77,6 +81,14 @@ pub(crate) fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
+fn produced(report: &Report) -> String {
+    let Some(load) = &report.target.kafka else { return String::new() };
+    let batches = report.measurement.throughput();
+    let messages = number(batches * f64::from(load.batch_messages));
+    let megabytes = number(batches * load.batch_bytes() as f64 / 1e6);
+    format!("  produced {messages} messages/s, with {megabytes} MB/s of values\n")
+}
+
 fn usage(measurement: &Measurement) -> String {
     let Some(total) = measurement.cpu_micros() else { return String::new() };
     let answered = measurement.record.answered as f64;
@@ -102,10 +114,13 @@ fn steal_time(measurement: &Measurement) -> String {
 }
 
 fn delivered(measurement: &Measurement) -> String {
-    let Some(delivered) = measurement.delivered else { return String::new() };
+    let Some(delivered) = &measurement.delivered else { return String::new() };
     let cpu = measurement.cpu_micros_per_event();
     let cpu = cpu.map_or_else(String::new, |cpu| format!("; processor time for one, µs: {cpu:.2}"));
     let per_second = number(delivered.per_second());
+    if delivered.latency.is_some() {
+        return format!("  consumed {per_second} messages/s\n");
+    }
     format!("  {} watchers were told of {per_second} events/s{cpu}\n", delivered.watchers)
 }
 

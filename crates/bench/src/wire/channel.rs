@@ -3,6 +3,7 @@
 use super::calls::Call;
 use super::failure::Failure;
 use super::grpc::GrpcChannel;
+use super::kafka::KafkaChannel;
 use super::response_stream::ResponseStream;
 use super::s3::S3Channel;
 use super::zookeeper::ZookeeperChannel;
@@ -16,6 +17,8 @@ pub(crate) enum Channel {
     Zookeeper(ZookeeperChannel),
     /// For S3.
     S3(S3Channel),
+    /// For Kafka's protocol.
+    Kafka(KafkaChannel),
 }
 
 impl Channel {
@@ -28,6 +31,7 @@ impl Channel {
             Self::S3(_) => {
                 Err(Failure::Refused("S3 has no such operation: choose another workload".into()))
             }
+            Self::Kafka(_) => Err(Failure::Refused("Kafka has no such operation".into())),
         }
     }
 

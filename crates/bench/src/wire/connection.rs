@@ -2,6 +2,7 @@
 
 use super::channel::Channel;
 use super::grpc::GrpcChannel;
+use super::kafka::KafkaLoad;
 use super::s3::{S3Bucket, S3Channel};
 use super::zookeeper::ZookeeperChannel;
 use http::uri::Authority;
@@ -44,6 +45,8 @@ pub enum Protocol {
     Zookeeper,
     /// S3, with the bucket of all objects.
     S3(S3Bucket),
+    /// Kafka's protocol, with what producers write.
+    Kafka(KafkaLoad),
 }
 
 /// A user.
@@ -74,13 +77,25 @@ impl Connection {
             let channel = S3Channel::open(&endpoint, bucket).await;
             let channel = channel
                 .map_err(|failure| format!("{} cannot be reached: {failure}", endpoint.address))?;
-            // It replaces its broken connections itself.
-            return Ok(Self { channel: watch::channel(Some(Channel::S3(channel))).1 });
+            return Ok(Self::lasting(Channel::S3(channel)));
         }
         let (channel, connection) = connect(&endpoint).await?;
         let (sender, receiver) = watch::channel(Some(channel));
         tokio::spawn(reconnect_forever(endpoint, connection, sender));
         Ok(Self { channel: receiver })
+    }
+
+    /// Wraps a channel that replaces its broken connections itself.
+    pub(crate) fn lasting(channel: Channel) -> Self {
+        Self { channel: watch::channel(Some(channel)).1 }
+    }
+
+    /// Returns what it produces, if it speaks Kafka's protocol.
+    pub(crate) fn kafka_load(&self) -> Option<KafkaLoad> {
+        match &*self.channel.borrow() {
+            Some(Channel::Kafka(channel)) => Some(channel.load().clone()),
+            _ => None,
+        }
     }
 
     /// Returns whether the member speaks S3.

@@ -3,7 +3,7 @@
 
 use super::flags::ClusterFlags;
 use super::interrupt::Interrupt;
-use super::runner::{Runner, SATURATING_PACE, describe, describe_workload, half};
+use super::runner::{Runner, SATURATING_PACE, describe, half};
 use super::{Failed, capacity};
 use crate::client::Global;
 use crate::client::output::{Format, print_best_effort, write};
@@ -44,12 +44,12 @@ pub(super) async fn run(flags: ClusterFlags, global: &Global) -> Result<bool, Fa
         return Ok(write(text.as_bytes()).is_ok());
     }
     check(&flags, global)?;
-    let mut runner = Runner::new(flags.load.clone(), &flags.s3, global)?;
+    let mut runner = Runner::new(flags.load.clone(), &flags.s3, &flags.kafka, global)?;
     let mut bench = runner.connect(&global.endpoints, &flags.pids).await?;
     let mut interrupt = Interrupt::listen()?;
     interrupt.fill(&mut runner, &[&bench], flags.keep_keys).await?;
     if global.output != Format::Json {
-        let workload = describe_workload(&runner.workload);
+        let workload = runner.describe_load(bench.target());
         print_best_effort(&format!("{}\n{workload}\n", describe(bench.target())));
     }
     let measured = interrupt.cancels(measure(&mut runner, &mut bench, &flags, global.output)).await;

@@ -3,7 +3,7 @@
 use super::Failed;
 use super::flags::CompareFlags;
 use super::interrupt::Interrupt;
-use super::runner::{Runner, SATURATING_PACE, describe, describe_workload, half};
+use super::runner::{Runner, SATURATING_PACE, describe, half};
 use crate::client::Global;
 use crate::client::output::{Format, print_best_effort};
 use serde_json::json;
@@ -17,15 +17,16 @@ const RUN_DURATION: Duration = Duration::from_secs(2);
 
 /// Compares the clusters. Returns whether every run was valid.
 pub(super) async fn run(flags: CompareFlags, global: &Global) -> Result<bool, Failed> {
-    let mut runner = Runner::new(flags.load.clone(), &flags.s3, global)?;
+    let mut runner = Runner::new(flags.load.clone(), &flags.s3, &flags.kafka, global)?;
     let a = runner.connect(&flags.a, &[]).await?;
     let b = runner.connect(&flags.b, &[]).await?;
     let (mut interrupt, workload) = (Interrupt::listen()?, runner.workload.clone());
     let benches = [&a, &b];
     interrupt.fill(&mut runner, &benches, false).await?;
     if global.output != Format::Json {
+        let load = runner.describe_load(a.target());
         let (a, b) = (describe(a.target()), describe(b.target()));
-        print_best_effort(&format!("A: {a}\nB: {b}\n{}\n\n", describe_workload(&runner.workload)));
+        print_best_effort(&format!("A: {a}\nB: {b}\n{load}\n\n"));
     }
     let lasts = flags.load.seconds.unwrap_or(RUN_DURATION);
     let mut turns = Turns { runner, format: global.output, lasts, paces: Vec::new(), invalid: 0 };

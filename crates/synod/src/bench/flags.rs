@@ -1,5 +1,6 @@
 //! The flags of `synod bench`.
 
+use super::kafka::KafkaFlags;
 use super::s3::S3Flags;
 use crate::client::seconds;
 use crate::server::parse_duration;
@@ -9,6 +10,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_bench::Pace;
 use synod_workload::Spacing;
+
+pub(super) const DEFAULT_WORKLOAD: &str = "mixed";
 
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -79,6 +82,8 @@ pub(super) struct ClusterFlags {
     pub(super) pids: Vec<u32>,
     #[command(flatten)]
     pub(super) s3: S3Flags,
+    #[command(flatten)]
+    pub(super) kafka: KafkaFlags,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -96,6 +101,8 @@ pub(super) struct CompareFlags {
     pub(super) load: LoadFlags,
     #[command(flatten)]
     pub(super) s3: S3Flags,
+    #[command(flatten)]
+    pub(super) kafka: KafkaFlags,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -121,7 +128,7 @@ pub(super) struct NullFlags {
 pub(super) struct LoadFlags {
     /// Operations to send: a preset (mixed, puts, reads, inserts, deletes, lists, transactions,
     /// watched, locks, everything, ycsb-a to ycsb-f) or a TOML file
-    #[arg(long, default_value = "mixed", value_name = "NAME|FILE")]
+    #[arg(long, default_value = DEFAULT_WORKLOAD, value_name = "NAME|FILE")]
     pub(super) workload: String,
     /// Open loop: operations per second; each is sent at its intended time, however slow the
     /// cluster is
@@ -141,11 +148,12 @@ pub(super) struct LoadFlags {
     /// Seed for the random choice of operations and times
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
-    /// Number of connections to each endpoint
+    /// Number of connections to each endpoint; with --protocol kafka, of producers
     #[arg(long, default_value_t = 2, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) connections: u16,
     /// Client protocol. With `zookeeper`, endpoints are the addresses for ZooKeeper's clients, and
-    /// a key is a znode. With `s3`, they are those for S3, and a key is an object
+    /// a key is a znode. With `s3`, they are those for S3, and a key is an object. With
+    /// `kafka`, they are brokers, and an operation produces a batch
     #[arg(long, default_value = "etcd", value_name = "PROTOCOL")]
     pub(super) protocol: ProtocolFlag,
     /// Do not write the workload's keys first: a run with --keep-keys has left them
@@ -162,6 +170,8 @@ pub(super) enum ProtocolFlag {
     Zookeeper,
     /// S3.
     S3,
+    /// Kafka's protocol.
+    Kafka,
 }
 
 impl LoadFlags {

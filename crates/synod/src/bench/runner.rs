@@ -1,7 +1,8 @@
 //! Shared code of single measurements and comparisons.
 
 use super::Failed;
-use super::flags::{LoadFlags, ProtocolFlag};
+use super::flags::{DEFAULT_WORKLOAD, LoadFlags, ProtocolFlag};
+use super::kafka::KafkaFlags;
 use super::progress::ProgressLine;
 use super::s3::S3Flags;
 use crate::client::{Global, login, members};
@@ -25,8 +26,18 @@ pub(super) struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(flags: LoadFlags, s3: &S3Flags, global: &'a Global) -> Result<Self, Failed> {
+    pub(super) fn new(
+        mut flags: LoadFlags,
+        s3: &S3Flags,
+        kafka: &KafkaFlags,
+        global: &'a Global,
+    ) -> Result<Self, Failed> {
         let workload = workload::find(&flags.workload).map_err(Failed::usage)?;
+        if flags.protocol != ProtocolFlag::Kafka && *kafka != KafkaFlags::default() {
+            return Err(Failed::usage(
+                "the flags of topics, messages and consumers need --protocol kafka",
+            ));
+        }
         let (protocol, workload) = match flags.protocol {
             ProtocolFlag::S3 => {
                 (Protocol::S3(s3.bucket().map_err(Failed::usage)?), s3.applied_to(workload))
@@ -35,6 +46,16 @@ impl<'a> Runner<'a> {
                 return Err(Failed::usage(
                     "--bucket, --region, --object-size, --objects and --sign-payload need --protocol s3",
                 ));
+            }
+            ProtocolFlag::Kafka if flags.workload != DEFAULT_WORKLOAD => {
+                return Err(Failed::usage(
+                    "--protocol kafka has no --workload: use --message-size, --batch-messages and --consumers",
+                ));
+            }
+            ProtocolFlag::Kafka => {
+                let (load, workload) = kafka.load(global.timeout).map_err(Failed::usage)?;
+                flags.workload = "messages".into();
+                (Protocol::Kafka(load), workload)
             }
             ProtocolFlag::Etcd => (Protocol::Etcd, workload),
             ProtocolFlag::Zookeeper => (Protocol::Zookeeper, workload),
@@ -59,6 +80,19 @@ impl<'a> Runner<'a> {
         let endpoints: Vec<Endpoint> = members.into_iter().map(endpoint).collect();
         let bench = Bench::connect(&endpoints, self.flags.connections.into(), pids).await;
         bench.map_err(Failed::cluster)
+    }
+
+    pub(super) fn describe_load(&self, target: &Target) -> String {
+        let Some(load) = &target.kafka else { return describe_workload(&self.workload) };
+        format!(
+            "An operation is a batch of {} × {} bytes; compression: {}, partitions: {}, producers: {}, consumers: {}",
+            load.batch_messages,
+            load.message_bytes,
+            load.codec.name(),
+            load.partitions,
+            self.flags.connections,
+            self.workload.watchers
+        )
     }
 
     /// Writes the workload's keys.
@@ -113,10 +147,11 @@ pub(super) fn half(per_second: f64) -> f64 {
 
 /// Describes a cluster: its system, its endpoints, and how many of its members they are.
 pub(super) fn describe(target: &Target) -> String {
-    let Target { endpoints, version, consensus, members } = target;
+    let Target { endpoints, version, consensus, members, .. } = target;
     let system = match (consensus, version.as_str()) {
         (Some(consensus), _) => format!("Synod ({consensus})"),
         (None, "ZooKeeper") => "ZooKeeper's protocol".into(),
+        (None, "Kafka") => "Kafka's protocol".into(),
         (None, "S3") => "S3".into(),
         (None, "") => "Server of unknown version".into(),
         (None, version) => format!("etcd {version}"),

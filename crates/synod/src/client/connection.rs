@@ -99,6 +99,11 @@ impl Cluster {
         &self.client
     }
 
+    /// The name and the password of `--user`.
+    pub(super) fn user(&self) -> Option<(String, String)> {
+        self.user.clone()
+    }
+
     /// The name that `--user` gives.
     pub(super) fn user_name(&self) -> Option<&str> {
         self.user.as_ref().map(|(name, _)| name.as_str())

@@ -21,6 +21,7 @@ use super::output::Report;
 use super::problem::Problem;
 use clap::{Args, Subcommand};
 use discovery::Storage;
+pub(super) use discovery::ports_of_members;
 use properties::Setting;
 use serde_json::Value;
 use std::fs;

@@ -117,7 +117,7 @@ async fn members(cluster: &Cluster) -> Result<Vec<etcd::Member>, Problem> {
 }
 
 /// The ports of each member that responds, those of the endpoints first.
-async fn ports_of_members(
+pub(in crate::client) async fn ports_of_members(
     cluster: &Cluster,
     global: &Global,
 ) -> Result<Vec<Vec<pb::Port>>, Problem> {
