@@ -122,6 +122,8 @@ pub fn adds_data(command: &Command) -> bool {
         Command::FoundTree { .. } | Command::ImportTree(_) => true,
         // Only who has a session can delete znodes.
         Command::AttachSessions(_) | Command::SweepTree(_) => false,
+        // Streams have a quota of their own.
+        Command::Partitions(_) => false,
         Command::Delete(_)
         | Command::Compact { .. }
         | Command::LeaseRevoke { .. }

@@ -163,8 +163,8 @@ impl<C: Consensus> Group<C> {
             Input::ChunkRead { session, number, chunk, resume, last } => {
                 self.chunk_read(session, number, chunk, resume, last);
             }
-            Input::ChunkWritten { from, session, number, accepted } => {
-                self.chunk_written(from, session, number, accepted);
+            Input::ChunkWritten { from, session, number, accepted, request } => {
+                self.chunk_written(from, session, number, accepted, request);
             }
             Input::InstallReady { from, session, generation } => {
                 self.install_ready(from, session, generation);

@@ -129,6 +129,8 @@ pub enum Input {
         number: u64,
         /// Whether the checksum was valid and the chunk was written.
         accepted: bool,
+        /// How to ask for the next chunk, if not as the sender has said.
+        request: Option<Bytes>,
     },
     /// Answers [`SnapshotEffect::Finish`](crate::SnapshotEffect::Finish): the whole state is
     /// durable under `generation`.

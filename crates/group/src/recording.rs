@@ -151,8 +151,10 @@ fn put_input(out: &mut Writer, input: &Input) {
         Input::ChunkRead { session, number, chunk, resume, last } => {
             out.u8(12).varint(*session).varint(*number).bytes(chunk).bytes(resume).bool(*last);
         }
-        Input::ChunkWritten { from, session, number, accepted } => {
-            out.u8(13).u64(from.0).varint(*session).varint(*number).bool(*accepted);
+        Input::ChunkWritten { from, session, number, accepted, request } => {
+            out.u8(if request.is_some() { 19 } else { 13 });
+            out.u64(from.0).varint(*session).varint(*number).bool(*accepted);
+            request.iter().for_each(|request| _ = out.bytes(request));
         }
         Input::InstallReady { from, session, generation } => {
             out.u8(14).u64(from.0).varint(*session).bool(generation.is_some());
@@ -232,11 +234,12 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             resume: input.bytes()?,
             last: input.bool()?,
         },
-        13 => Input::ChunkWritten {
+        tag @ (13 | 19) => Input::ChunkWritten {
             from: StoreId(input.u64()?),
             session: input.varint()?,
             number: input.varint()?,
             accepted: input.bool()?,
+            request: (tag == 19).then(|| input.bytes()).transpose()?,
         },
         14 => {
             let (from, session) = (StoreId(input.u64()?), input.varint()?);

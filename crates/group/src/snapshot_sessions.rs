@@ -154,7 +154,7 @@ impl IncomingSnapshot {
     }
 
     /// Handles the host's result for a chunk.
-    pub(crate) fn written(&mut self, number: u64, accepted: bool) -> Next {
+    pub(crate) fn written(&mut self, number: u64, accepted: bool, request: Option<Bytes>) -> Next {
         let Phase::Writing { resume, last } = &self.phase else { return Next::Nothing };
         if number != self.number {
             return Next::Nothing;
@@ -165,7 +165,7 @@ impl IncomingSnapshot {
         }
         self.attempts = 0;
         self.number += 1;
-        self.after = resume.clone();
+        self.after = request.unwrap_or_else(|| resume.clone());
         if *last {
             self.phase = Phase::Finishing;
             return Next::Finish;

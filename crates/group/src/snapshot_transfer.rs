@@ -145,9 +145,10 @@ impl<C: Consensus> Group<C> {
         session: u64,
         number: u64,
         accepted: bool,
+        request: Option<Bytes>,
     ) {
         let Some(incoming) = self.incoming_of(from, session) else { return };
-        match incoming.written(number, accepted) {
+        match incoming.written(number, accepted, request) {
             Next::Fetch => self.fetch(),
             Next::Finish => self.snapshot_effect(SnapshotEffect::Finish { from, session }),
             Next::GiveUp => self.give_up(),

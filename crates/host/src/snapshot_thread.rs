@@ -236,11 +236,11 @@ impl Work {
         keep_memory_bounded(&*self.engine(group)?)?;
         let Some(receiving) = self.session(group, from, session) else { return Ok(()) };
         let written = receiving.writer.add(chunk);
-        let accepted = written.is_ok();
+        let (accepted, request) = (written.is_ok(), receiving.writer.next_request());
         if let Err(error) = written {
             warn_unless_fatal(group, error)?;
         }
-        self.complete(group, Input::ChunkWritten { from, session, number, accepted });
+        self.complete(group, Input::ChunkWritten { from, session, number, accepted, request });
         Ok(())
     }
 

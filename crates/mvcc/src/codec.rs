@@ -36,6 +36,7 @@ pub(crate) mod command_tag {
     pub(crate) const SWEEP_TREE: u8 = 18;
     pub(crate) const IMPORT_TREE: u8 = 19;
     pub(crate) const TRANSACTION: u8 = 20;
+    pub(crate) const PARTITIONS: u8 = 21;
 }
 
 /// The kinds of operations in a transaction.

@@ -1,8 +1,8 @@
 //! The commands that a key space applies, and the reads that transactions contain.
 
 use crate::{
-    KeyRange, LeaseId, Revision, SessionAttach, SweptZnode, TransactionCommand, TreeBatch, leases,
-    znodes,
+    KeyRange, LeaseId, PartitionCommand, Revision, SessionAttach, SweptZnode, TransactionCommand,
+    TreeBatch, leases, znodes,
 };
 use bytes::Bytes;
 use synod_consensus::Origin;
@@ -85,6 +85,8 @@ pub enum Command {
     SweepTree(Vec<SweptZnode>),
     /// Take over znodes of another tree, all or none.
     ImportTree(Vec<Import>),
+    /// Change partitions of topics.
+    Partitions(PartitionCommand),
 }
 
 impl Command {
@@ -92,7 +94,11 @@ impl Command {
     #[must_use]
     pub const fn is_of_clients(&self) -> bool {
         match self {
-            Self::Put(_) | Self::Delete(_) | Self::Txn(_) | Self::Compact { .. } => true,
+            Self::Put(_)
+            | Self::Delete(_)
+            | Self::Txn(_)
+            | Self::Compact { .. }
+            | Self::Partitions(_) => true,
             Self::RequireRights { .. } => false,
             leases::commands!() => leases::is_of_clients(self),
             Self::Transaction(command) => command.part().is_some(),

@@ -32,6 +32,8 @@ impl Command {
             Self::Txn(txn) => txn.each_use(visit),
             Self::Compact { .. } => visit(KeyUse::Compact),
             Self::RequireRights { .. } => Ok(()),
+            // Rights to topics are checked by name. As keys go, only administrators may do this.
+            Self::Partitions(_) => visit(KeyUse::Compact),
             leases::commands!() => leases::each_use(self, visit),
             Self::Transaction(command) => command.each_use(visit),
             znodes::commands!() => znodes::each_use(self, visit),

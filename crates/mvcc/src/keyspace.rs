@@ -24,9 +24,10 @@ pub use garbage::GarbageCollection;
 use crate::current_value::CurrentValue;
 use crate::key_counts::KeyCounts;
 use crate::key_filter::KeyFilter;
-use crate::layout::{Layout, State};
+use crate::layout::{Kind, Layout, State};
 use crate::leases::{LeaseRecord, read_leases};
 use crate::newest_cache::NewestCache;
+use crate::partitions::{BatchGarbage, RecentChanges};
 use crate::read::{Cursor, Remembered};
 use crate::ring::EventRing;
 use crate::znodes::Tree;
@@ -57,6 +58,8 @@ pub struct KeySpace {
     /// The first keys of the blocks that [`KeySpace::count_keys`] has to read.
     uncounted: Vec<Bytes>,
     key_filter: KeyFilter,
+    recent_partitions: Arc<RecentChanges>,
+    batch_garbage: BatchGarbage,
     options: KeySpaceOptions,
 }
 
@@ -106,6 +109,12 @@ impl KeySpace {
         }
         let leases = read_leases(&*view, &layout)?;
         let tree = Tree::open(&*view, &layout, state.revision, &options)?;
+        let batch_garbage = BatchGarbage::of(&*view, &layout)?;
+        if options.injected_fault == Some(KeySpaceFault::ForgetProducersOnRestart) {
+            let changes = view.scan_keys(layout.all_of(Kind::Producer)).map(|key| Ok((key?, None)));
+            let changes = changes.collect::<Result<_, Fatal>>()?;
+            engine.write(WriteBatch { changes, coalesced: Vec::new() })?;
+        }
         drop(view);
         let key_filter = match options.injected_fault {
             Some(KeySpaceFault::ForgetKeysOnRestart) => KeyFilter::of_nothing(),
@@ -124,6 +133,8 @@ impl KeySpace {
             counts: Arc::new(counts),
             uncounted,
             key_filter,
+            recent_partitions: Arc::new(RecentChanges::after(state.applied)),
+            batch_garbage,
             options,
         })
     }
@@ -144,6 +155,7 @@ impl KeySpace {
             value_cache: Arc::clone(&self.value_cache),
             counts: Arc::clone(&self.counts),
             tree: self.tree.remembered(),
+            partitions: Arc::clone(&self.recent_partitions),
         };
         Reader::new(view, self.layout.clone(), self.state, remembered, looks)
     }
@@ -178,6 +190,15 @@ impl KeySpace {
         batch.put_coalesced(self.layout.state(), record);
         self.engine.write(batch)?;
         Ok(self.state.applied)
+    }
+
+    /// Removes the batches that a snapshot has brought which was not installed. They are those of later entries, so a
+    /// forced recovery must call this before the group's log takes another course. Durable after the engine's next flush.
+    ///
+    /// # Errors
+    /// The engine failed.
+    pub fn remove_unapplied_batches(&self) -> Result<(), Fatal> {
+        BatchGarbage::remove_unknown(&*self.engine, &self.layout)
     }
 
     pub(crate) fn has_fault(&self, fault: KeySpaceFault) -> bool {

@@ -24,6 +24,7 @@
 //! | `leases/` | leases, and the lessor that expires them |
 //! | `transactions/` | cross-group transactions and their intents |
 //! | `znodes/` | ZooKeeper's tree and sessions |
+//! | `partitions/` | the partitions of topics, with their batches and producers |
 //! | `queue/` | queues of locks and elections; only reads, so it has no commands |
 //!
 //! The folders use the same names for the files that they need: `command.rs`, `codec.rs`,
@@ -72,6 +73,7 @@ mod leases;
 mod limits;
 mod newest_cache;
 mod options;
+mod partitions;
 mod queue;
 mod read;
 pub mod reference_model;
@@ -99,6 +101,9 @@ pub use limits::{
     LEASE_TTL_SECONDS_MIN, PAUSES_MAX, TXN_DEPTH_MAX,
 };
 pub use options::{KeySpaceFault, KeySpaceOptions};
+pub use partitions::{
+    Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply, StoredBatch,
+};
 pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
     Sequencer, SequencerError, SequencerStanding, Standing, Waiter, standing,

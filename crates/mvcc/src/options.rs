@@ -104,4 +104,8 @@ pub enum KeySpaceFault {
     PrepareIgnoresReads,
     /// An attempt is committed even after it was settled as aborted.
     CommitAfterSettling,
+    /// After a restart, partitions know no producers.
+    ForgetProducersOnRestart,
+    /// An import leaves out the last batch of each chunk.
+    SkipBatchInSnapshot,
 }

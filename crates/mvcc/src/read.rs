@@ -22,6 +22,7 @@ use crate::current_value::CurrentValue;
 use crate::key_counts::KeyCounts;
 use crate::layout::{Layout, State};
 use crate::newest_cache::NewestCache;
+use crate::partitions::RecentChanges;
 use crate::ring::EventRing;
 use crate::znodes::RememberedTree;
 use crate::{Fatal, KeyRange, KeySet, KeyValue, Range, RangeEnd, RangeReply, Refusal, Revision};
@@ -80,6 +81,7 @@ pub(crate) struct Remembered {
     /// The number of keys in the reader's state.
     pub(crate) counts: Arc<KeyCounts>,
     pub(crate) tree: RememberedTree,
+    pub(crate) partitions: Arc<RecentChanges>,
 }
 
 struct Inner {
@@ -107,6 +109,10 @@ impl Reader {
     ) -> Self {
         let inner = Inner { view, layout, state, remembered, looks_for_intents };
         Self { inner: Arc::new(inner), shown: None }
+    }
+
+    pub(crate) fn recent_partitions(&self) -> &RecentChanges {
+        &self.inner.remembered.partitions
     }
 
     /// The same state, but every read of other keys than these is refused.

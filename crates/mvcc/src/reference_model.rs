@@ -14,6 +14,7 @@ mod query;
 mod txn;
 
 use crate::leases::{self, LeaseModel};
+use crate::partitions::PartitionModel;
 use crate::transactions::TransactionModel;
 use crate::znodes::{self, TreeModel};
 use crate::{
@@ -37,6 +38,7 @@ pub struct ReferenceModel {
     /// The version of the rights that clients' commands must have been checked with.
     required_rights: u64,
     pub(crate) znodes: TreeModel,
+    pub(crate) partitions: PartitionModel,
 }
 
 impl Default for ReferenceModel {
@@ -58,6 +60,7 @@ impl ReferenceModel {
             transactions: TransactionModel::default(),
             required_rights: 0,
             znodes: TreeModel::default(),
+            partitions: PartitionModel::default(),
         }
     }
 
@@ -136,6 +139,9 @@ impl ReferenceModel {
                 self.carry_out_transaction(command).map(Reply::Transaction)
             }
             znodes::commands!() => self.carry_out_tree(command),
+            Command::Partitions(command) => {
+                Ok(Reply::Partitions(self.partitions.carry_out(command)))
+            }
         }
     }
 

@@ -1,7 +1,8 @@
 //! The replies and refusals of a key space.
 
 use crate::{
-    Attached, KeyValue, LeaseEnd, LeaseId, Revision, TransactionId, TransactionReply, TreeAnswer,
+    Attached, KeyValue, LeaseEnd, LeaseId, PartitionReply, Revision, TransactionId,
+    TransactionReply, TreeAnswer,
 };
 
 /// The result of a command. The same on every replica.
@@ -57,6 +58,8 @@ pub enum Reply {
     Tree(Vec<TreeAnswer>),
     /// So many znodes were deleted.
     TreeSwept(u64),
+    /// To a command of partitions.
+    Partitions(PartitionReply),
 }
 
 /// The reply to a put.

@@ -134,12 +134,16 @@ impl Sim {
     ) -> Result<(), Violation> {
         let written = self.with(place, group, |member| match &mut member.receiving {
             Some((source, known, writer)) if (*source, *known) == (from, session) => {
-                writer.add(chunk).is_ok()
+                (writer.add(chunk).is_ok(), writer.next_request())
             }
-            _ => false,
+            _ => (false, None),
         });
-        if let Some(accepted) = written {
-            self.tell(place, group, Input::ChunkWritten { from, session, number, accepted });
+        if let Some((accepted, request)) = written {
+            self.tell(
+                place,
+                group,
+                Input::ChunkWritten { from, session, number, accepted, request },
+            );
         }
         Ok(())
     }

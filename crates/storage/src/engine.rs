@@ -100,6 +100,9 @@ pub type KeyBounds = (Bound<Bytes>, Bound<Bytes>);
 /// The items of a scan, in ascending or descending key order.
 pub type Scan<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), EngineError>> + 'a>;
 
+/// The keys of a scan, ascending.
+pub type KeyScan<'a> = Box<dyn Iterator<Item = Result<Bytes, EngineError>> + 'a>;
+
 /// A snapshot of the engine; later writes are not visible in it.
 pub trait View: Send + Sync {
     /// Returns the value of `key`.
@@ -108,6 +111,10 @@ pub trait View: Send + Sync {
     fn scan(&self, bounds: KeyBounds) -> Scan<'_>;
     /// Returns the keys within `bounds`, descending.
     fn scan_back(&self, bounds: KeyBounds) -> Scan<'_>;
+    /// Like [`View::scan`] without the values, so that large ones are not read.
+    fn scan_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
+        Box::new(self.scan(bounds).map(|found| Ok(found?.0)))
+    }
 }
 
 /// Receives the result of [`Engine::rewrite`].
@@ -120,7 +127,7 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// reclaimed.
     fn view(&self) -> Arc<dyn View>;
     /// Writes a batch, which is visible in every view taken after the call returns. Concurrent
-    /// batches must have no key in common. They take effect one after another, each as a whole.
+    /// batches take effect one after another in any order, each as a whole. They must not share the key of a coalesced put.
     fn write(&self, batch: WriteBatch) -> Result<(), EngineError>;
     /// Makes everything written before the call durable. Can run concurrently with writes and
     /// reads.

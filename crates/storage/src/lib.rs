@@ -37,8 +37,8 @@ mod state;
 pub use disk::{CrashPolicy, Disk, DiskFile, PUNCH_ZEROED_BYTES, RealDisk, SimDisk, Space};
 pub use engine::{
     BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, Compression, Engine, EngineError, KEY_BYTES_MAX,
-    KeyBounds, LsmEngine, LsmOptions, MemoryEngine, OPEN_FILES_DEFAULT, Rewritten, Scan, View,
-    WriteBatch,
+    KeyBounds, KeyScan, LsmEngine, LsmOptions, MemoryEngine, OPEN_FILES_DEFAULT, Rewritten, Scan,
+    View, WriteBatch,
 };
 pub use lock::{DirectoryLock, LockError};
 pub use log::{

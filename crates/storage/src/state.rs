@@ -41,6 +41,10 @@ pub trait StateWriter: fmt::Debug + Send {
     /// [`StateError::Invalid`] if it is damaged or not the next one. Then nothing of it was written.
     fn add(&mut self, part: Bytes) -> Result<(), StateError>;
 
+    /// What to pass to [`StateView::part`] instead of [`StatePart::resume_after`]: a writer that has some of the state
+    /// already can ask to have that left out.
+    fn next_request(&self) -> Option<Bytes>;
+
     /// Completes the state, and returns the last entry that it contains.
     ///
     /// # Errors

@@ -95,6 +95,8 @@ impl StateMachine {
             self.carry_out_backlog(threads)?;
             if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
                 self.has_background_work = self.work_in_background()?;
+            } else if !is_idle {
+                self.key_space.remove_batches(BACKGROUND_STEPS)?;
             }
         }
         let now = threads.clock.now();

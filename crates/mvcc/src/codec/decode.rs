@@ -7,7 +7,7 @@ use super::{
 use crate::{
     Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, LeaseId, Move, Put, Range,
     RangeEnd, Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation,
-    leases, transactions, znodes,
+    leases, partitions, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader};
@@ -55,6 +55,7 @@ fn read_command(reader: &mut Reader) -> Result<Command, DecodeError> {
         tag @ command_tag::LEASE_GRANT..=command_tag::LESSOR_EPOCH => {
             leases::read_command(tag, reader)?
         }
+        command_tag::PARTITIONS => partitions::read_command(reader)?.into(),
         command_tag::TRANSACTION => transactions::read_command(reader)?.into(),
         tag @ command_tag::FOUND_TREE..=command_tag::IMPORT_TREE => {
             znodes::read_command(tag, reader)?

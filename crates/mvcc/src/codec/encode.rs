@@ -7,7 +7,7 @@ use super::{
 use crate::{
     Command, Compare, CompareOperator, CompareTarget, Delete, KeyRange, Put, Range, RangeEnd,
     Revision, RevisionFilter, RightsCheck, SortBy, TXN_DEPTH_MAX, Txn, TxnOperation, leases,
-    transactions, znodes,
+    partitions, transactions, znodes,
 };
 use bytes::Bytes;
 use synod_codec::Writer;
@@ -48,6 +48,7 @@ impl Command {
     fn capacity_bytes(&self) -> usize {
         match self {
             Self::Put(put) => put.key.len() + put.value.len() + PUT_OVERHEAD_BYTES,
+            Self::Partitions(command) => command.capacity_bytes(),
             _ => 128,
         }
     }
@@ -70,6 +71,9 @@ fn write_command(writer: &mut Writer, command: &Command) {
         leases::commands!() => leases::write_command(writer, command),
         Command::Transaction(command) => {
             transactions::write_command(writer.u8(command_tag::TRANSACTION), command);
+        }
+        Command::Partitions(command) => {
+            partitions::write_command(writer.u8(command_tag::PARTITIONS), command);
         }
         znodes::commands!() => znodes::write_command(writer, command),
     }

@@ -4,6 +4,7 @@ use super::KeySpace;
 use super::draft::{Changes, Draft};
 use crate::current_value::CurrentValue;
 use crate::leases::{self, LeaseChanges};
+use crate::partitions::PartitionChanges;
 use crate::read::ReadError;
 use crate::transactions::{Access, IntentSource};
 use crate::znodes::{self, TreeChanges};
@@ -20,6 +21,7 @@ pub(crate) type Outcome<T> = Result<T, ReadError>;
 pub(crate) struct ServiceChanges {
     pub(crate) leases: LeaseChanges,
     pub(crate) tree: TreeChanges,
+    partitions: PartitionChanges,
 }
 
 impl KeySpace {
@@ -83,6 +85,9 @@ impl KeySpace {
                 self.carry_out_transaction(command, draft, services).map(Reply::Transaction)
             }
             znodes::commands!() => self.carry_out_tree(command, draft, services),
+            Command::Partitions(command) => {
+                Ok(Reply::Partitions(services.partitions.carry_out(command, draft)?))
+            }
         }
     }
 
@@ -147,6 +152,8 @@ impl KeySpace {
         }
         self.commit_tree(index, services.tree)?;
         self.commit_leases(services.leases);
+        self.recent_partitions.push(index, &services.partitions);
+        self.batch_garbage.add(services.partitions);
         Ok(())
     }
 }

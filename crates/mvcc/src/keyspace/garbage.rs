@@ -31,6 +31,9 @@ impl KeySpace {
     /// Looks at up to `events_max` compacted events, and removes the versions that they superseded.
     /// The host calls it between entries, with a budget that keeps the pause short.
     pub fn collect_garbage(&mut self, events_max: usize) -> Result<GarbageCollection, Fatal> {
+        if self.remove_batches(events_max)? == GarbageCollection::More {
+            return Ok(GarbageCollection::More);
+        }
         let compact_revision = self.state.compact_revision;
         if self.garbage_cursor.revision > compact_revision {
             return Ok(GarbageCollection::Done);
@@ -41,6 +44,12 @@ impl KeySpace {
         }
         self.garbage_cursor = step.next.unwrap_or(Cursor::at(compact_revision.next()));
         Ok(if step.next.is_some() { GarbageCollection::More } else { GarbageCollection::Done })
+    }
+
+    /// The part of [`KeySpace::collect_garbage`] that removes trimmed and dropped batches. The host also calls it while
+    /// entries wait: retention must free space under any load. Free if there are none.
+    pub fn remove_batches(&mut self, batches_max: usize) -> Result<GarbageCollection, Fatal> {
+        self.batch_garbage.step(&*self.engine, batches_max)
     }
 
     /// Lets the next step start at the previous compact revision, whose events were kept.

@@ -1,7 +1,8 @@
 //! The keys of a key space in the engine. `docs/internals/mvcc.md` has the byte tables.
 //!
 //! # Invariants
-//! - All keys of one generation of one group start with the same 16 bytes, and no other key does.
+//! - All keys of one generation of one group start with the same 16 bytes, and no other key does. All generations of a
+//!   group share its batches.
 //! - Numbers are big-endian, so that they sort by value.
 
 use super::escape::{escape_into, unescape};
@@ -15,6 +16,9 @@ use synod_storage::{Generation, KeyBounds};
 pub(crate) const PREFIX_BYTES: usize = 16;
 /// The length of the revision at the end of a version's key, in bytes.
 const REVISION_BYTES: usize = 8;
+
+/// Stands for the generation in the keys of batches. Hosts remove the generations near the one in use, so it is far from all.
+const NO_GENERATION: Generation = Generation::MAX;
 
 /// The kind of a record: the byte after the prefix. The state record sorts last on purpose: a
 /// generation that is copied in order is complete only once it has one.
@@ -47,6 +51,14 @@ pub(crate) enum Kind {
     TreeTotals = 0x62,
     /// (path) → nothing. A container, or a znode with a time to live.
     SweptZnode = 0x63,
+    /// (topic, partition) → its offsets, size and times.
+    Partition = 0x70,
+    /// (topic, partition, producer) → the sequences of its last batches.
+    Producer = 0x71,
+    /// (topic) → a mark that it was dropped.
+    DroppedTopic = 0x72,
+    /// (topic, partition, place) → a batch. These belong to no generation.
+    Batch = 0x78,
     /// () → applied index, revisions, lessor.
     State = 0x7f,
 }
@@ -72,15 +84,24 @@ impl Layout {
         GroupId(u64::from_be_bytes(self.prefix[..8].try_into().expect("the slice has eight bytes")))
     }
 
-    /// Adds this generation's prefix to the rest of a key.
+    /// The prefix of the keys of a kind.
+    fn prefix_of(&self, kind: Option<u8>) -> [u8; PREFIX_BYTES] {
+        let mut prefix = self.prefix;
+        if kind == Some(Kind::Batch as u8) {
+            prefix[8..].copy_from_slice(&NO_GENERATION.to_be_bytes());
+        }
+        prefix
+    }
+
+    /// Adds the prefix to the rest of a key.
     pub(crate) fn with_prefix(&self, rest: &[u8]) -> Bytes {
-        [&self.prefix[..], rest].concat().into()
+        [&self.prefix_of(rest.first().copied())[..], rest].concat().into()
     }
 
     /// Starts a key with room for `more` bytes after the kind.
     pub(crate) fn start(&self, kind: Kind, more: usize) -> Vec<u8> {
         let mut key = Vec::with_capacity(PREFIX_BYTES + 1 + more);
-        key.extend_from_slice(&self.prefix);
+        key.extend_from_slice(&self.prefix_of(Some(kind as u8)));
         key.push(kind as u8);
         key
     }
@@ -123,7 +144,7 @@ impl Layout {
 
     /// All keys of a kind.
     pub(crate) fn all_of(&self, kind: Kind) -> KeyBounds {
-        let end = Bytes::from([&self.prefix[..], &[kind as u8 + 1]].concat());
+        let end = Bytes::from([&self.prefix_of(Some(kind as u8))[..], &[kind as u8 + 1]].concat());
         (Bound::Included(self.start(kind, 0).into()), Bound::Excluded(end))
     }
 

@@ -60,6 +60,7 @@ fn leases_of(command: Command) -> Option<Vec<LeaseId>> {
         | Command::FoundTree { .. }
         | Command::Tree(_)
         | Command::SweepTree(_)
+        | Command::Partitions(_)
         | Command::ImportTree(_) => Some(Vec::new()),
     }
 }

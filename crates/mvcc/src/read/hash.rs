@@ -5,6 +5,7 @@
 
 use super::{ReadError, Reader};
 use crate::layout::{Kind, Layout, VersionRecord};
+use crate::partitions::{self, Holdings};
 use crate::{Fatal, Revision, leases, transactions, znodes};
 use bytes::Bytes;
 use synod_codec::{checksum, extend_checksum};
@@ -51,15 +52,19 @@ impl Reader {
     }
 
     /// Hashes all replicated state: keys, events that watchers may still request, leases, lessor,
-    /// intents and transactions, and the applied index. Reads everything.
+    /// intents and transactions, partitions, and the applied index. Reads everything.
     pub fn hash_everything(&self) -> Result<u32, Fatal> {
         let mut hash = self.hash_versions(self.compact_revision(), self.revision())?;
         hash = extend_checksum(hash, &self.state().encode());
         let first_event = self.layout().event(self.compact_revision(), 0);
         let events = (std::ops::Bound::Included(first_event), self.layout().all_of(Kind::Event).1);
         hash = self.hash_records(hash, events)?;
-        for kind in [leases::KINDS, transactions::KINDS, znodes::KINDS].concat() {
+        for kind in [leases::KINDS, transactions::KINDS, znodes::KINDS, partitions::KINDS].concat()
+        {
             hash = self.hash_records(hash, self.layout().all_of(kind))?;
+        }
+        for batches in Holdings::default().lacking(self.view(), self.layout(), &[])? {
+            hash = self.hash_records(hash, batches)?;
         }
         Ok(hash)
     }

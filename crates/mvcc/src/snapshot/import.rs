@@ -1,7 +1,8 @@
 //! The receiving side of a snapshot: writes chunks to a new generation beside the current one.
 
 use super::chunk::SnapshotChunk;
-use crate::layout::{Kind, Layout, State, VersionRecord};
+use crate::layout::{Kind, Layout, PREFIX_BYTES, State, VersionRecord};
+use crate::partitions::{self, Holdings, PartRequest, is_batch};
 use crate::{Fatal, KeySpaceFault, Revision};
 use bytes::Bytes;
 use std::fmt;
@@ -68,6 +69,9 @@ pub struct Importer {
     /// The state record, held back until [`Importer::finish`].
     state: Option<Bytes>,
     ended: bool,
+    generation: Generation,
+    /// The batches that the engine has; known once all partitions have arrived.
+    holdings: Holdings,
     injected_fault: Option<KeySpaceFault>,
 }
 
@@ -90,6 +94,8 @@ impl Importer {
                 after: Bytes::new(),
                 state: None,
                 ended: false,
+                generation,
+                holdings: Holdings::default(),
                 injected_fault: None,
             }),
         }
@@ -105,6 +111,11 @@ impl Importer {
     #[must_use]
     pub fn resume_after(&self) -> Option<&Bytes> {
         Some(&self.after).filter(|after| !after.is_empty())
+    }
+
+    /// The request for the next chunk, if it says more than [`Importer::resume_after`]: which batches are here already.
+    pub(super) fn request(&self) -> Option<Bytes> {
+        PartRequest::encode(&self.after, &self.holdings, &self.layout)
     }
 
     /// Whether the last chunk was taken.
@@ -132,8 +143,15 @@ impl Importer {
             }
             self.after = key;
         }
+        if self.injected_fault == Some(KeySpaceFault::SkipBatchInSnapshot) {
+            batch.changes.pop_if(|(key, _)| is_batch(&key[PREFIX_BYTES..]));
+        }
         if !batch.is_empty() {
             self.engine.write(batch).map_err(Fatal::from)?;
+        }
+        // Any chunk that ends with a record of partitions may be the last one before the batches.
+        if partitions::KINDS.iter().any(|kind| self.after.first() == Some(&(*kind as u8))) {
+            self.holdings = Holdings::of(&*self.engine.view(), &self.layout, self.generation)?;
         }
         self.applied = Some(chunk.applied);
         self.state = state;

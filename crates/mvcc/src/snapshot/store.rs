@@ -1,6 +1,7 @@
 //! A key space as its host transfers and removes it.
 
 use super::{Dropped, Exported, ImportError, Importer, Removal};
+use crate::partitions::PartRequest;
 use crate::{Fatal, KeySpaceFault, Reader};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -56,6 +57,10 @@ impl StateWriter for Importer {
         Ok(self.add_chunk(part)?)
     }
 
+    fn next_request(&self) -> Option<Bytes> {
+        self.request()
+    }
+
     fn finish(self: Box<Self>) -> Result<LogIndex, StateError> {
         Ok(Self::finish(*self)?)
     }
@@ -67,7 +72,9 @@ impl StateView for Reader {
     }
 
     fn part(&self, after: Option<&Bytes>, bytes_max: usize) -> Result<StatePart, StateError> {
-        let Exported { bytes, resume_after } = self.export_chunk(after, bytes_max)?;
+        // A damaged request is answered with the first chunk, which the receiver refuses.
+        let request = PartRequest::decode(after.cloned().unwrap_or_default()).unwrap_or_default();
+        let Exported { bytes, resume_after } = self.export(&request, bytes_max)?;
         Ok(StatePart { bytes, resume_after })
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the tree at one sequence number.
 
-use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, Scan, View, is_empty_range};
+use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, KeyScan, Scan, View, is_empty_range};
 use super::Sequence;
 use super::blobs::Pointer;
 use super::damage::Diagnosis;
@@ -34,7 +34,7 @@ impl LsmView {
         Self { sequence, memtable, tables, diagnosis, _is_there: is_there }
     }
 
-    fn range(&self, bounds: KeyBounds, direction: Direction) -> Scan<'_> {
+    fn range(&self, bounds: KeyBounds, direction: Direction, reads_blobs: bool) -> Scan<'_> {
         let bounds = (storable_start(bounds.0), storable_end(bounds.1));
         if is_empty_range(&bounds) {
             return Box::new(std::iter::empty());
@@ -46,7 +46,8 @@ impl LsmView {
             Direction::Descending => files.next_back(),
         });
         let files = files.map(move |found| match found {
-            Ok(found) => self.key_and_value(found),
+            Ok(found) if reads_blobs => self.key_and_value(found),
+            Ok(found) => Ok((found.key.user_key.into(), Bytes::new())),
             Err(error) => Err(self.failed(&error, &between)),
         });
         let active = self.memtable.scan(bounds.clone(), self.sequence, direction);
@@ -101,11 +102,15 @@ impl View for LsmView {
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        self.range(bounds, Direction::Ascending)
+        self.range(bounds, Direction::Ascending, true)
     }
 
     fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
-        self.range(bounds, Direction::Descending)
+        self.range(bounds, Direction::Descending, true)
+    }
+
+    fn scan_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
+        Box::new(self.range(bounds, Direction::Ascending, false).map(|found| Ok(found?.0)))
     }
 }
 

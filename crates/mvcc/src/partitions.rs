@@ -1,0 +1,28 @@
+//! The partitions of topics: batches at consecutive offsets, and the sequences of their producers.
+//!
+//! They take no revisions and have no history. `docs/internals/streams.md` has the design.
+//!
+//! # Invariants
+//! - Every offset from a partition's start to its end is in exactly one stored batch.
+//! - Batches lie outside of generations, because every replica has the same ones. The engine may hold more than a state
+//!   knows: garbage below a start, and beyond an end what a snapshot has brought. No read returns those.
+
+mod apply;
+mod codec;
+mod command;
+mod garbage;
+mod holdings;
+mod layout;
+mod read;
+mod recent;
+mod reference_model;
+
+pub(crate) use apply::PartitionChanges;
+pub(crate) use codec::{read_command, write_command};
+pub use command::{Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
+pub(crate) use garbage::BatchGarbage;
+pub(crate) use holdings::{Holdings, PartRequest};
+pub(crate) use layout::{KINDS, is_batch};
+pub use read::StoredBatch;
+pub(crate) use recent::RecentChanges;
+pub(crate) use reference_model::PartitionModel;

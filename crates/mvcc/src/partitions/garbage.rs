@@ -1,0 +1,92 @@
+//! Removes, in steps, the batches below the start of their partitions, and those of dropped topics.
+//!
+//! # Invariants
+//! - Only what the applied state calls garbage is removed. A batch that it does not know may belong to an arriving snapshot.
+//! - Steps are not in the log, and a crash may undo them.
+
+use super::PartitionChanges;
+use super::layout::{read_partition, read_partitions, split_batch, split_dropped_topic};
+use crate::layout::{Kind, Layout};
+use crate::{Fatal, GarbageCollection};
+use std::collections::VecDeque;
+use std::ops::Bound;
+use synod_storage::{Engine, KeyBounds, View, WriteBatch};
+
+/// The batches that are left to remove.
+#[derive(Default)]
+pub(crate) struct BatchGarbage {
+    ranges: VecDeque<KeyBounds>,
+    /// The batches that were appended since the last step.
+    appended: usize,
+}
+
+impl BatchGarbage {
+    /// What a crash or a snapshot may have left. It grows with the partitions and dropped topics, not with their batches.
+    pub(crate) fn of(view: &dyn View, layout: &Layout) -> Result<Self, Fatal> {
+        let trimmed = read_partitions(view, layout)?.into_iter().filter(|(_, it)| it.start > 0);
+        let mut ranges: VecDeque<_> =
+            trimmed.map(|(id, it)| layout.batches(id, 0..it.start)).collect();
+        for key in view.scan_keys(layout.all_of(Kind::DroppedTopic)) {
+            ranges.push_back(layout.of_topic(Kind::Batch, split_dropped_topic(&key?)?));
+        }
+        Ok(Self { ranges, appended: 0 })
+    }
+
+    pub(crate) fn add(&mut self, changes: PartitionChanges) {
+        self.ranges.extend(changes.garbage);
+        self.appended += changes.appended;
+    }
+
+    /// Removes `steps` batches, and two more for each one that was appended since the last call: so it outruns any producer.
+    pub(crate) fn step(
+        &mut self,
+        engine: &dyn Engine,
+        steps: usize,
+    ) -> Result<GarbageCollection, Fatal> {
+        let mut steps = steps.saturating_add(2 * std::mem::take(&mut self.appended));
+        if self.ranges.is_empty() {
+            return Ok(GarbageCollection::Done);
+        }
+        let (view, mut removals) = (engine.view(), WriteBatch::default());
+        while steps > 0
+            && let Some(range) = self.ranges.front_mut()
+        {
+            let mut keys = view.scan_keys(range.clone());
+            while steps > 0 {
+                steps -= 1;
+                let Some(key) = keys.next().transpose()? else {
+                    self.ranges.pop_front();
+                    break;
+                };
+                range.0 = Bound::Excluded(key.clone());
+                removals.remove(key);
+            }
+        }
+        if !removals.is_empty() {
+            engine.write(removals)?;
+        }
+        Ok(if self.ranges.is_empty() { GarbageCollection::Done } else { GarbageCollection::More })
+    }
+
+    /// Removes the batches that the state does not know. Reads the keys of all batches.
+    pub(crate) fn remove_unknown(engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
+        let (view, mut removals) = (engine.view(), WriteBatch::default());
+        let mut known = None;
+        for key in view.scan_keys(layout.all_of(Kind::Batch)) {
+            let key = key?;
+            let (id, place) = split_batch(&key)?;
+            let end = match known {
+                Some((same, end)) if same == id => end,
+                _ => read_partition(&*view, layout, id)?.map_or(0, |partition| partition.end),
+            };
+            known = Some((id, end));
+            if place.last_offset >= end {
+                removals.remove(key);
+            }
+        }
+        if !removals.is_empty() {
+            engine.write(removals)?;
+        }
+        Ok(())
+    }
+}

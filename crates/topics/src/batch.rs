@@ -1,0 +1,315 @@
+//! The header of a batch of records, in Kafka's format 2. The records behind it are opaque here.
+
+use crate::Sequence;
+use bytes::{BufMut, Bytes};
+use std::fmt;
+use synod_codec::checksum;
+
+/// The length of a batch without records.
+pub const BATCH_HEADER_BYTES: usize = 61;
+
+/// A record takes at least 7 bytes before compression, so no real batch comes near this. It keeps offsets from overflowing.
+pub const RECORDS_MAX: u32 = 1 << 24;
+
+/// Where the fields of the header begin. The checksum covers everything from the attributes on.
+mod at {
+    pub(super) const LENGTH: usize = 8;
+    pub(super) const LEADER_EPOCH: usize = 12;
+    pub(super) const MAGIC: usize = 16;
+    pub(super) const CHECKSUM: usize = 17;
+    pub(super) const ATTRIBUTES: usize = 21;
+    pub(super) const LAST_OFFSET_DELTA: usize = 23;
+    pub(super) const FIRST_TIMESTAMP: usize = 27;
+    pub(super) const MAX_TIMESTAMP: usize = 35;
+    pub(super) const PRODUCER_ID: usize = 43;
+    pub(super) const PRODUCER_EPOCH: usize = 51;
+    pub(super) const FIRST_SEQUENCE: usize = 53;
+    pub(super) const RECORDS: usize = 57;
+}
+
+const MAGIC: u8 = 2;
+
+/// The bits of the attributes' second byte.
+const CODEC: u8 = 0b111;
+const APPEND_TIME: u8 = 1 << 3;
+const TRANSACTIONAL: u8 = 1 << 4;
+const CONTROL: u8 = 1 << 5;
+
+/// The number of zstd, the last codec.
+const ZSTD: u8 = 4;
+
+/// A batch whose header is consistent.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Batch(Bytes);
+
+/// Why bytes are no batch that a partition takes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum InvalidBatch {
+    /// The length or the checksum is wrong.
+    Damaged,
+    /// It has the format of a release of Kafka before 0.11.
+    OldFormat,
+    /// More bytes follow the batch.
+    Several,
+    /// The number of records, the codec or the producer's fields cannot be.
+    Inconsistent,
+    /// It belongs to a transaction.
+    Transactional,
+}
+
+impl fmt::Display for InvalidBatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Damaged => "the batch is damaged: its length or checksum is wrong",
+            Self::OldFormat => "the batch is not in format 2: use a client for Kafka 0.11 or later",
+            Self::Several => "a request may have only one batch for each partition",
+            Self::Inconsistent => "the batch has an invalid count, codec, epoch or sequence",
+            Self::Transactional => "transactions are not supported: unset transactional.id",
+        })
+    }
+}
+
+impl std::error::Error for InvalidBatch {}
+
+impl Batch {
+    /// Checks what a producer has sent, with its checksum.
+    ///
+    /// # Errors
+    /// See [`InvalidBatch`].
+    pub fn verify(bytes: Bytes) -> Result<Self, InvalidBatch> {
+        let batch = Self::framed(bytes)?;
+        if u32::from_be_bytes(batch.field(at::CHECKSUM)) != checksum(&batch.0[at::ATTRIBUTES..]) {
+            return Err(InvalidBatch::Damaged);
+        }
+        batch.consistent()
+    }
+
+    /// The same without the checksum, for bytes from the log or the engine, which have checksums of their own.
+    ///
+    /// # Errors
+    /// See [`InvalidBatch`].
+    pub fn stored(bytes: Bytes) -> Result<Self, InvalidBatch> {
+        Self::framed(bytes)?.consistent()
+    }
+
+    fn framed(bytes: Bytes) -> Result<Self, InvalidBatch> {
+        match bytes.get(at::MAGIC) {
+            Some(0 | 1) => return Err(InvalidBatch::OldFormat),
+            Some(&MAGIC) if bytes.len() >= BATCH_HEADER_BYTES => {}
+            _ => return Err(InvalidBatch::Damaged),
+        }
+        let batch = Self(bytes);
+        let length = u32::from_be_bytes(batch.field(at::LENGTH)) as usize;
+        match batch.0.len().checked_sub(length.saturating_add(at::LEADER_EPOCH)) {
+            Some(0) => Ok(batch),
+            Some(more) if more >= BATCH_HEADER_BYTES => Err(InvalidBatch::Several),
+            _ => Err(InvalidBatch::Damaged),
+        }
+    }
+
+    fn consistent(self) -> Result<Self, InvalidBatch> {
+        if self.attributes() & (TRANSACTIONAL | CONTROL) != 0 {
+            return Err(InvalidBatch::Transactional);
+        }
+        let last_delta = u32::from_be_bytes(self.field(at::LAST_OFFSET_DELTA));
+        let is_counted = last_delta < RECORDS_MAX && self.records() == last_delta + 1;
+        let is_numbered = self.sequence().is_none_or(|it| it.epoch >= 0 && it.first >= 0);
+        let is_valid = is_counted && is_numbered && self.attributes() & CODEC <= ZSTD;
+        if is_valid { Ok(self) } else { Err(InvalidBatch::Inconsistent) }
+    }
+
+    fn field<const N: usize>(&self, at: usize) -> [u8; N] {
+        self.0[at..at + N].try_into().expect("a batch has a whole header")
+    }
+
+    fn attributes(&self) -> u8 {
+        self.0[at::ATTRIBUTES + 1]
+    }
+
+    /// All of it, as the producer has sent it.
+    #[must_use]
+    pub fn bytes(&self) -> &Bytes {
+        &self.0
+    }
+
+    /// The number of its records, and so of its offsets; at least 1.
+    #[must_use]
+    pub fn records(&self) -> u32 {
+        u32::from_be_bytes(self.field(at::RECORDS))
+    }
+
+    /// Whether its records are compressed.
+    #[must_use]
+    pub fn is_compressed(&self) -> bool {
+        self.attributes() & CODEC != 0
+    }
+
+    /// Whether they are compressed by zstd, which old clients cannot read.
+    #[must_use]
+    pub fn is_zstd(&self) -> bool {
+        self.attributes() & CODEC == ZSTD
+    }
+
+    /// The timestamp from which those of the records count, in milliseconds since 1970.
+    #[must_use]
+    pub fn first_timestamp_ms(&self) -> i64 {
+        i64::from_be_bytes(self.field(at::FIRST_TIMESTAMP))
+    }
+
+    /// The largest timestamp of its records; -1 if they have none.
+    #[must_use]
+    pub fn max_timestamp_ms(&self) -> i64 {
+        i64::from_be_bytes(self.field(at::MAX_TIMESTAMP))
+    }
+
+    /// Whether every record has [`Batch::max_timestamp_ms`], the time at which a node received the batch.
+    #[must_use]
+    pub fn has_append_time(&self) -> bool {
+        self.attributes() & APPEND_TIME != 0
+    }
+
+    /// Its producer and sequence; `None` if the producer is not idempotent.
+    #[must_use]
+    pub fn sequence(&self) -> Option<Sequence> {
+        let producer = i64::from_be_bytes(self.field(at::PRODUCER_ID));
+        let epoch = i16::from_be_bytes(self.field(at::PRODUCER_EPOCH));
+        let first = i32::from_be_bytes(self.field(at::FIRST_SEQUENCE));
+        (producer >= 0).then_some(Sequence { producer, epoch, first })
+    }
+
+    /// A copy with another largest timestamp. With `is_append_time`, that replaces the timestamps of all records.
+    #[must_use]
+    pub fn with_max_timestamp(&self, timestamp_ms: i64, is_append_time: bool) -> Self {
+        let mut bytes = self.0.to_vec();
+        bytes[at::MAX_TIMESTAMP..at::PRODUCER_ID].copy_from_slice(&timestamp_ms.to_be_bytes());
+        let kind = if is_append_time { APPEND_TIME } else { 0 };
+        bytes[at::ATTRIBUTES + 1] = (self.attributes() & !APPEND_TIME) | kind;
+        Self::sealed(bytes)
+    }
+
+    fn sealed(mut bytes: Vec<u8>) -> Self {
+        let sum = checksum(&bytes[at::ATTRIBUTES..]);
+        bytes[at::CHECKSUM..at::ATTRIBUTES].copy_from_slice(&sum.to_be_bytes());
+        Self(bytes.into())
+    }
+
+    /// Writes it as a consumer receives it: with its first offset, and without a leader epoch. Those exist to detect
+    /// truncated logs, and a consumer here sees only what is committed.
+    pub fn write_at(&self, first_offset: i64, out: &mut Vec<u8>) {
+        out.put_i64(first_offset);
+        out.extend_from_slice(&self.0[at::LENGTH..at::LEADER_EPOCH]);
+        out.put_i32(-1);
+        out.extend_from_slice(&self.0[at::MAGIC..]);
+    }
+}
+
+impl fmt::Debug for Batch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "Batch({} records, {} bytes, {:?})",
+            self.records(),
+            self.0.len(),
+            self.sequence()
+        )
+    }
+}
+
+/// The fields of a batch for tests and the simulator, whose records need not be readable.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchRecipe<'a> {
+    /// The number of records, from 1 to [`RECORDS_MAX`].
+    pub records: u32,
+    /// The timestamp of all of them.
+    pub timestamp_ms: i64,
+    /// The producer, if it is idempotent.
+    pub sequence: Option<Sequence>,
+    /// What follows the header.
+    pub body: &'a [u8],
+}
+
+impl BatchRecipe<'_> {
+    /// The batch, with a valid checksum.
+    ///
+    /// # Panics
+    /// If a field is out of its range.
+    #[must_use]
+    pub fn batch(&self) -> Batch {
+        let Sequence { producer, epoch, first } =
+            self.sequence.unwrap_or(Sequence { producer: -1, epoch: -1, first: -1 });
+        let length = BATCH_HEADER_BYTES - at::LEADER_EPOCH + self.body.len();
+        let mut out = vec![0; at::LENGTH];
+        out.put_u32(length.try_into().expect("the body is short"));
+        out.put_i32(-1);
+        out.put_u8(MAGIC);
+        out.put_bytes(0, at::LAST_OFFSET_DELTA - at::CHECKSUM);
+        out.put_u32(self.records - 1);
+        out.put_i64(self.timestamp_ms);
+        out.put_i64(self.timestamp_ms);
+        out.put_i64(producer);
+        out.put_i16(epoch);
+        out.put_i32(first);
+        out.put_u32(self.records);
+        out.extend_from_slice(self.body);
+        Batch::sealed(out).consistent().expect("the fields are within their ranges")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn batch() -> Batch {
+        let sequence = Some(Sequence { producer: 7, epoch: 1, first: 40 });
+        BatchRecipe { records: 3, timestamp_ms: 1000, sequence, body: b"records" }.batch()
+    }
+
+    fn changed(at: usize, value: u8) -> Result<Batch, InvalidBatch> {
+        let mut bytes = batch().0.to_vec();
+        bytes[at] = value;
+        Batch::verify(Batch::sealed(bytes).0)
+    }
+
+    #[test]
+    fn no_flipped_bit_goes_unnoticed_where_it_matters() {
+        let bytes = batch().0;
+        let is_overwritten =
+            |at: usize| at < at::LENGTH || (at::LEADER_EPOCH..at::MAGIC).contains(&at);
+        for bit in (0..bytes.len() * 8).filter(|bit| !is_overwritten(bit / 8)) {
+            let mut damaged = bytes.to_vec();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert!(Batch::verify(damaged.into()).is_err(), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn each_kind_of_invalid_batch_is_named() {
+        assert_eq!(changed(at::MAGIC, 1), Err(InvalidBatch::OldFormat));
+        assert_eq!(changed(at::ATTRIBUTES + 1, TRANSACTIONAL), Err(InvalidBatch::Transactional));
+        assert_eq!(changed(at::ATTRIBUTES + 1, CONTROL), Err(InvalidBatch::Transactional));
+        assert_eq!(changed(at::ATTRIBUTES + 1, ZSTD + 1), Err(InvalidBatch::Inconsistent));
+        assert_eq!(changed(at::RECORDS + 3, 4), Err(InvalidBatch::Inconsistent));
+        assert_eq!(changed(at::FIRST_SEQUENCE, 0x80), Err(InvalidBatch::Inconsistent));
+        assert_eq!(Batch::verify(batch().0.repeat(2).into()), Err(InvalidBatch::Several));
+    }
+
+    #[test]
+    fn offsets_and_times_keep_the_checksum_valid() {
+        let mut out = Vec::new();
+        batch().with_max_timestamp(2000, true).write_at(99, &mut out);
+        assert_eq!(out[..8], 99_i64.to_be_bytes());
+        let read = Batch::verify(out.into()).unwrap();
+        assert_eq!((read.max_timestamp_ms(), read.has_append_time()), (2000, true));
+        assert_eq!((read.records(), read.sequence()), (3, batch().sequence()));
+    }
+
+    proptest! {
+        #[test]
+        fn no_header_panics(at in 0..BATCH_HEADER_BYTES, value: u8, cut in 0..70_usize) {
+            let _ = changed(at, value);
+            let bytes = batch().0;
+            prop_assert_eq!(Batch::stored(bytes.slice(..cut.min(bytes.len()))).is_ok(), cut >= bytes.len());
+        }
+    }
+}
