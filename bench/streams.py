@@ -139,15 +139,14 @@ class System:
                    f"--timeout={TIMEOUT_SECONDS}")
         subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
 
-    def client(self, kind: str, **settings: object) -> Any:
+    def client(self, kind: str, settings: dict[str, object]) -> Any:
         """A client of librdkafka."""
-        named = {name.replace("_", "."): value for name, value in settings.items()}
         module = library("confluent_kafka.admin" if kind == "AdminClient" else "confluent_kafka")
-        return getattr(module, kind)({"bootstrap.servers": self.nodes.brokers(), "log_level": 0, **named})
+        return getattr(module, kind)({"bootstrap.servers": self.nodes.brokers(), "log_level": 0, **settings})
 
     def megabytes(self, topic: str) -> float:
         """Of all values in a topic, including those of a warm-up."""
-        with contextlib.closing(self.client("Consumer", group_id="bench")) as consumer:
+        with contextlib.closing(self.client("Consumer", {"group.id": "bench"})) as consumer:
             partitions = (library("confluent_kafka").TopicPartition(topic, it) for it in range(PARTITIONS))
             ends = [int(consumer.get_watermark_offsets(it, TIMEOUT_SECONDS)[1]) for it in partitions]
         return sum(ends) * MESSAGE_BYTES / 1e6
@@ -157,7 +156,7 @@ class System:
         name = f"bench-{time.monotonic_ns()}"
         create_topic(self.nodes.brokers(), name, partitions)
         yield name
-        admin = self.client("AdminClient")
+        admin = self.client("AdminClient", {})
         admin.delete_topics([name])[name].result(TIMEOUT_SECONDS)
 
 
@@ -190,7 +189,7 @@ def idle_fetches_per_second(system: System, topic: str) -> float:
         if fetches:
             counts.append((statistics["ts"] / 1e6, fetches))
 
-    consumer = system.client("Consumer", group_id="idle", statistics_interval_ms=100, stats_cb=count)
+    consumer = system.client("Consumer", {"group.id": "idle", "statistics.interval.ms": 100, "stats_cb": count})
     with contextlib.closing(consumer):
         consumer.assign([library("confluent_kafka").TopicPartition(topic, 0, 0)])
         deadline = time.monotonic() + WARM_UP_SECONDS + max(system.options.seconds, 3)
@@ -255,7 +254,7 @@ def values(system: System) -> None:
 
 
 def write_to_all(system: System, topics: list[str], each: int) -> None:
-    producer, errors = system.client("Producer", enable_idempotence=True), []
+    producer, errors = system.client("Producer", {"enable.idempotence": True}), []
     for topic in topics:
         for partition in range(each):
             producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
