@@ -7,6 +7,7 @@
 from scenarios import main
 from streams_basics import clients, dev, first_use, idle, transactions
 from streams_clients import CLIENTS
+from streams_commands import commands
 from streams_kills import groups, kills
 from streams_members import cooperative, static_members
 from streams_quirks import quirks
@@ -20,4 +21,5 @@ if __name__ == "__main__":
     main(__doc__, "streams", (
         dev, first_use, clients, kills, groups, idle, static_members, cooperative, retention, delete_records,
         add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python, tools, spark,
+        commands,
     ), list(CLIENTS))
