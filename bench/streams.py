@@ -308,6 +308,22 @@ def running(system: str, options: argparse.Namespace) -> Iterator[StreamsCluster
                 yield kafka
 
 
+def warm_up(system: System) -> None:
+    """Until three runs in a row are no cheaper. JVMs that still compile need many times the CPU time for a request."""
+    costs: list[float] = []
+    deadline = time.monotonic() + system.options.warm_up
+    with system.topic() as topic:
+        while time.monotonic() < deadline:
+            # Small messages spare the disk.
+            result = system.produce(topic, "--message-size=64", "--clients=4", consumers=1, seconds=4)
+            costs.append(result["cpu_micros_per_operation"])
+            if len(costs) > 3 and min(costs[-3:]) > 0.9 * min(costs[:-3]):
+                break
+        else:
+            print(f"{system.name} may still be cold, which lowers its figures: raise --warm-up")
+    print(f"{system.name}, warm-up: CPU µs per batch", *map(load.number, costs), flush=True)
+
+
 def measure(name: str, options: argparse.Namespace, figures: load.Figures) -> None:
     asked = [it for it in PARTS if it.__name__ in options.parts or not options.parts]
     parts = [it for it in asked if name == "synod" or it not in ONLY_SYNOD]
@@ -315,9 +331,7 @@ def measure(name: str, options: argparse.Namespace, figures: load.Figures) -> No
         return
     with running(name, options) as nodes:
         system = System(SYSTEMS[name], nodes, options, figures)
-        # Lets the JVM compile its hot paths. Small messages spare the disk.
-        with system.topic() as topic:
-            system.produce(topic, "--message-size=64", "--clients=16", consumers=1, seconds=options.warm_up)
+        warm_up(system)
         for part in parts:
             part(system)
 
@@ -331,7 +345,7 @@ def main() -> None:
     add("--systems", default=",".join(SYSTEMS), help="default: %(default)s")
     add("--rounds", type=int, default=3, help="default: %(default)s")
     add("--seconds", type=int, default=5, help="of each run; default: %(default)s")
-    add("--warm-up", type=int, default=20, help="seconds of load before the first part; default: %(default)s")
+    add("--warm-up", type=int, default=300, help="the most seconds of load before the first part; default: %(default)s")
     add("--consensus", choices=("raft", "paxos"), default="raft", help="default: %(default)s")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
     add("--synod", type=os.path.abspath, default=str(TARGET / "release" / "synod"), metavar="PROGRAM",
