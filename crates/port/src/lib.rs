@@ -59,7 +59,7 @@ pub use metrics::traffic::{DURATION_BOUNDS, TRAFFIC_STEP, TrafficStep};
 pub use origins::Origins;
 pub use pages::{PAGES, Pages};
 pub use peer::Peer;
-pub use protocol::{Opened, PerConnection, Protocol};
+pub use protocol::{Opened, PerConnection, Protocol, until_one_ends};
 pub use relay::relay;
 pub use shutdown::ShutdownSignal;
 pub use site::Site;

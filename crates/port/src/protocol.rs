@@ -45,7 +45,8 @@ impl Protocol for PerConnection {
 }
 
 /// Runs the ports of a protocol. One that ends by itself ends the protocol, and with it the node.
-pub(crate) fn until_one_ends(
+#[must_use]
+pub fn until_one_ends(
     ports: Vec<BoxFuture<'static, ()>>,
     closing: ShutdownSignal,
 ) -> BoxFuture<'static, ()> {

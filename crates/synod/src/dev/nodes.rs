@@ -32,6 +32,8 @@ pub(crate) struct NodePlan {
     pub(crate) s3_port: Option<u16>,
     /// `None` if the node has no port for WebHDFS.
     pub(crate) webhdfs_port: Option<u16>,
+    /// `None` if the node has no port for Kafka's clients.
+    pub(crate) kafka_port: Option<u16>,
     pub(crate) data: PathBuf,
 }
 
@@ -46,6 +48,9 @@ const SAGA_URLS: &str = "http://127.0.0.1:*,http://localhost:*,http://[::1]:*";
 
 /// The distance from a client port to the port for WebHDFS: from 2379 to 9870, that of HDFS's name node.
 const WEBHDFS_PORT_AFTER: u16 = 7491;
+
+/// The distance from a client port to the port for Kafka's clients: from 2379 to 9092, which they expect.
+const KAFKA_PORT_AFTER: u16 = 6713;
 
 /// The disk space that files and messages leave free: less than a node's default, so that small disks can store them.
 const RESERVE_BYTES: u64 = 512 << 20;
@@ -83,6 +88,7 @@ pub(crate) fn plan(
             zookeeper_port,
             s3_port,
             webhdfs_port,
+            kafka_port: client_port.checked_add(KAFKA_PORT_AFTER),
             data,
         })
     };
@@ -107,14 +113,14 @@ pub(crate) fn check_ports<'a>(plans: impl IntoIterator<Item = &'a NodePlan>) -> 
     Ok(())
 }
 
-/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper, and replaces those for files by free ones.
+/// Leaves out ports for clients of ZooKeeper that are taken, perhaps by a ZooKeeper, and replaces the others by free ones.
 pub(crate) fn avoid_taken_ports<'a>(plans: impl IntoIterator<Item = &'a mut NodePlan>) {
     let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
     // They stay open until the end, so that no port is chosen twice.
     let mut listeners = Vec::new();
     for plan in plans {
         plan.zookeeper_port = plan.zookeeper_port.filter(|port| bind(*port).is_some());
-        for port in [&mut plan.s3_port, &mut plan.webhdfs_port] {
+        for port in [&mut plan.s3_port, &mut plan.webhdfs_port, &mut plan.kafka_port] {
             let listener = port.and_then(bind).or_else(|| bind(0));
             *port = listener.as_ref().and_then(|it| Some(it.local_addr().ok()?.port()));
             listeners.push(listener);
@@ -157,8 +163,12 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         format!("--streams-reserve-bytes={RESERVE_BYTES}"),
         format!("--saga-urls={SAGA_URLS}"),
     ];
-    let ports =
-        [("s3", plan.s3_port), ("webhdfs", plan.webhdfs_port), ("zookeeper", plan.zookeeper_port)];
+    let ports = [
+        ("s3", plan.s3_port),
+        ("webhdfs", plan.webhdfs_port),
+        ("zookeeper", plan.zookeeper_port),
+        ("kafka", plan.kafka_port),
+    ];
     for (protocol, port) in ports {
         arguments.extend(port.map(|it| format!("--listen-{protocol}-urls=http://127.0.0.1:{it}")));
     }
@@ -339,6 +349,7 @@ mod tests {
             zookeeper_port: None,
             s3_port: None,
             webhdfs_port: None,
+            kafka_port: None,
             data: PathBuf::new(),
         };
         let text = check_ports([&plan]).unwrap_err().text;

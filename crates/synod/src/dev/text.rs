@@ -45,6 +45,7 @@ pub(super) fn welcome(
     out.push_str(&zookeeper(plans));
     out.push_str(&s3(plans, identity, program));
     out.push_str(&webhdfs(plans, identity));
+    out.push_str(&kafka(plans));
     out.push_str(&commands(plans, identity, program));
     out
 }
@@ -89,6 +90,15 @@ fn webhdfs(plans: &[&NodePlan], identity: Option<&Identity>) -> String {
         return String::new();
     }
     format!("\nHadoop's clients connect to {}\n", urls.join(" or "))
+}
+
+fn kafka(plans: &[&NodePlan]) -> String {
+    let address = |plan: &&NodePlan| Some(format!("127.0.0.1:{}", plan.kafka_port?));
+    let addresses: Vec<String> = plans.iter().filter_map(address).collect();
+    if addresses.is_empty() {
+        return String::new();
+    }
+    format!("\nKafka's clients connect to {}\n", addresses.join(","))
 }
 
 /// A path as a shell reads it, in any working directory.

@@ -4,7 +4,10 @@ use super::bound::Bound;
 use super::plan::Plan;
 use super::url::{HostPort, Scheme};
 use synod_api::synod::cluster::v1::Port;
+use synod_kafka::brokers::Address;
 use synod_services::ProtocolPorts;
+
+const KAFKA: &str = "kafka";
 
 /// `client` and `protocols` are the URLs that were bound, the latter in the order of the plan.
 pub(super) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]) -> ProtocolPorts {
@@ -15,13 +18,29 @@ pub(super) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
     for (offer, bound) in plan.protocols.iter().zip(protocols) {
         let protocol = offer.flag.trim_start_matches("listen-").trim_end_matches("-urls");
         let checks_clients = checks_clients && !offer.waives_certificates;
-        ports.extend(parsed(&bound.urls).into_iter().map(|url| Port {
+        let is_named = protocol == KAFKA && !plan.advertise_kafka.is_empty();
+        let urls = if is_named { plan.advertise_kafka.clone() } else { parsed(&bound.urls) };
+        ports.extend(urls.into_iter().map(|url| Port {
             protocol: protocol.to_owned(),
             needs_certificate: checks_clients && url.scheme == Scheme::Https,
             url: reachable(url, &client).to_string(),
         }));
     }
     ProtocolPorts(ports)
+}
+
+/// Where Kafka's clients reach this node. One that other machines reach comes first.
+pub(super) fn kafka_addresses(ports: &ProtocolPorts) -> Vec<Address> {
+    let urls: Vec<String> =
+        ports.0.iter().filter(|it| it.protocol == KAFKA).map(|it| it.url.clone()).collect();
+    let mut urls = parsed(&urls);
+    urls.sort_by_key(HostPort::is_loopback);
+    let address = |url: HostPort| Address {
+        is_encrypted: url.scheme == Scheme::Https,
+        host: url.host,
+        port: url.port,
+    };
+    urls.into_iter().map(address).collect()
 }
 
 fn parsed(urls: &[String]) -> Vec<HostPort> {

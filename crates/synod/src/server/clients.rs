@@ -1,5 +1,6 @@
 //! Serves the clients of a node that has started, until it stops.
 
+use super::advertised::kafka_addresses;
 use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use super::logins::log_state;
 use super::notify::{notify_ready, print_state};
@@ -14,6 +15,7 @@ use std::time::Duration;
 use synod_backend::{AccessControl, Backend, Context};
 use synod_consensus::GroupId;
 use synod_files::Files;
+use synod_kafka_server::Streams;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
 use synod_saga_server::{Sagas, SagasOptions};
@@ -97,6 +99,9 @@ pub(super) async fn serve_clients(
     let sagas = Sagas::new(&frontend.access_control, &frontend.metrics, ports.sagas);
     tasks.spawn(sagas.clone().run());
     frontend.extensions.insert(sagas);
+    let streams = Streams::new(&frontend.access_control, kafka_addresses(&ports.advertised));
+    tasks.spawn(streams.clone().run());
+    frontend.extensions.insert(streams);
     let pages = synod_etcd::pages(frontend.clone(), &plan.limits);
     let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);
     tasks.spawn(monitor.clone().serve_peers());

@@ -33,6 +33,8 @@ pub(crate) struct Plan {
     pub(crate) listen_metrics: Vec<HostPort>,
     /// The protocols that are served on ports of their own.
     pub(super) protocols: Vec<Offer<HostPort>>,
+    /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
+    pub(super) advertise_kafka: Vec<HostPort>,
     pub(super) files: FilesFlags,
     pub(super) sagas: SagaFlags,
     pub(crate) compute: ComputeFlags,
@@ -169,6 +171,7 @@ impl Plan {
             listen_peer,
             listen_metrics,
             protocols,
+            advertise_kafka: advertised_kafka(&flags.protocols.advertise_kafka_urls)?,
             files: flags.files.clone(),
             sagas: flags.sagas.clone(),
             compute: flags.compute.clone(),
@@ -226,6 +229,16 @@ fn served(
         }
     }
     Ok(served)
+}
+
+fn advertised_kafka(urls: &[String]) -> Result<Vec<HostPort>, String> {
+    let urls = parse_all_if_any("advertise-kafka-urls", urls)?;
+    match urls.iter().find(|url| url.is_every_address() || url.port == 0) {
+        Some(url) => Err(format!(
+            "--advertise-kafka-urls: clients cannot connect to '{url}': name a host and a port"
+        )),
+        None => Ok(urls),
+    }
 }
 
 fn check_certificate(flag: &str, urls: &[HostPort], tls: &TlsPlan) -> Result<(), String> {

@@ -38,6 +38,26 @@ pub(crate) struct ProtocolFlags {
     /// Enable authentication first, or anyone who can connect can read and write all files
     #[arg(long)]
     webhdfs_without_client_certs: bool,
+
+    /// URLs to serve Kafka's protocol on
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_kafka_urls: Vec<String>,
+
+    /// Where Kafka's clients are told to connect to this node, one URL with TLS and one without
+    /// [default: those that it listens on]
+    #[arg(
+        long,
+        alias = "advertise-kafka-url",
+        value_delimiter = ',',
+        value_name = "URLS",
+        requires = "listen_kafka_urls"
+    )]
+    pub(super) advertise_kafka_urls: Vec<String>,
+
+    /// Ask Kafka's clients for no certificate, despite --trusted-ca-file: they log in by SASL instead.
+    /// Enable authentication first, or anyone who can connect can read and write all topics
+    #[arg(long)]
+    kafka_without_client_certs: bool,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -84,6 +104,14 @@ impl ProtocolFlags {
                     "listen-webhdfs-urls",
                     &self.listen_webhdfs_urls,
                     synod_webhdfs::WebHdfs,
+                )
+            },
+            Offer {
+                waives_certificates: self.kafka_without_client_certs,
+                ..Offer::new(
+                    "listen-kafka-urls",
+                    &self.listen_kafka_urls,
+                    synod_kafka_server::Kafka,
                 )
             },
         ])

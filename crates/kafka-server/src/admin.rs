@@ -1,0 +1,9 @@
+//! The calls that administer topics.
+
+mod configs;
+mod records;
+mod topics;
+
+pub(crate) use configs::{alter_configs, describe_configs};
+pub(crate) use records::delete_records;
+pub(crate) use topics::{create_partitions, create_topics, delete_topics};

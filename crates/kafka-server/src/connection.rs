@@ -1,0 +1,206 @@
+//! One client: reads its requests, and writes their responses in the same order.
+//!
+//! The batches of a Produce request are queued when it is read, so that several requests share a commit. Every other
+//! request runs once those before it have their responses.
+
+use crate::append_queue::AppendQueues;
+use crate::dispatch::dispatch;
+use crate::errors::of_topics;
+use crate::frames::{FrameMemory, Frames, Reservation, invalid};
+use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, REQUESTS_IN_FLIGHT_MAX, SMALL_FRAME_BYTES_MAX};
+use crate::login::Login;
+use crate::{Call, Streams, produce};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use synod_backend::AuditedRequest;
+use synod_kafka_wire::api_versions::ApiVersionsResponse;
+use synod_kafka_wire::{MAX_FRAME_BYTES, Request, RequestHeader, decode_request, encode_response};
+use synod_port::{Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId};
+use synod_tls::Stream;
+use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tracing::warn;
+
+/// What the connections of a node share.
+pub(crate) struct Port {
+    pub(crate) frontend: Frontend,
+    pub(crate) streams: Streams,
+    pub(crate) counters: Arc<ProtocolCounters>,
+    pub(crate) memory: FrameMemory,
+}
+
+/// Yields the parts of a response; none if the client expects none. An error closes the connection.
+type Pending = BoxFuture<'static, io::Result<Vec<Bytes>>>;
+
+struct Connection {
+    port: Arc<Port>,
+    peer: Peer,
+    login: Login,
+    appends: AppendQueues,
+    /// What the client called itself last.
+    client_id: Option<String>,
+}
+
+/// Serves a client until it leaves or the node stops.
+pub(crate) async fn serve(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
+    let _counted = port.counters.connect();
+    let (peer, address) = (accepted.peer(), accepted.stream.socket().peer_addr()?);
+    let (input, output) = tokio::io::split(accepted.stream);
+    let (frames, closing) =
+        (Frames::new(input, port.memory.clone()), port.frontend.closing.clone());
+    let login = Login::new(&port.frontend, &peer);
+    let mut connection =
+        Connection { port, peer, login, appends: AppendQueues::default(), client_id: None };
+    let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT_MAX);
+    let mut writing = std::pin::pin!(write_responses(output, receiver));
+    let (result, is_writing) = tokio::select! {
+        read = connection.read_requests(frames, sender) => (read, true),
+        () = closing.signal() => (Ok(()), true),
+        written = &mut writing => (written, false),
+    };
+    connection.report(address, &result);
+    if is_writing {
+        // A client may close right after its last commit.
+        _ = timeout(CLOSED_GRACE, writing).await;
+    }
+    result
+}
+
+impl Connection {
+    fn report(&self, address: SocketAddr, result: &io::Result<()>) {
+        if let Some(error) =
+            result.as_ref().err().filter(|error| error.kind() == ErrorKind::InvalidData)
+        {
+            let client_id = format!("{:.128}", self.client_id.as_deref().unwrap_or_default());
+            warn!(client = %address, ?client_id, "closing the connection of a Kafka client: {error}");
+        }
+    }
+
+    async fn read_requests(
+        &mut self,
+        mut frames: Frames,
+        responses: mpsc::Sender<(Pending, Reservation)>,
+    ) -> io::Result<()> {
+        loop {
+            let bytes_max =
+                if self.login.access().is_some() { MAX_FRAME_BYTES } else { SMALL_FRAME_BYTES_MAX };
+            let Some((frame, reservation)) = frames.next(bytes_max).await? else { return Ok(()) };
+            let pending = self.begin(frame).await?;
+            if responses.send((pending, reservation)).await.is_err() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn begin(&mut self, frame: Bytes) -> io::Result<Pending> {
+        let (header, request) = match decode_request(frame) {
+            Ok(decoded) => decoded,
+            Err(bad) => {
+                self.client_id = bad.client_id.clone().or(self.client_id.take());
+                let response = bad.response().ok_or_else(|| invalid(bad.to_string()))?;
+                return Ok(ready(Ok(response)).boxed());
+            }
+        };
+        self.client_id.clone_from(&header.client_id);
+        if let Request::ApiVersions(_) = request {
+            return Ok(
+                ready(Ok(encode_response(&header, &ApiVersionsResponse::offered().into()))).boxed()
+            );
+        }
+        let mut running =
+            self.port.counters.begin(header.api.name()).named(RequestId::None, self.peer.address);
+        let call = self.call(header).await?;
+        if let Request::Produce(request) = request {
+            let (is_answered, appended) =
+                (request.acks != 0, produce::begin(&call, request, &mut self.appends).await);
+            return Ok(Box::pin(async move {
+                let response = appended.await;
+                running.end(produce::outcome(&response));
+                match produce::first_error(&response) {
+                    _ if is_answered => Ok(encode_response(&call.header, &response.into())),
+                    None => Ok(Vec::new()),
+                    // Only so does such a producer learn that it must look for another leader.
+                    Some(code) => Err(io::Error::other(format!(
+                        "a batch with acks=0 failed: {}",
+                        code.name()
+                    ))),
+                }
+            }));
+        }
+        Ok(Box::pin(async move {
+            // These wait on purpose, which says nothing about the cluster's speed.
+            if matches!(request, Request::Fetch(_) | Request::JoinGroup(_) | Request::SyncGroup(_))
+            {
+                running.measure(ready(())).await;
+            }
+            let response = dispatch(&call, request).await?;
+            running.end(Outcome::Done);
+            Ok(encode_response(&call.header, &response))
+        }))
+    }
+
+    async fn call(&self, header: RequestHeader) -> io::Result<Call> {
+        let needs_login = || {
+            invalid("authentication is enabled, and it has not logged in: set security.protocol=SASL_SSL".to_owned())
+        };
+        let (access, streams) =
+            (self.login.access().ok_or_else(needs_login)?, self.port.streams.clone());
+        let service = streams.begin().await;
+        let service = service.map_err(|failure| {
+            invalid(format!("streams are not available: {}", of_topics(&failure)))
+        })?;
+        let audited = AuditedRequest::new(
+            self.peer.address,
+            format!("kafka/{}", header.api.name()),
+            String::new(),
+        );
+        let access = access.in_group(service).for_request(audited);
+        Ok(Call { streams, access, header, is_encrypted: self.peer.is_encrypted })
+    }
+}
+
+async fn write_responses(
+    output: WriteHalf<Stream>,
+    mut responses: mpsc::Receiver<(Pending, Reservation)>,
+) -> io::Result<()> {
+    let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
+    // A client that has gone must not cancel its remaining requests.
+    let mut written = Ok(());
+    while let Some((mut pending, reservation)) =
+        flushed(&mut output, &mut written, responses.recv()).await
+    {
+        let parts = flushed(&mut output, &mut written, &mut pending).await;
+        drop(reservation);
+        if parts.is_err() {
+            output.flush().await?;
+        }
+        for part in parts? {
+            if written.is_ok() {
+                written = output.write_all(&part).await;
+            }
+        }
+    }
+    written?;
+    output.shutdown().await
+}
+
+/// Awaits `next`, and sends what is buffered unless it is ready at once: responses that are ready together share a write.
+async fn flushed<T>(
+    output: &mut BufWriter<WriteHalf<Stream>>,
+    written: &mut io::Result<()>,
+    next: impl Future<Output = T>,
+) -> T {
+    let mut next = std::pin::pin!(next);
+    if let Some(result) = (&mut next).now_or_never() {
+        return result;
+    }
+    if written.is_ok() {
+        *written = output.flush().await;
+    }
+    next.await
+}

@@ -1,0 +1,69 @@
+//! The limits and intervals of Kafka's port.
+
+use std::time::Duration;
+
+/// A frame up to this size needs no share of the node's memory. It is also the limit before a login.
+pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
+
+/// Ordinary clients send no larger frame. Larger ones have memory of their own, so that they cannot starve these.
+pub(crate) const ORDINARY_FRAME_BYTES_MAX: usize = 4 << 20;
+
+/// The memory for each of these two kinds of frames, from their first byte until their response.
+pub(crate) const FRAMES_BYTES_MAX: usize = 128 << 20;
+
+/// The same for one connection: enough to fill an entry for each of several groups while one is being committed.
+pub(crate) const CONNECTION_BYTES_MAX: usize = 16 << 20;
+
+/// The requests of a connection that wait for their response. Producers that are not idempotent send without a limit.
+pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 512;
+
+/// A frame that has begun must arrive within this time, since it holds memory. Clients give up after 30 s.
+pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long the requests of a client that has closed its connection may still take.
+pub(crate) const CLOSED_GRACE: Duration = Duration::from_secs(5);
+
+/// What a connection reads and writes at a time. Larger parts are not copied.
+pub(crate) const BUFFER_BYTES: usize = 16 << 10;
+
+/// The batches of one append with their fields: just below the limit of a log entry.
+pub(crate) const APPEND_BYTES_MAX: usize = 2_090_000;
+
+/// What the fields around a batch take at most.
+pub(crate) const APPEND_OVERHEAD_BYTES: usize = 32;
+
+/// The partitions for which a connection remembers a failed batch. Beyond that it starts over.
+pub(crate) const FAILED_PARTITIONS_MAX: usize = 65_536;
+
+/// The batches in one response. Clients allow 50 MB, with which a few late consumers would fill the memory.
+pub(crate) const FETCH_BYTES_MAX: usize = 4 << 20;
+
+/// A fetch waits no longer, whatever it asks for. The default of clients is 0.5 s.
+pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Reads that may go to the disk at a time, so that late consumers leave it to others.
+pub(crate) const DISK_READS_MAX: usize = 4;
+
+/// How long a request for metadata waits for an election. Naming the next leader at once spares the client a backoff.
+pub(crate) const ELECTION_WAIT: Duration = Duration::from_millis(1500);
+
+/// How often it looks meanwhile.
+pub(crate) const ELECTION_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// How long the first client of a cluster waits until all members have published their addresses.
+pub(crate) const PUBLISH_WAIT: Duration = Duration::from_secs(1);
+
+/// The pause after a failed attempt to publish them.
+pub(crate) const PUBLISH_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// How often leaders apply retention. A pass reads one record for each partition.
+pub(crate) const RETENTION_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A partition forgets a producer this long after its last batch. Kafka takes a day, but then accepts any sequence.
+pub(crate) const PRODUCER_IDLE_MS: i64 = 7 * 24 * 3_600_000;
+
+/// How often leaders look for such producers.
+pub(crate) const PRODUCER_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The producers that one entry forgets.
+pub(crate) const FORGOTTEN_PRODUCERS_MAX: usize = 20_000;

@@ -1,0 +1,101 @@
+//! Creates, changes and deletes topics, for any protocol.
+
+use crate::errors::of_topics;
+use crate::{Streams, random};
+use std::sync::Arc;
+use synod_auth::{Need, TopicUse};
+use synod_backend::Access;
+use synod_consensus::GroupId;
+use synod_kafka::Error;
+use synod_kafka::settings::Settings;
+use synod_kafka::topics::{Topic, Topics, check_name};
+use synod_mvcc::{Command, PartitionCommand, Reply};
+use synod_topics::TopicId;
+use tracing::debug;
+
+/// A topic after a change, and the command that makes the change; none if it is only checked.
+pub(crate) type Decision = Result<(Topic, Option<Command>), Error>;
+
+impl Streams {
+    /// Creates a topic for a user who may manage it.
+    ///
+    /// # Errors
+    /// The name is invalid or taken, the user lacks the right, or the cluster cannot do it now.
+    pub async fn create_topic(
+        &self,
+        user: &Access,
+        name: &str,
+        partitions: i32,
+        settings: Settings,
+    ) -> Result<Topic, Error> {
+        self.create(user, (name, TopicUse::Manage), (partitions, settings), false).await
+    }
+
+    pub(crate) async fn create(
+        &self,
+        user: &Access,
+        (name, needed): (&str, TopicUse),
+        (partitions, settings): (i32, Settings),
+        only_checks: bool,
+    ) -> Result<Topic, Error> {
+        check_name(name)?;
+        let id = TopicId(random());
+        self.change_topic(user, (name, needed), &|topics, groups| {
+            let topic = topics.create((name, id), partitions, settings.clone(), groups)?;
+            let command = (!only_checks).then(|| topics.store(&topic));
+            Ok((topic, command))
+        })
+        .await
+    }
+
+    /// Deletes a topic with its messages and offsets. With an `id`, only if it still is that topic.
+    ///
+    /// # Errors
+    /// There is no such topic, the user lacks the right, or the cluster cannot do it now.
+    pub async fn delete_topic(
+        &self,
+        user: &Access,
+        name: &str,
+        id: Option<TopicId>,
+    ) -> Result<Topic, Error> {
+        let delete = |topics: &Topics, _: &[GroupId]| {
+            let topic = topics.by_name(name).filter(|topic| id.is_none_or(|id| id == topic.id));
+            let topic = topic.ok_or_else(|| synod_kafka::topics::unknown_topic(name))?;
+            Ok((Topic::clone(topic), Some(topics.delete(topic))))
+        };
+        let topic = self.change_topic(user, (name, TopicUse::Manage), &delete).await?;
+        // So that a leader that does not know of the deletion yet accepts no more batches. Leaders do it themselves soon.
+        let drop = PartitionCommand::DropTopic(topic.id).into();
+        for group in topic.partitions.iter().collect::<std::collections::BTreeSet<_>>() {
+            if let Err(failure) = self.0.meta.in_group(*group).propose(&drop).await {
+                debug!(%group, "the partitions of a deleted topic are left to their leader: {failure}");
+            }
+        }
+        Ok(topic)
+    }
+
+    /// Decides from the current topics and data groups, and again if another change came first.
+    pub(crate) async fn change_topic(
+        &self,
+        user: &Access,
+        (name, needed): (&str, TopicUse),
+        decide: &(dyn Fn(&Topics, &[GroupId]) -> Decision + Sync),
+    ) -> Result<Topic, Error> {
+        let failed = |failure| of_topics(&failure);
+        let (user, needs) = (user.about(format!("topic={name:.249}")), [Need::topic(name, needed)]);
+        user.require_all(&needs).await.map_err(failed)?;
+        let user = user.in_group(self.begin().await.map_err(failed)?);
+        // Members that were added get data groups of their own.
+        self.0.meta.create_stream_groups().await.map_err(failed)?;
+        let _turn = self.0.changing.lock().await;
+        loop {
+            let topics: Arc<Topics> = self.current_topics().await.map_err(failed)?;
+            let (topic, command) = decide(&topics, &self.stream_groups().map_err(failed)?.data)?;
+            let Some(command) = command else { return Ok(topic) };
+            let applied = user.propose_needing(&needs, &command).await.map_err(failed)?;
+            if matches!(applied.result, Ok(Reply::Txn(reply)) if reply.succeeded) {
+                return Ok(topic);
+            }
+        }
+    }
+}

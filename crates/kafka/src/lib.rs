@@ -1,0 +1,22 @@
+//! What Kafka's clients rely on, without I/O.
+//!
+//! Topics and brokers are keys of the service group, which has a replica on every member. This crate reads them, and decides
+//! on changes, which are ordinary transactions. `docs/format/streams.md` has the records.
+//!
+//! # Invariants
+//! - Every change compares the revision that it was decided from, so any node may propose it.
+//! - A partition stays in its group for good, and a topic's id is never used again.
+//!
+//! # Tests
+//! Unit tests are beside each module.
+
+pub mod batches;
+pub mod brokers;
+mod error;
+pub mod limits;
+pub mod retention;
+mod service_keys;
+pub mod settings;
+pub mod topics;
+
+pub use error::Error;

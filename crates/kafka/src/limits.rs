@@ -1,0 +1,17 @@
+//! The limits of topics.
+
+/// Kafka's limit, on which tools rely.
+pub const TOPIC_NAME_BYTES_MAX: usize = 249;
+
+/// The partitions of all topics. A response that lists them all stays below 2 MiB, and so does a snapshot's request that names
+/// those that a replica has.
+pub const PARTITIONS_MAX: usize = 30_000;
+
+/// The largest batch: with the fields around it, it must fit into one log entry of 2 MiB.
+pub const BATCH_BYTES_MAX: usize = 2_000_000;
+
+/// A batch is decompressed only to find a timestamp. Real ones shrink to a twentieth at best.
+pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
+
+/// No setting has a longer value that makes sense.
+pub const SETTING_BYTES_MAX: usize = 64;

@@ -1,0 +1,254 @@
+//! The topics of a cluster, and the decisions on creating, changing and deleting them.
+
+use crate::Error;
+use crate::limits::{PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
+use crate::service_keys::{RECORD_VERSION, counted, decode, get, list, put, version};
+use crate::settings::Settings;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_codec::{DecodeError, Reader as Fields, Writer};
+use synod_consensus::GroupId;
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{Command, Delete, KeyRange, KeyValue, ReadError, Reader, TxnOperation};
+use synod_topics::{PartitionId, TopicId};
+
+const PREFIX: &str = "t/";
+
+/// Written with every change of a topic; its value is that topic's key.
+const COUNTER: Bytes = Bytes::from_static(b"v/topics");
+
+/// A topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Topic {
+    /// Its name.
+    pub name: String,
+    /// Its id.
+    pub id: TopicId,
+    /// The data group of each partition.
+    pub partitions: Vec<GroupId>,
+    /// Its settings.
+    pub settings: Settings,
+}
+
+impl Topic {
+    /// A partition, by the number that a client has sent, and its group.
+    #[must_use]
+    pub fn partition(&self, index: i32) -> Option<(PartitionId, GroupId)> {
+        let index = u32::try_from(index).ok()?;
+        Some((PartitionId { topic: self.id, index }, *self.partitions.get(index as usize)?))
+    }
+
+    fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        out.u8(RECORD_VERSION).raw(&self.id.0).varint(self.partitions.len() as u64);
+        self.partitions.iter().for_each(|group| _ = out.varint(group.0));
+        out.varint(self.settings.0.len() as u64);
+        self.settings.0.iter().for_each(|(name, value)| _ = out.string(name).string(value));
+        out.into_bytes()
+    }
+
+    fn decode(found: &KeyValue) -> Result<Self, ReadError> {
+        let name = String::from_utf8_lossy(&found.key[PREFIX.len()..]).into_owned();
+        decode(found, |input| Self::read(name, input))
+    }
+
+    fn read(name: String, input: &mut Fields) -> Result<Self, DecodeError> {
+        let id = TopicId(input.take(16)?.as_ref().try_into().expect("16 bytes were taken"));
+        let mut topic = Self { name, id, partitions: Vec::new(), settings: Settings::default() };
+        for _ in 0..input.count("partitions")? {
+            topic.partitions.push(GroupId(input.varint()?));
+        }
+        for _ in 0..input.count("settings")? {
+            topic.settings.0.insert(input.string()?, input.string()?);
+        }
+        Ok(topic)
+    }
+}
+
+/// All topics, as of one state of the service group.
+#[derive(Clone, Debug, Default)]
+pub struct Topics {
+    version: i64,
+    by_name: BTreeMap<Arc<str>, Arc<Topic>>,
+    by_id: BTreeMap<TopicId, Arc<Topic>>,
+}
+
+impl Topics {
+    /// The topics in a state of the service group.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn read(state: &Reader) -> Result<Self, ReadError> {
+        let mut topics =
+            Self { version: version(get(state, COUNTER)?.as_ref()), ..Self::default() };
+        list(state, PREFIX)?.iter().try_for_each(|found| topics.insert(found))?;
+        Ok(topics)
+    }
+
+    /// The same for a newer state; `None` if they are still these. After one change, it reads one record.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn changed(&self, state: &Reader) -> Result<Option<Self>, ReadError> {
+        let counter = get(state, COUNTER)?;
+        if version(counter.as_ref()) == self.version {
+            return Ok(None);
+        }
+        let Some(counter) = counter.filter(|it| it.version == self.version + 1) else {
+            return Self::read(state).map(Some);
+        };
+        let mut topics = Self { version: counter.version, ..self.clone() };
+        let name = String::from_utf8_lossy(counter.value.get(PREFIX.len()..).unwrap_or_default());
+        if let Some(before) = topics.by_name.remove(&*name) {
+            topics.by_id.remove(&before.id);
+        }
+        get(state, counter.value.clone())?.iter().try_for_each(|found| topics.insert(found))?;
+        Ok(Some(topics))
+    }
+
+    fn insert(&mut self, found: &KeyValue) -> Result<(), ReadError> {
+        let topic = Arc::new(Topic::decode(found)?);
+        self.by_name.insert(topic.name.as_str().into(), Arc::clone(&topic));
+        self.by_id.insert(topic.id, topic);
+        Ok(())
+    }
+
+    /// Rises with every change of a topic.
+    #[must_use]
+    pub fn version(&self) -> i64 {
+        self.version
+    }
+
+    /// The topic with this name.
+    #[must_use]
+    pub fn by_name(&self, name: &str) -> Option<&Arc<Topic>> {
+        self.by_name.get(name)
+    }
+
+    /// The topic with this id.
+    #[must_use]
+    pub fn by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
+        self.by_id.get(&id)
+    }
+
+    /// All of them, by name.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.by_name.values()
+    }
+
+    /// The topic with this name.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn existing(&self, name: &str) -> Result<&Arc<Topic>, Error> {
+        self.by_name(name).ok_or_else(|| unknown_topic(name))
+    }
+
+    /// A new topic, with its partitions in the data groups `groups`.
+    ///
+    /// # Errors
+    /// The name is invalid or taken, or the number of partitions is not allowed.
+    pub fn create(
+        &self,
+        (name, id): (&str, TopicId),
+        partitions: i32,
+        settings: Settings,
+        groups: &[GroupId],
+    ) -> Result<Topic, Error> {
+        check_name(name)?;
+        if self.by_name(name).is_some() {
+            return Err(Error::new(
+                ErrorCode::TOPIC_ALREADY_EXISTS,
+                format!("Topic '{name}' already exists."),
+            ));
+        }
+        self.grow(
+            &Topic { name: name.to_owned(), id, partitions: Vec::new(), settings },
+            partitions,
+            groups,
+        )
+    }
+
+    /// The topic with `count` partitions. Each new one goes to the group that has the fewest of this topic, and among
+    /// those to the one with the fewest of all.
+    ///
+    /// # Errors
+    /// That is no increase, or too many.
+    pub fn grow(&self, topic: &Topic, count: i32, groups: &[GroupId]) -> Result<Topic, Error> {
+        let invalid = |text: String| Error::new(ErrorCode::INVALID_PARTITIONS, text);
+        let (name, has) = (&topic.name, topic.partitions.len());
+        let added = usize::try_from(count).unwrap_or(0).saturating_sub(has);
+        if added == 0 {
+            return Err(invalid(format!(
+                "'{name}' cannot have {count} partitions: it needs more than {has}"
+            )));
+        }
+        let all = || self.iter().flat_map(|topic| &topic.partitions);
+        if all().count() + added > PARTITIONS_MAX {
+            return Err(invalid(format!(
+                "all topics together can have at most {PARTITIONS_MAX} partitions"
+            )));
+        }
+        let load_of = |group: &GroupId| {
+            let own = topic.partitions.iter().filter(|it| *it == group).count();
+            (own, all().filter(|it| *it == group).count(), *group)
+        };
+        let (mut loads, mut grown): (Vec<_>, _) =
+            (groups.iter().map(load_of).collect(), topic.clone());
+        for _ in 0..added {
+            let no_group = || {
+                Error::new(ErrorCode::LEADER_NOT_AVAILABLE, "there is no data group yet: try again")
+            };
+            let (own, total, group) = loads.iter_mut().min().ok_or_else(no_group)?;
+            (*own, *total) = (*own + 1, *total + 1);
+            grown.partitions.push(*group);
+        }
+        Ok(grown)
+    }
+
+    /// The command that stores a topic, unless any topic has changed since this state.
+    #[must_use]
+    pub fn store(&self, topic: &Topic) -> Command {
+        counted(COUNTER, self.version, key(topic), put(key(topic), topic.encode()))
+    }
+
+    /// The same for deleting it.
+    #[must_use]
+    pub fn delete(&self, topic: &Topic) -> Command {
+        let delete = Delete { range: KeyRange::single(key(topic)), want_previous: false };
+        counted(COUNTER, self.version, key(topic), TxnOperation::Delete(delete))
+    }
+}
+
+fn key(topic: &Topic) -> Bytes {
+    format!("{PREFIX}{}", topic.name).into()
+}
+
+/// The error for a topic that does not exist.
+#[must_use]
+pub fn unknown_topic(name: &str) -> Error {
+    Error::new(
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        format!("The topic '{name:.249}' does not exist."),
+    )
+}
+
+/// Refuses a name that Kafka would refuse.
+///
+/// # Errors
+/// The text says what is allowed.
+pub fn check_name(name: &str) -> Result<(), Error> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.len() <= TOPIC_NAME_BYTES_MAX
+        && name.bytes().all(is_allowed)
+        && !["", ".", ".."].contains(&name)
+    {
+        return Ok(());
+    }
+    let text = format!(
+        "'{name:.64}' cannot be the name of a topic: use 1 to {TOPIC_NAME_BYTES_MAX} ASCII letters, digits, '.', '_' and '-', \
+         but not '.' or '..'"
+    );
+    Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
+}
