@@ -13,6 +13,7 @@ failover    the pause of a producer whose leader is killed
 
 Messages have 1 KiB, and producers are idempotent with acks=all. Each system gets a new cluster in each round. CPU time
 and memory are those of all three nodes. Bytes written are `write_bytes` of /proc/PID/io, per node and byte of a value.
+Synod's engine writes new data late, so a run of less than about 500 MB understates them.
 Prints every run, then the median, the lowest and the highest. Needs Java, and a few GiB of disk.
 """
 
@@ -192,12 +193,14 @@ def idle_fetches_per_second(system: System, topic: str) -> float:
     consumer = system.client("Consumer", {"group.id": "idle", "statistics.interval.ms": 100, "stats_cb": count})
     with contextlib.closing(consumer):
         consumer.assign([library("confluent_kafka").TopicPartition(topic, 0, 0)])
-        deadline = time.monotonic() + WARM_UP_SECONDS + max(system.options.seconds, 3)
+        deadline = time.monotonic() + WARM_UP_SECONDS + max(system.options.seconds, 5)
         while time.monotonic() < deadline:
             consumer.poll(0.1)
     # From the first sight of one fetch to that of another: the ends of the run would distort so few.
     seen = {fetches: at for at, fetches in reversed(counts)}
-    return (max(seen) - min(seen)) / (seen[max(seen)] - seen[min(seen)])
+    # A broker may respond to the first ones at once.
+    first, last = sorted(seen)[2], max(seen)
+    return (last - first) / (seen[last] - seen[first])
 
 
 def latency(system: System) -> None:
