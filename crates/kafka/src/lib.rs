@@ -13,6 +13,7 @@
 pub mod batches;
 pub mod brokers;
 mod error;
+pub mod groups;
 pub mod limits;
 pub mod retention;
 mod service_keys;

@@ -1,0 +1,33 @@
+//! Consumer groups: Kafka's classic protocol, with static members, and committed offsets.
+//!
+//! One node runs the [`Coordinator`] of all groups. It keeps sessions and waiting requests in memory, and everything else in
+//! keys of the service group, which any node can [read](read). `docs/format/consumer-groups.md` describes the keys.
+//!
+//! # Invariants
+//! - A coordinator begins with a claim in the log, and each of its writes compares that claim: a deposed one changes nothing.
+//! - No client learns of a generation, an assignment or a removal before it is in the log. So the next coordinator
+//!   continues with the same ones, and never uses a generation twice.
+//! - A response that expels a member is sent only after the log has confirmed the claim, later than the request arrived.
+//! - Offsets are written only while the record that permitted them is unchanged: an expelled member cannot commit.
+
+mod coordinator;
+mod group;
+mod join;
+mod keys;
+mod limits;
+mod messages;
+mod offsets;
+mod record;
+mod subscription;
+mod sweep;
+#[cfg(test)]
+mod tests;
+
+pub use coordinator::{Coordinator, Deposed, Effect};
+pub use keys::{Unreadable, took_effect};
+pub use limits::{NAME_BYTES_MAX, OFFSET_METADATA_BYTES_MAX, is_valid_name};
+pub use messages::{Identity, Join, Request, Response, Ticket};
+pub use offsets::{Committed, Offset, Permit, delete_offsets, offset, offsets};
+pub use record::{Header, Member, Record, State, list, read};
+pub use subscription::TopicPartitions;
+pub use sweep::Sweep;
