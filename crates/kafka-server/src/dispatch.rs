@@ -1,7 +1,7 @@
 //! Passes each request to its handler.
 
 use crate::frames::invalid;
-use crate::{Call, admin, fetch, list_offsets, metadata, produce};
+use crate::{Call, admin, fetch, groups, list_offsets, metadata, produce};
 use std::io;
 use synod_kafka_wire::{Request, Response};
 
@@ -24,6 +24,17 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::IncrementalAlterConfigs(request) => {
             admin::alter_configs(call, request).await.into()
         }
+        Request::FindCoordinator(request) => groups::find_coordinator(call, request).await.into(),
+        Request::JoinGroup(request) => groups::join_group(call, request).await.into(),
+        Request::SyncGroup(request) => groups::sync_group(call, request).await.into(),
+        Request::Heartbeat(request) => groups::heartbeat(call, request).await.into(),
+        Request::LeaveGroup(request) => groups::leave_group(call, request).await.into(),
+        Request::OffsetCommit(request) => groups::offset_commit(call, request).await.into(),
+        Request::OffsetFetch(request) => groups::offset_fetch(call, request).await.into(),
+        Request::ListGroups(request) => groups::list_groups(call, request).await.into(),
+        Request::DescribeGroups(request) => groups::describe_groups(call, request).await.into(),
+        Request::DeleteGroups(request) => groups::delete_groups(call, request).await.into(),
+        Request::OffsetDelete(request) => groups::offset_delete(call, request).await.into(),
         other => return Err(invalid(format!("{} is not expected here", other.api().name()))),
     })
 }

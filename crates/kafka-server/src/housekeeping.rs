@@ -22,7 +22,7 @@ impl Streams {
                 return;
             }
         }
-        self.keep_house().await;
+        tokio::join!(self.keep_house(), crate::groups::coordinate(&self));
     }
 
     async fn keep_house(&self) {

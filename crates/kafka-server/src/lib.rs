@@ -19,6 +19,7 @@ mod dispatch;
 mod errors;
 mod fetch;
 mod frames;
+mod groups;
 mod housekeeping;
 mod limits;
 mod list_offsets;

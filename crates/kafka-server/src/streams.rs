@@ -1,5 +1,6 @@
 //! What a node knows of streams: their groups, topics and brokers, and which node serves a group.
 
+use crate::groups::Mailbox;
 use crate::limits::{DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT};
 use crate::lock;
 use crate::wakeups::Wakeups;
@@ -32,6 +33,7 @@ pub(crate) struct Shared {
     substitute: Mutex<Option<StoreId>>,
     /// Changes of topics conflict with each other, so those of one node take turns.
     pub(crate) changing: tokio::sync::Mutex<()>,
+    pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
     disk_reads: Semaphore,
 }
@@ -64,6 +66,7 @@ impl Streams {
             leaderless: Mutex::default(),
             substitute: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
+            groups: Mailbox::default(),
             wakeups: Wakeups::default(),
             disk_reads: Semaphore::new(DISK_READS_MAX),
         }))

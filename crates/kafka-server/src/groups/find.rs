@@ -1,0 +1,74 @@
+//! `FindCoordinator`.
+
+use super::require;
+use crate::Call;
+use synod_auth::GroupUse;
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::find_coordinator::{
+    Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
+};
+
+const GROUP: i8 = 0;
+const TRANSACTION: i8 = 1;
+
+/// The first version with several keys.
+const BATCHED_FROM: i16 = 4;
+
+const NO_TRANSACTIONS: &str = "Synod does not support Kafka's transactions. Remove transactional.id \
+    from the producer's settings; idempotent producers (enable.idempotence) are supported.";
+
+pub(crate) async fn find_coordinator(
+    call: &Call,
+    request: FindCoordinatorRequest,
+) -> FindCoordinatorResponse {
+    let is_batched = call.header.version >= BATCHED_FROM;
+    let keys = if is_batched { request.coordinator_keys } else { vec![request.key] };
+    let found = locate(call, request.key_type).await;
+    let mut coordinators = Vec::new();
+    for key in keys {
+        let is_group = request.key_type == GROUP;
+        let allowed = if is_group { require(call, &key, GroupUse::See).await } else { Ok(()) };
+        let coordinator = allowed.map_or_else(|code| failed(code, None), |()| found.clone());
+        coordinators.push(Coordinator { key, ..coordinator });
+    }
+    match coordinators.pop_if(|_| !is_batched) {
+        Some(Coordinator { node_id, host, port, error_code, error_message, .. }) => {
+            FindCoordinatorResponse {
+                error_code,
+                error_message,
+                node_id,
+                host,
+                port,
+                ..Default::default()
+            }
+        }
+        None => FindCoordinatorResponse { coordinators, ..Default::default() },
+    }
+}
+
+async fn locate(call: &Call, key_type: i8) -> Coordinator {
+    match key_type {
+        GROUP => match call.coordinator().await {
+            Some(broker) => Coordinator {
+                node_id: broker.id,
+                host: broker.host,
+                port: broker.port.into(),
+                ..Coordinator::default()
+            },
+            None => failed(ErrorCode::COORDINATOR_NOT_AVAILABLE, None),
+        },
+        // Java shows the text of any final error but a missing right. librdkafka, which uses version 2, retries on any other.
+        TRANSACTION if call.header.version >= BATCHED_FROM => {
+            failed(ErrorCode::UNSUPPORTED_VERSION, Some(NO_TRANSACTIONS))
+        }
+        TRANSACTION => {
+            failed(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Some(NO_TRANSACTIONS))
+        }
+        _ => failed(ErrorCode::INVALID_REQUEST, Some("Only consumer groups have a coordinator.")),
+    }
+}
+
+fn failed(error_code: ErrorCode, message: Option<&str>) -> Coordinator {
+    let error_message = message.map(str::to_owned);
+    Coordinator { node_id: -1, port: -1, error_code, error_message, ..Coordinator::default() }
+}
