@@ -179,6 +179,7 @@ CHECKS = (
         simulate("--users", "--seeds", "1000..1200"),
         simulate("--zookeeper", "--seeds", "1000..1500"),
         simulate("--groups", "--seeds", "1000..1500"),
+        simulate("--streams", "--seeds", "1000..1500"),
         simulate("--busy-groups", "--seeds", "1000..1200"),
         simulate("--files", "--seeds", "1000..3000"),
     ), (("SYNOD_SEARCH", "whole"),)),

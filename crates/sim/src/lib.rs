@@ -43,6 +43,7 @@ mod serializability;
 mod sim;
 mod snapshot;
 mod store;
+mod streams;
 mod time;
 mod transaction_history;
 mod tree_client;
@@ -59,5 +60,6 @@ pub use scenario::{
     FaultKinds, InjectedFault, OperatorKinds, Scenario, SetupFault, TransactionKinds,
 };
 pub use sim::{Counters, FaultAtStep, OUTAGE, Sim, StepFault};
+pub use streams::StreamCounters;
 pub use time::{MILLISECOND, Micros, SECOND};
 pub use violation::{Property, Violation};

@@ -4,6 +4,7 @@
 mod groups;
 mod locking;
 mod repair;
+mod streams;
 mod transactions;
 
 use crate::check::{ReplayedLog, check};
@@ -139,6 +140,7 @@ pub fn finish(sim: &mut Sim) -> Checked {
     sim.run_until(calm)?;
     sim.clients_active = false;
     locking::wait_for_all_grants(sim)?;
+    streams::wait_until_consumed(sim)?;
     converge(sim, "after the faults")?;
     every_store_serves(sim)?;
     converge(sim, "after every store has served")?;
@@ -284,6 +286,7 @@ fn lose_power(sim: &mut Sim) -> Checked {
 }
 
 fn conclude(sim: &mut Sim) -> Checked {
+    sim.check_streams()?;
     let mut replayed_logs = BTreeMap::new();
     for group in sim.scenario.key_groups() {
         let drift = sim.scenario.drift_assumed_per_million;
@@ -293,7 +296,10 @@ fn conclude(sim: &mut Sim) -> Checked {
         replayed_logs.insert(group, replayed_log);
     }
     groups::hold(sim)?;
-    locking::hold(sim, &replayed_logs[&GroupId::DEFAULT])?;
+    // The keys that locks guard have the prefix of consumer groups.
+    if !sim.scenario.has_streams() {
+        locking::hold(sim, &replayed_logs[&GroupId::DEFAULT])?;
+    }
     if sim.scenario.has_transactions() {
         transactions::hold(sim, &replayed_logs)?;
     }

@@ -50,6 +50,10 @@ pub struct Scenario {
     pub users: usize,
     /// Number of clients of the tree; zero in most runs.
     pub tree_clients: usize,
+    /// Number of idempotent producers of streams; zero in most runs.
+    pub producers: usize,
+    /// Number of members of the consumer group; zero in most runs.
+    pub consumers: usize,
     /// Maximum number of groups that exist at once of those that are created during the run; zero in most runs.
     pub created_groups: usize,
     /// Number of watchers.
@@ -138,6 +142,12 @@ impl Scenario {
     #[must_use]
     pub fn has_transactions(&self) -> bool {
         self.transactors > 0
+    }
+
+    /// Returns whether clients use streams.
+    #[must_use]
+    pub fn has_streams(&self) -> bool {
+        self.producers + self.consumers > 0
     }
 
     /// Returns the groups that every store hosts.

@@ -1,7 +1,7 @@
 //! Queue of the whole cluster's events, ordered by time and then by insertion.
 
 use crate::network::StoreIndex;
-use crate::sim::{FaultAtStep, TaskEffect};
+use crate::sim::{FaultAtStep, StreamEvent, TaskEffect};
 use crate::time::Micros;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -87,6 +87,8 @@ pub enum Event {
     LockClient(usize, u64),
     /// A lock client renews its session.
     LockClientRenews(usize, LeaseId),
+    /// Something happens to streams.
+    Streams(StreamEvent),
     /// A watcher polls for events.
     Watcher(usize),
     /// The next fault is injected.
@@ -116,6 +118,7 @@ impl Event {
             | Self::Sweep(place, _)
             | Self::Delayed(place, ..)
             | Self::Answered { place, .. } => Some(*place),
+            Self::Streams(event) => event.processed_by(),
             Self::Restart(_)
             | Self::LosePower(..)
             | Self::PlanStepFault(_)

@@ -23,6 +23,7 @@ mod operator;
 mod power;
 mod quorums;
 mod step_faults;
+mod streams;
 mod transactors;
 mod tree_clients;
 mod users;
@@ -34,6 +35,7 @@ pub(crate) use drivers::{TaskEffect, Tasks};
 pub(crate) use group_operator::wanted;
 pub(crate) use lock_clients::LOCK_CLIENTS_FROM;
 pub use step_faults::{FaultAtStep, OUTAGE, StepFault};
+pub(crate) use streams::StreamEvent;
 
 use crate::cost::CopyCounter;
 use crate::grants::LockHistory;
@@ -59,6 +61,7 @@ use groups::CreatedGroups;
 use intents::IntentWaits;
 use std::collections::{BTreeMap, BTreeSet};
 use step_faults::StepFaults;
+use streams::{Streams, Waiter};
 use synod_consensus::{CoverageMarks, GroupId, Instant, LogIndex, Membership, Origin, StoreId};
 use synod_group::{Input, RequestId, decode_message};
 use synod_mvcc::reference_model::ReferenceModel;
@@ -124,6 +127,7 @@ pub struct Sim {
     /// What is known about groups that were created.
     pub(crate) created: CreatedGroups,
     pub(crate) tree_clients: Vec<TreeClient>,
+    pub(crate) streams: Streams,
     /// The names of all sequential znodes.
     numbered_znodes: BTreeSet<String>,
     /// The default group as it should be, and the last entry that it has applied.
@@ -206,6 +210,8 @@ enum Waiting {
     GroupLeader {
         group: GroupId,
     },
+    /// A store, for streams; with the operation if it has proposed a command.
+    Streams(Waiter, Option<usize>),
     /// Nobody: a node's own write to the meta group.
     Nobody,
 }
@@ -277,6 +283,7 @@ impl Sim {
             tree_clients: (0..scenario.tree_clients)
                 .map(|number| TreeClient::new(number, random.split(&format!("tree {number}"))))
                 .collect(),
+            streams: Streams::new(&scenario, &random),
             numbered_znodes: BTreeSet::new(),
             tree_model: ReferenceModel::new(),
             tree_modelled: LogIndex::default(),
@@ -338,6 +345,7 @@ impl Sim {
         if self.scenario.created_groups > 0 {
             self.schedule.add(Micros(1_200), Event::ManageGroups);
         }
+        self.begin_streams();
         let mut ranges = self.random.split("watchers");
         for watcher in 0..self.scenario.watchers {
             let range = crate::workload::watched_range(&mut ranges, watcher);
@@ -464,6 +472,7 @@ impl Sim {
             Event::LockClientRenews(lock_client, lease) => {
                 self.lock_client_renews(lock_client, lease)
             }
+            Event::Streams(event) => self.stream_event(event),
             Event::Watcher(watcher) => self.watcher_looks(watcher),
             Event::Fault => self.fault(),
             Event::Heal => {

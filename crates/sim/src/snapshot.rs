@@ -139,6 +139,7 @@ impl Sim {
             _ => (false, None),
         });
         if let Some((accepted, request)) = written {
+            self.counters.streams.partial_snapshots += u64::from(request.is_some());
             self.tell(
                 place,
                 group,
@@ -201,6 +202,7 @@ impl Sim {
             self.with(place, group, |member| member.states.remove(left, DROP_RECORDS, &mut stop));
         }
         self.counters.snapshots += 1;
+        self.check_partitions(place, group)?;
         self.tell(place, group, Input::Applied(index));
         Ok(())
     }

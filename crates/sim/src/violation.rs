@@ -79,6 +79,12 @@ pub enum Property {
     Tree,
     /// The session of a client of the tree lives for its whole timeout after each request that got a response.
     SessionTimeout,
+    /// On every replica, a partition has exactly the batches of the committed log. Each batch of an idempotent producer is there
+    /// once, in order, at the offset that its producer received.
+    Partitions,
+    /// A generation of a consumer group is decided once, and gives each partition to one member. Only its members commit offsets,
+    /// and none of them is told that it is not one.
+    ConsumerGroups,
     /// No planned move takes a copy of a group from it before another store has one.
     Copies,
     /// Clients are sent only to stores that have the data of the group.

@@ -27,6 +27,7 @@ Examples:
   synod sim --users --seeds 0..1000              users write while their rights change
   synod sim --zookeeper --seeds 0..1000          clients use ZooKeeper's protocol
   synod sim --groups --seeds 0..1000             groups are created, moved and deleted
+  synod sim --streams --seeds 0..1000            clients produce, and consume in a group
   synod sim --busy-groups --seeds 0..1000        many key spaces are busy, and some entries take seconds
   synod sim --files --seeds 0..1000              clients store files while rows and members change
   synod sim --workload ycsb-a                    clients send a workload of `synod bench`
@@ -62,6 +63,9 @@ pub(crate) struct SimFlags {
     /// Create, move and delete groups while clients use them
     #[arg(long, conflicts_with_all = ["transactions", "locks", "users", "zookeeper"])]
     groups: bool,
+    /// Run idempotent producers and a consumer group, also while groups move
+    #[arg(long, conflicts_with_all = ["transactions", "locks", "users", "zookeeper", "groups", "busy_groups", "files", "workload"])]
+    streams: bool,
     /// Keep six to eight key spaces busy, and let some entries take seconds to apply
     #[arg(long, conflicts_with_all = ["transactions", "locks", "users", "zookeeper", "groups", "files", "workload"])]
     busy_groups: bool,
@@ -138,6 +142,7 @@ struct Plan {
     users: bool,
     zookeeper: bool,
     groups: bool,
+    streams: bool,
     busy_groups: bool,
     files: bool,
     workload: Option<NamedWorkload>,
@@ -166,6 +171,7 @@ impl Plan {
             users: flags.users,
             zookeeper: flags.zookeeper,
             groups: flags.groups,
+            streams: flags.streams,
             busy_groups: flags.busy_groups,
             files: flags.files,
             workload: flags.workload.clone(),
@@ -192,6 +198,8 @@ impl Plan {
             Scenario::with_tree(seed, protocol, stores)
         } else if self.groups {
             Scenario::with_groups(seed, protocol, stores)
+        } else if self.streams {
+            Scenario::with_streams(seed, protocol, stores)
         } else if self.busy_groups {
             Scenario::busy_groups(seed, protocol, stores)
         } else {
@@ -210,13 +218,14 @@ impl Plan {
         let users = if self.users { " --users" } else { "" };
         let zookeeper = if self.zookeeper { " --zookeeper" } else { "" };
         let groups = if self.groups { " --groups" } else { "" };
+        let streams = if self.streams { " --streams" } else { "" };
         let busy = if self.busy_groups { " --busy-groups" } else { "" };
         let files = if self.files { " --files" } else { "" };
         let named = |given: &NamedWorkload| format!(" --workload {}", given.name);
         let workload = self.workload.as_ref().map_or(String::new(), named);
         let canary = if self.canary { " --canary" } else { "" };
         format!(
-            "{transactions}{locks}{users}{zookeeper}{groups}{busy}{files}{workload}{canary}{stores}"
+            "{transactions}{locks}{users}{zookeeper}{groups}{streams}{busy}{files}{workload}{canary}{stores}"
         )
     }
 

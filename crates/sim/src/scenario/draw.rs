@@ -69,6 +69,8 @@ impl Scenario {
             setup_fault: SetupFault::Nothing,
             users: 0,
             tree_clients: 0,
+            producers: 0,
+            consumers: 0,
             created_groups: 0,
             muted: Vec::new(),
             drift_assumed_per_million: drift_per_million,
@@ -252,6 +254,27 @@ impl Scenario {
         let created_groups = random.between(1, 4) as usize;
         let sync_max = base.sync_max.min(TRANSACTED_SYNC_MAX);
         Self { created_groups, clients, fault_phase, sync_max, lock_clients: 0, ..base }
+    }
+
+    /// Draws the scenario of a seed, with producers and a consumer group, and no other clients. In half of the runs, producers also
+    /// write to groups that are created, moved and deleted.
+    #[must_use]
+    pub fn with_streams(seed: u64, protocol: Protocol, stores: usize) -> Self {
+        let mut random = Random::new(seed).split("stream clients");
+        let mut base = Self::with_groups(seed, protocol, stores);
+        if random.one_in(2) {
+            base.created_groups = 0;
+        }
+        if random.one_in(2) {
+            // Logs are short, so that a store which was away for a moment gets a snapshot of what it lacks.
+            (base.trailing_bytes, base.segment_bytes) = (0, 8_192);
+            base.flush_every = 300 * MILLISECOND;
+            base.faults.partition = true;
+        }
+        let (producers, consumers) = (random.between(2, 4) as usize, random.between(2, 4) as usize);
+        // If every entry were slow, so many batches in flight would overload the stores even without faults.
+        let apply_max = base.apply_max.min(5_000);
+        Self { producers, consumers, apply_max, clients: 0, watchers: 0, ..base }
     }
 
     /// Draws the scenario of a seed, with two or three more key spaces and clients that commit

@@ -44,6 +44,12 @@ pub enum SetupFault {
     Unguarded,
     /// After the fault phase, clients that wait for a lock are not notified of anything.
     ForgetWaiters,
+    /// Coordinators of consumer groups write without comparing their claim, so a deposed one decides from an old state.
+    DecideFromOldState,
+    /// Coordinators expel members without confirming their claim.
+    ExpelUnconfirmed,
+    /// Offsets are written without comparing the record that permitted them.
+    CommitUnfenced,
     /// Reads return a wrong revision. Every run must detect this; if one does not, the checks are
     /// broken.
     Canary,

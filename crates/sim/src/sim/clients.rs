@@ -262,6 +262,9 @@ impl Sim {
             Some(Waiting::Administrator(step)) => {
                 return self.on_administrator_response(place, step, &response);
             }
+            Some(Waiting::Streams(waiter, operation)) => {
+                self.on_stream_response(place, (waiter, operation), response);
+            }
             Some(Waiting::RightsRequired) => self.on_rights_required(&response),
             Some(Waiting::GroupLeader { group }) => {
                 if response == Response::Ended(Outcome::ReadReady) {
@@ -294,6 +297,7 @@ impl Waiting {
             | Self::TreeClient { .. }
             | Self::Renewals { .. }
             | Self::GroupLeader { .. }
+            | Self::Streams(..)
             | Self::Nobody => None,
         }
     }

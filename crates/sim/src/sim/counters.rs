@@ -1,6 +1,7 @@
 //! Event counters of a run.
 
 use crate::files::FileCounters;
+use crate::streams::StreamCounters;
 
 /// Event counters, for reports and to tell that a run did any work.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub struct Counters {
     pub snapshots: u64,
     /// Events of a run with files.
     pub files: FileCounters,
+    /// Events of a run with streams.
+    pub streams: StreamCounters,
     /// Messages sent, including lost ones.
     pub sent: u64,
     /// Encoded size of the messages sent, in bytes, without frames.

@@ -58,7 +58,11 @@ impl Sim {
                         self.client_later(operation);
                     }
                 }
-                Some(Waiting::Transactor { operation } | Waiting::Driver { operation, .. }) => {
+                Some(
+                    Waiting::Transactor { operation }
+                    | Waiting::Driver { operation, .. }
+                    | Waiting::Streams(_, Some(operation)),
+                ) => {
                     self.history.end(operation, Response::ConnectionLost, self.now);
                 }
                 Some(Waiting::LockClient { operation, lock_client, turn }) => {
@@ -169,6 +173,7 @@ impl Sim {
             if applied > Some(committed) {
                 return Err(self.broken(format!("a store restarts with {applied:?} applied")));
             }
+            self.check_partitions(place, group)?;
             self.pump(place, group)?;
         }
         Ok(())

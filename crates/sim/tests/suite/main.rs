@@ -22,6 +22,7 @@ mod log_reads;
 mod recovery;
 mod regressions;
 mod seeds;
+mod streams;
 mod transaction_costs;
 mod transaction_steps;
 mod transactions;
