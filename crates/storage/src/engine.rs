@@ -146,6 +146,13 @@ pub trait Engine: Send + Sync + fmt::Debug {
         // Some engines keep nothing that was removed.
         done(self.flush());
     }
+    /// Begins a [rewrite](Engine::rewrite) if about `removed_bytes` were removed since the last one and that is worth its
+    /// cost. Returns whether it did. Merges free space only while writes go on, and a full disk takes none.
+    ///
+    /// At most `live_bytes` remain. So it needs less room than a copy of everything, and does nothing without that room.
+    fn reclaim(&self, _removed_bytes: u64, _live_bytes: u64) -> bool {
+        false
+    }
     /// Returns the size of what was written and is not durable yet, in bytes of memory.
     fn unflushed_bytes(&self) -> u64;
     /// Returns the size of the durable data on disk, in bytes.

@@ -103,6 +103,7 @@ impl StateMachine {
         let poll_at = self.keeper.poll(threads, now, &self.key_space)?;
         if now >= self.refresh_at {
             self.refresh();
+            self.key_space.reclaim_space()?;
             self.refresh_at = now.after(threads.clock.until_check(READER_REFRESH_INTERVAL));
         }
         Ok(match () {

@@ -52,6 +52,11 @@ impl KeySpace {
         self.batch_garbage.step(&*self.engine, batches_max)
     }
 
+    /// Has the engine free the space of removed batches, if that is worth its cost. The host calls it every few seconds.
+    pub fn reclaim_space(&mut self) -> Result<(), Fatal> {
+        self.batch_garbage.reclaim(&*self.engine, &self.layout)
+    }
+
     /// Lets the next step start at the previous compact revision, whose events were kept.
     pub(super) fn reopen_garbage_collection(&mut self, previous: Revision) {
         self.garbage_cursor = self.garbage_cursor.min(Cursor::at(previous));

@@ -22,6 +22,8 @@ pub(crate) struct PartitionChanges {
     /// The batches that no state needs from now on.
     pub(super) garbage: Vec<KeyBounds>,
     pub(super) appended: usize,
+    /// The size of the garbage.
+    pub(super) removed_bytes: u64,
 }
 
 impl PartitionChanges {
@@ -124,7 +126,9 @@ impl PartitionChanges {
             if first.is_none() && start < partition.end {
                 return Err(missing_batch());
             }
+            self.removed_bytes += partition.bytes;
             partition.trim(start, first);
+            self.removed_bytes -= partition.bytes;
             self.partitions.insert(id, partition);
             self.garbage.push(layout.batches(id, before..start));
         }
@@ -141,7 +145,10 @@ impl PartitionChanges {
             let keys = draft.view().scan_keys(layout.of_topic(kind, topic));
             for key in keys.collect::<Result<Vec<_>, _>>()? {
                 if kind == Kind::Partition {
-                    self.dropped.push(split_partition(&key)?);
+                    let id = split_partition(&key)?;
+                    self.removed_bytes +=
+                        read_partition(draft.view(), layout, id)?.map_or(0, |it| it.bytes);
+                    self.dropped.push(id);
                 }
                 draft.batch_mut().remove(key);
             }

@@ -18,6 +18,8 @@ pub(crate) struct BatchGarbage {
     ranges: VecDeque<KeyBounds>,
     /// The batches that were appended since the last step.
     appended: usize,
+    /// The size of the garbage since the engine last reclaimed space.
+    removed_bytes: u64,
 }
 
 impl BatchGarbage {
@@ -29,12 +31,28 @@ impl BatchGarbage {
         for key in view.scan_keys(layout.all_of(Kind::DroppedTopic)) {
             ranges.push_back(layout.of_topic(Kind::Batch, split_dropped_topic(&key?)?));
         }
-        Ok(Self { ranges, appended: 0 })
+        // The engine knows how much of it is left.
+        let removed_bytes = if ranges.is_empty() { 0 } else { u64::MAX };
+        Ok(Self { ranges, appended: 0, removed_bytes })
     }
 
     pub(crate) fn add(&mut self, changes: PartitionChanges) {
         self.ranges.extend(changes.garbage);
         self.appended += changes.appended;
+        self.removed_bytes = self.removed_bytes.saturating_add(changes.removed_bytes);
+    }
+
+    /// Has the engine free the space of the batches that were removed, if there are enough.
+    pub(crate) fn reclaim(&mut self, engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
+        if self.removed_bytes == 0 || !self.ranges.is_empty() {
+            return Ok(());
+        }
+        let live_bytes =
+            read_partitions(&*engine.view(), layout)?.iter().map(|(_, it)| it.bytes).sum();
+        if engine.reclaim(self.removed_bytes, live_bytes) || self.removed_bytes == u64::MAX {
+            self.removed_bytes = 0;
+        }
+        Ok(())
     }
 
     /// Removes `steps` batches, and two more for each one that was appended since the last call: so it outruns any producer.

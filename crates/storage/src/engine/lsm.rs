@@ -470,6 +470,14 @@ impl Engine for LsmEngine {
         self.compactor.rewrite(done);
     }
 
+    fn reclaim(&self, removed_bytes: u64, live_bytes: u64) -> bool {
+        let is_worthwhile = self.shared.is_worth_reclaiming(removed_bytes, live_bytes);
+        if is_worthwhile {
+            self.compactor.reclaim(live_bytes);
+        }
+        is_worthwhile
+    }
+
     fn unflushed_bytes(&self) -> u64 {
         self.shared.pacing.unflushed_bytes.load(Ordering::Relaxed)
     }

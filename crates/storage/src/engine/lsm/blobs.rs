@@ -20,7 +20,7 @@ use synod_codec::Reader;
 pub const BLOB_BYTES_MIN: u32 = 32 << 10;
 
 /// A merge copies the rest of a blob file once this share of it is removed.
-const GARBAGE_SHARE_MAX: f32 = 0.25;
+pub(super) const GARBAGE_SHARE_MAX: f32 = 0.25;
 
 /// A record of a blob file: `BLOB`, the checksum of key and value, 18 bytes that are not needed here, the key, the value.
 const CHECKSUM: std::ops::Range<usize> = 4..20;

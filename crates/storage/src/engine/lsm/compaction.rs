@@ -50,6 +50,8 @@ struct State {
     is_merging: bool,
     /// Who waits for the next rewrite. One serves all that were requested before it began.
     rewrites: Vec<Rewritten>,
+    /// The bytes that are live, if space is to be reclaimed.
+    reclaim: Option<u64>,
     is_rewriting: bool,
     is_stopping: bool,
     /// The number of uncompacted runs when the thread last checked.
@@ -77,6 +79,13 @@ impl Compactor {
             state.rewrites.push(done);
             self.signal.changed.notify_all();
         }
+    }
+
+    /// Has the space of what was removed freed, as far as there is room for that.
+    pub(super) fn reclaim(&self, live_bytes: u64) {
+        let mut state = self.signal.lock();
+        (state.reclaim, state.has_work) = (Some(live_bytes), true);
+        self.signal.changed.notify_all();
     }
 
     /// Wakes the thread after a flush.
@@ -133,7 +142,7 @@ impl Signal {
         state.has_work = false;
         state.is_merging = true;
         let rewrites = std::mem::take(&mut state.rewrites);
-        state.is_rewriting = !rewrites.is_empty();
+        state.is_rewriting = !rewrites.is_empty() || state.reclaim.is_some();
         (!state.is_stopping).then_some(rewrites)
     }
 
@@ -186,6 +195,13 @@ fn work(shared: &Shared, signal: &Signal) {
         if !rewrites.is_empty() && rewrite(shared, signal, rewrites).is_err() {
             return;
         }
+        let reclaim = signal.lock().reclaim.take();
+        if reclaim
+            .is_some_and(|live_bytes| shared.stop_on_error(shared.reclaim(live_bytes)).is_err())
+        {
+            return;
+        }
+        signal.finish_rewrite();
         if shared.stop_on_error(merge(shared, signal, &strategy)).is_err() {
             return;
         }
