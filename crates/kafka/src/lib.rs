@@ -8,7 +8,7 @@
 //! - A partition stays in its group for good, and a topic's id is never used again.
 //!
 //! # Tests
-//! Unit tests are beside each module.
+//! `tests.rs` applies the decisions to a key space without replication. `synod sim` runs partitions and consumer groups under faults.
 
 pub mod batches;
 pub mod brokers;
@@ -18,6 +18,8 @@ pub mod limits;
 pub mod retention;
 mod service_keys;
 pub mod settings;
+#[cfg(test)]
+mod tests;
 pub mod topics;
 
 pub use error::Error;

@@ -11,6 +11,7 @@ mod history;
 mod injected_faults;
 mod intents;
 mod lingering;
+mod partitions;
 mod queue;
 mod reference_model;
 mod rights;

@@ -27,6 +27,7 @@ mod sagas;
 mod services;
 mod spark;
 mod start;
+mod streams;
 mod surroundings;
 mod tls;
 mod transactions;
