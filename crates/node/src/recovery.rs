@@ -26,9 +26,11 @@ use crate::limits::ANSWER_TIMEOUT;
 use crate::roster::{Roster, host_port};
 use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::Arc;
 use synod_catalog::{LeftGroup, Service, StreamGroups};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_host::random;
+use synod_mvcc::KeySpace;
 use synod_storage::{GroupLog, RealDisk};
 use synod_transport::ClusterId;
 use tracing::{info, warn};
@@ -197,6 +199,8 @@ pub fn continue_alone(
         return Err(StartErrorCause::MessagesWouldBeLost);
     }
     let mut data = Data::open(config)?;
+    let kept = survivor.streams.data.iter().filter(|it| !survivor.absent_streams.contains(it));
+    remove_unapplied_batches(&data, kept)?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
     let own = BootstrapMember {
         name: config.name.clone(),
@@ -260,10 +264,25 @@ pub fn continue_messages(config: &NodeConfig) -> Result<Vec<GroupId>, StartError
     if logs.is_empty() {
         return Err(StartErrorCause::NoMessagesToContinue);
     }
+    remove_unapplied_batches(&data, logs.keys())?;
     make_only_voter(own, &mut data.log, &mut logs).map_err(StartErrorCause::LogWrite)?;
     let groups: Vec<GroupId> = logs.into_keys().collect();
     info!(?groups, "this node continues data groups alone");
     Ok(groups)
+}
+
+/// An unfinished snapshot may have left the batches of entries that only lost members had. New messages take their offsets.
+fn remove_unapplied_batches<'a>(
+    data: &Data,
+    groups: impl Iterator<Item = &'a GroupId>,
+) -> Result<(), StartErrorCause> {
+    for group in groups {
+        let engine = data.engines.of(*group).map_err(StartErrorCause::Engine)?;
+        let state = KeySpace::open(Arc::clone(&engine), *group, data.groups[group].generation);
+        state.and_then(|it| it.remove_unapplied_batches()).map_err(StartErrorCause::State)?;
+        engine.flush().map_err(StartErrorCause::Engine)?;
+    }
+    Ok(())
 }
 
 /// The names of the other members of a group that still belong to the cluster.
