@@ -18,6 +18,7 @@ mod limits;
 mod messages;
 mod offsets;
 mod record;
+mod restore;
 mod subscription;
 mod sweep;
 #[cfg(test)]
@@ -29,5 +30,6 @@ pub use limits::{NAME_BYTES_MAX, OFFSET_METADATA_BYTES_MAX, is_valid_name};
 pub use messages::{Identity, Join, Request, Response, Ticket};
 pub use offsets::{Committed, Offset, Permit, delete_offsets, offset, offsets};
 pub use record::{Header, Member, Record, State, list, read};
+pub use restore::after_restore;
 pub use subscription::TopicPartitions;
 pub use sweep::Sweep;

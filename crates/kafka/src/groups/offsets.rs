@@ -75,7 +75,10 @@ pub fn delete_offsets(group: &str, record: &Record, partitions: &[(TopicId, u32)
 }
 
 /// Divides operations, each with its size, among commands.
-fn commands(compares: &[Compare], operations: Vec<(usize, TxnOperation)>) -> Vec<Command> {
+pub(super) fn commands(
+    compares: &[Compare],
+    operations: Vec<(usize, TxnOperation)>,
+) -> Vec<Command> {
     let (mut txns, mut bytes) = (Vec::<Txn>::new(), 0);
     for (size, operation) in operations {
         bytes += size;
@@ -117,7 +120,7 @@ pub fn offsets(state: &Reader, group: &str) -> Result<Vec<Offset>, Unreadable> {
     keys::page(state, KeyRange::below(&keys::offsets(group)), 0)?.into_iter().map(decode).collect()
 }
 
-fn key(prefix: &[u8], topic: TopicId, partition: u32) -> Bytes {
+pub(super) fn key(prefix: &[u8], topic: TopicId, partition: u32) -> Bytes {
     [prefix, &topic.0, &partition.to_be_bytes()].concat().into()
 }
 
@@ -129,7 +132,7 @@ pub(super) fn partition_of(key: &[u8]) -> Result<(TopicId, u32), DecodeError> {
 }
 
 impl Committed {
-    fn encode(&self) -> Bytes {
+    pub(super) fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         out.u8(RECORD_VERSION).signed(self.offset).signed(self.leader_epoch.into());
         out.string(&self.metadata).signed(self.time_ms);

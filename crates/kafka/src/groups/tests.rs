@@ -491,3 +491,19 @@ fn records_have_the_documented_bytes() {
         expected
     );
 }
+
+#[test]
+fn a_restored_group_has_no_members_and_no_offset_beyond_an_end() {
+    let (mut host, leader, _) = Host::with_two(join("", &["range"]));
+    let permit = host.permit(&leader, 2).unwrap();
+    assert!(host.commit(&permit, &[offset_of(TOPIC, 0, 7), offset_of(TOPIC, 1, 11)]));
+    for command in after_restore(&host.state(), &|_| 10).unwrap() {
+        assert!(took_effect(&apply(&mut host.log, &command)));
+    }
+    let fitted = [offset_of(TOPIC, 0, 7), offset_of(TOPIC, 1, 10)];
+    assert_eq!(offsets(&host.state(), GROUP).unwrap(), fitted);
+    host.fail_over();
+    assert_eq!((host.record().header.state, host.record().members), (State::Empty, Vec::new()));
+    assert_eq!(host.permit(&leader, 2), Err(25));
+    assert_eq!(host.join_now(join("", &["range"])).generation_id, 4);
+}

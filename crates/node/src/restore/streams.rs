@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use synod_catalog::{Service, StreamGroups};
 use synod_consensus::GroupId;
-use synod_mvcc::{Command, KeySpace, ReadError, Reader, RevisionPolicy, Txn};
+use synod_mvcc::{Command, KeySpace, Reader, RevisionPolicy, Txn};
 
 /// Returns the commands that make the service group fit the data groups, given the states of both.
-pub type FitTopics = fn(&Reader, &BTreeMap<GroupId, Reader>) -> Result<Vec<Command>, ReadError>;
+pub type FitTopics =
+    fn(&Reader, &BTreeMap<GroupId, Reader>) -> Result<Vec<Command>, Box<dyn Error + Send + Sync>>;
 
 /// The groups of streams in a backup.
 #[derive(Clone, Debug)]
@@ -46,7 +47,7 @@ impl Filling {
         self.record_group(Service::Streams.restored_on(&self.meta.reader(), self.store, group))?;
         self.import(group, state, policy)?;
         let commands = (streams.fit)(&self.open(group)?.reader(), &data);
-        self.change(group, &commands.map_err(RestoreError::engine)?)
+        self.change(group, &commands.map_err(RestoreError::Source)?)
     }
 
     fn open(&self, group: GroupId) -> Result<KeySpace, RestoreError> {

@@ -1,8 +1,12 @@
 //! The topics, messages and consumer groups of a restored cluster.
 
 use super::state;
+use std::collections::BTreeMap;
+use std::error::Error;
 use synod_backup::{Backup, Manifest, Part, Records};
 use synod_consensus::GroupId;
+use synod_kafka::groups::after_restore;
+use synod_mvcc::{Command, Reader};
 use synod_node::RestoredStreams;
 
 /// The groups of streams in a backup; `None` if it has none.
@@ -14,8 +18,20 @@ pub(super) fn of(backup: &Backup) -> Option<RestoredStreams<Records>> {
     Some(RestoredStreams {
         topics: (id(&streams.topics), state(backup, &streams.topics)),
         messages: saved.chain(missing).collect(),
-        fit: |_, _| Ok(Vec::new()),
+        fit,
     })
+}
+
+/// See [`synod_node::FitTopics`].
+fn fit(
+    topics: &Reader,
+    data: &BTreeMap<GroupId, Reader>,
+) -> Result<Vec<Command>, Box<dyn Error + Send + Sync>> {
+    let mut partitions = BTreeMap::new();
+    for group in data.values() {
+        partitions.extend(group.partitions()?);
+    }
+    Ok(after_restore(topics, &|id| partitions.get(&id).map_or(0, |it| it.end))?)
 }
 
 /// Tells the operator what the new cluster lacks, and what clients must do.
