@@ -132,6 +132,7 @@ CHECKS = (
     Check("streams", "Kafka's clients and tools beside a real Kafka, and Spark, while nodes and consumers are killed", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/streams.py", "--resume"),
+        (sys.executable, "clients/streams_cluster.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),

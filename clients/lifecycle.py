@@ -16,7 +16,7 @@ import tempfile
 import time
 
 from installs import release, use_python_packages
-from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring
+from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Topics
 from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -38,6 +38,7 @@ class Lifecycle:
         self.kinds = [kind(cluster) for kind in KINDS]
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
         self.monitoring = next(kind for kind in self.kinds if isinstance(kind, Monitoring))
+        self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
         self.writes = 0
         self.began = time.monotonic()
 
@@ -173,8 +174,9 @@ class Lifecycle:
         expect(self.cluster.attempt(*recover, "--confirm").returncode == CANNOT_START, "a key space is dropped unasked")
         for name in absent:
             self.cluster.run("backup", "create", "saved", f"--data-dir={helper}", f"--keyspace={name}")
-        self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}")
+        self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}", "--drop-messages")
         self.start(self.new, survivor)
+        self.topics.delete()
         for name in absent:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
         self.check(f"the majority is lost, and {survivor} continues with key spaces from {helper}")

@@ -22,6 +22,7 @@ from sagas_http import Coordinator, saga
 from sagas_tools import Service, base_url
 from secure_cluster import (
     CLIENT_PORT,
+    KAFKA_PORT,
     PEER_PORT,
     REFUSED,
     ROOT_USER,
@@ -34,6 +35,7 @@ from secure_cluster import (
     eventually,
     expect,
 )
+from streams_installs import library
 
 # May read and write `app/`.
 APP = ("app", "password of app")
@@ -481,6 +483,90 @@ class Sagas(Kind):
             self.cluster.is_refused("saga", "stop", min(self.statuses), at=node, user=APP)
 
 
+class Topics(Kind):
+    """Messages in every data group, a topic's settings and a consumer group's offsets, from cluster version 3 on."""
+
+    topic, group, partitions, retention = "app-events", "app-readers", 5, "123456789"
+
+    def __init__(self, cluster: SecureCluster) -> None:
+        super().__init__(cluster)
+        self.kafka, self.admin = library("confluent_kafka"), library("confluent_kafka.admin")
+        # Each partition has one message of each, and the group has read all but the last.
+        self.steps: list[int] = []
+
+    def settings(self, node: str, user: tuple[str, str] = APP) -> dict[str, Any]:
+        files = self.cluster.directory
+        return {"bootstrap.servers": f"{self.cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
+                "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
+                "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
+                "sasl.password": user[1], "log_level": 0}
+
+    @contextlib.contextmanager
+    def consumer(self, node: str, user: tuple[str, str] = APP) -> Iterator[Any]:
+        settings = {"group.id": self.group, "enable.auto.commit": False, "fetch.wait.max.ms": 50}
+        with contextlib.closing(self.kafka.Consumer(self.settings(node, user) | settings)) as consumer:
+            try:
+                yield consumer
+            except self.kafka.KafkaException as error:
+                raise Failed(f"Kafka's port of {node}: {error}") from error
+
+    def at(self, offset: int) -> list[Any]:
+        return [self.kafka.TopicPartition(self.topic, partition, offset) for partition in range(self.partitions)]
+
+    def produce(self, node: str, step: int, user: tuple[str, str] = APP) -> list[Any]:
+        """Returns the error of each message, or None."""
+        producer, errors = self.kafka.Producer(self.settings(node, user) | {"enable.idempotence": user == APP}), []
+        for partition in range(self.partitions):
+            producer.produce(self.topic, f"{partition} {step}" * 2000, partition=partition,
+                             on_delivery=lambda error, _: errors.append(error))
+        producer.flush(60)
+        return errors
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.steps:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            for flag in ("--topic=app-*", "--consumer-group=app-*"):
+                self.cluster.run("role", "grant-permission", "app", "readwrite", flag)
+            admin = self.admin.AdminClient(self.settings(node, ROOT_USER))
+            new = self.admin.NewTopic(self.topic, self.partitions, config={"retention.ms": self.retention})
+            admin.create_topics([new])[self.topic].result(60)
+        errors = self.produce(node, step)
+        expect(errors == [None] * self.partitions, f"producing at {node} has the errors {errors}")
+        with self.consumer(node) as consumer:
+            consumer.commit(offsets=self.at(len(self.steps)), asynchronous=False)
+        self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if not self.steps:
+            return
+        wanted = [(partition, offset, f"{partition} {step}".encode() * 2000)
+                  for partition in range(self.partitions) for offset, step in enumerate(self.steps)]
+        with self.consumer(node) as consumer:
+            consumer.assign(self.at(0))
+            found = sorted((it.partition(), it.offset(), it.value()) for it in consumer.consume(len(wanted), 60))
+            expect(found == wanted, f"{node} has the messages {[(*it[:2], it[2][:20]) for it in found]}")
+            ends = [consumer.get_watermark_offsets(it, 60)[1] for it in self.at(0)]
+            offsets = [it.offset + 1 for it in consumer.committed(self.at(0), 60)]
+        expect(ends == offsets == [len(self.steps)] * self.partitions, f"{node} has ends {ends}, offsets {offsets}")
+        admin, resource = self.admin.AdminClient(self.settings(node)), self.admin.ConfigResource("topic", self.topic)
+        retention = admin.describe_configs([resource])[resource].result(60)["retention.ms"].value
+        expect(retention == self.retention, f"{node} has the retention {retention}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            codes = {error and error.code() for error in self.produce(node, 0, GUEST)}
+            expect(codes == {self.kafka.KafkaError.TOPIC_AUTHORIZATION_FAILED}, f"a guest at {node} gets {codes}")
+            with self.consumer(node, GUEST) as consumer:
+                expect(not consumer.list_topics(timeout=60).topics, f"{node} shows topics to a guest")
+
+    def delete(self) -> None:
+        """As docs/guides/recovery.md says for a topic that has lost partitions."""
+        eventually(lambda: self.cluster.run("topic", "delete", self.topic))
+        self.steps.clear()
+
+
 class Console(Kind):
     """The web console stores nothing. It shows the data of `Keys` to those who may read it."""
 
@@ -577,4 +663,4 @@ class Monitoring(Kind):
 
 
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Sagas, Console, Definitions, Monitoring)
+                                 Sagas, Topics, Console, Definitions, Monitoring)

@@ -15,6 +15,7 @@ from cluster import LOG_LINES, TIMEOUT_SECONDS
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 # Each node has a loopback address of its own, so all use the same ports. Outgoing connections take higher ones.
 CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, S3_PORT, WEBHDFS_PORT = 22379, 22380, 22181, 29000, 29870
+KAFKA_PORT = 22092
 ROOT_USER = ("root", "password of the cluster's root")
 # The exit code of a refused client command.
 REFUSED = 5
@@ -103,8 +104,8 @@ class SecureCluster:
 
     def node_flags(self, name: str, binary: str) -> list[str]:
         host = self.host(name)
-        # Released binaries have no ports for files, and no sagas.
-        ports = {"s3": S3_PORT, "webhdfs": WEBHDFS_PORT} if binary == self.synod else {}
+        # Released binaries have no ports for files and Kafka, and no sagas.
+        ports = {"s3": S3_PORT, "webhdfs": WEBHDFS_PORT, "kafka": KAFKA_PORT} if binary == self.synod else {}
         files = [f"--listen-{protocol}-urls=https://{host}:{port}" for protocol, port in ports.items()]
         sagas = ["--saga-urls=http://127.0.0.1:*"] if binary == self.synod else []
         return [

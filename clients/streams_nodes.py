@@ -6,8 +6,7 @@ import tempfile
 from collections.abc import Iterator
 
 from files_cluster import RESERVE_BYTES, FilesCluster, Run
-
-KAFKA_PORT = 22092
+from secure_cluster import KAFKA_PORT
 
 
 class StreamsCluster(FilesCluster):

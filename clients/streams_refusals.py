@@ -10,8 +10,8 @@ import subprocess
 from cluster import TIMEOUT_SECONDS
 from files_cluster import Run
 from files_http import MIB
-from secure_cluster import eventually, expect
-from streams_nodes import KAFKA_PORT, StreamsCluster, streams_cluster, streams_nodes
+from secure_cluster import KAFKA_PORT, eventually, expect
+from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
 from streams_topics import HOUR_MS, admin, only_result
 from streams_wire import (
     API_VERSIONS,

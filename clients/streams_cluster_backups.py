@@ -1,0 +1,158 @@
+"""Topics and consumer groups through backups, restores and forced recoveries."""
+
+import time
+
+from files_cluster import Run
+from files_http import MIB
+from secure_cluster import eventually, expect
+from streams_audit import expect_exactly, in_log_order, numbered
+from streams_clients import Target, consume, consumer, produce
+from streams_cluster_nodes import CLIENT, apply_plan, data_groups, fill, findings
+from streams_kills import fed
+from streams_nodes import StreamsCluster, streams_cluster
+from streams_wire import connect, coordinator, create_topic, leader, leaders
+
+PARTITIONS = 10
+# Exit codes.
+INCOMPLETE, CANNOT_START = 4, 6
+UNKNOWN_TOPIC = 3
+
+
+def ends(cluster: StreamsCluster) -> list[int]:
+    def end(partition: int) -> int:
+        with leader(cluster.brokers(), CLIENT, partition) as connection:
+            return connection.offset(CLIENT, partition=partition)
+
+    return [end(partition) for partition in range(PARTITIONS)]
+
+
+def offsets(cluster: StreamsCluster) -> list[int]:
+    """Those of the group `g`; 0 if it has none."""
+    with coordinator(cluster.brokers(), "g") as connection:
+        return [max(0, connection.committed("g", CLIENT, partition)[1]) for partition in range(PARTITIONS)]
+
+
+def restore(cluster: StreamsCluster, source: str, *flags: str) -> str:
+    """Replaces the cluster by one with the only member n1. Returns the command's warnings."""
+    cluster.kill(*cluster.running())
+    cluster.wipe(*(name for name in cluster.members if (cluster.directory / name).exists()))
+    ended = cluster.attempt("backup", "restore", source, "--name=n1", "--data-dir=n1",
+                            f"--initial-advertise-peer-urls={cluster.peer_url('n1')}", *flags)
+    expect(ended.returncode == 0, f"the restore fails: {ended.stderr}")
+    cluster.members = ["n1"]
+    cluster.start("n1")
+    return ended.stderr
+
+
+def expect_all(run: Run, cluster: StreamsCluster, count: int) -> None:
+    messages = consume(CLIENT, Target(cluster.brokers(), run.directory), CLIENT, f"new-{time.time_ns()}", count)
+    expect_exactly(in_log_order(messages), count)
+
+
+def write_and_read(run: Run, cluster: StreamsCluster, count: int) -> None:
+    target = Target(cluster.brokers(), run.directory)
+    create_topic(target.brokers, CLIENT, PARTITIONS)
+    produce(CLIENT, target, CLIENT, numbered(0, count))
+    consume(CLIENT, target, CLIENT, "g", count)
+
+
+def backup(run: Run) -> None:
+    """Five nodes are backed up under load and lose all disks. After the restore, a group continues where it was."""
+    with streams_cluster(run, size=5) as cluster:
+        target, size = Target(cluster.brokers(), run.directory), run.scaled(128 * MIB, 32 * MIB)
+        create_topic(target.brokers, "bulk", 5)
+        create_topic(target.brokers, CLIENT, PARTITIONS)
+        fill(cluster, "bulk", size)
+        first = cluster.read("backup", "create", "backups", at="n5")
+        expect(first["streams"] and first["new_bytes"] > size, f"the first backup: {first}")
+        with fed(CLIENT, target), consumer(CLIENT, target, CLIENT, "g") as reader:
+            eventually(lambda: expect(all(offsets(cluster)), "the group has not committed"))
+            committed, written = offsets(cluster), ends(cluster)
+            second = cluster.read("backup", "create", "backups", at="n1")
+            seen = set(reader.messages())
+        run.say(f"the second backup has {second['bytes'] // MIB} MiB, of which {second['new_bytes'] // MIB} are new")
+        expect(second["new_bytes"] < size // 3, "that is too much")
+        cluster.run("backup", "create", "bare", "--skip-streams")
+        cluster.run("backup", "remove", "backups", "--keep=1")
+        cluster.run("backup", "verify", "backups")
+
+        expect("no topics" in restore(cluster, "bare"), "a restore without topics gives no warning")
+        with connect(target.brokers) as connection:
+            eventually(lambda: expect(connection.metadata("bulk")[0] == UNKNOWN_TOPIC, "a topic was not left out"))
+
+        restore(cluster, "backups")
+        expect(set(leaders(target.brokers, CLIENT)) == {cluster.broker("n1")}, "Metadata names old brokers")
+        with coordinator(target.brokers, "g") as connection:
+            expect(connection.describe("g").state == "Empty", "the group waits for its old members")
+        starts, saved = offsets(cluster), ends(cluster)
+        expect(all(committed[it] <= starts[it] <= saved[it] and written[it] <= saved[it] for it in range(PARTITIONS)),
+               f"offsets {committed} and ends {written} have become {starts} and {saved}")
+        for name in ("n2", "n3", "n4", "n5"):
+            cluster.add(name)
+        apply_plan(cluster)
+        eventually(lambda: expect(len(set(leaders(target.brokers, CLIENT))) == 5, "not every member leads"))
+        cluster.kill("n1")
+        produce(CLIENT, target, CLIENT, numbered(1_000_000, 100))
+        wanted = {(partition, offset) for partition, end in enumerate(ends(cluster))
+                  for offset in range(starts[partition], end)}
+        read = consume(CLIENT, target, CLIENT, "g", len(wanted))
+        expect({(it.partition, it.offset) for it in read} == wanted, "the group does not continue at its offsets")
+        restored = set(consume(CLIENT, target, CLIENT, "new", sum(saved) + 100))
+        expect({it for it in seen if it.offset < saved[it.partition]} <= restored, "messages have changed")
+
+
+def lost_majority(run: Run) -> None:
+    """Stopped members of a cluster of five give a backup with all messages, or one with some, or continue with some."""
+    with streams_cluster(run, size=5) as cluster:
+        write_and_read(run, cluster, 1000)
+        written, groups = ends(cluster), data_groups(cluster)
+        helper = next(name for name in cluster.members if all({"n1", name} & set(it["replicas"]) for it in groups))
+        for name in cluster.members:
+            cluster.stop(name)
+        cluster.run("backup", "create", "whole", "--data-dir=n1", f"--messages-from={helper}")
+        ended = cluster.attempt("backup", "create", "partial", "--data-dir=n1")
+        expect(ended.returncode == INCOMPLETE and "lacks the messages" in ended.stderr, f"of n1 alone: {ended.stderr}")
+        expect(cluster.attempt("backup", "verify", "partial").returncode == 1, "`verify` does not report the lack")
+
+        recover = ("recover", "--data-dir=n1")
+        expect("has no replica: messages" in cluster.run(*recover), "the survey does not name the data groups")
+        expect(cluster.attempt(*recover, "--confirm").returncode == CANNOT_START, "messages are dropped unasked")
+        cluster.run(*recover, "--confirm", "--drop-messages")
+        cluster.start("n1")
+        eventually(lambda: cluster.run("topic", "delete", CLIENT))
+        write_and_read(run, cluster, 100)
+
+        expect("begin empty" in restore(cluster, "partial"), "a restore without some messages gives no warning")
+        kept = ends(cluster)
+        expect(0 in kept and any(kept) and all(end in (0, written[at]) for at, end in enumerate(kept)), f"ends: {kept}")
+        expect(offsets(cluster) == kept, f"the offsets {offsets(cluster)} do not fit the ends {kept}")
+
+        restore(cluster, "whole")
+        expect(offsets(cluster) == written, f"the offsets are {offsets(cluster)}, not {written}")
+        expect_all(run, cluster, 1000)
+
+
+def lost_replicas(run: Run) -> None:
+    """A data group loses two of its replicas in a cluster of five, and is continued from the third."""
+    with streams_cluster(run, size=5) as cluster:
+        write_and_read(run, cluster, 1000)
+        last, *lost = data_groups(cluster)[0]["replicas"]
+        cluster.kill(*lost)
+        eventually(lambda: expect("messages-unavailable" in findings(cluster), "there is no finding"))
+        ended = cluster.attempt("backup", "create", "partial")
+        expect(ended.returncode == INCOMPLETE and "lacks the messages" in ended.stderr, f"a backup: {ended.stderr}")
+        cluster.stop(last)
+        recover = ("recover", "--messages", "--confirm")
+        expect(cluster.attempt(*recover, f"--data-dir={last}").returncode == CANNOT_START, "the others are members")
+        cluster.start(last)
+        for name in lost:
+            eventually(lambda: cluster.run("member", "remove", name))
+        for name in cluster.running():
+            cluster.stop(name)
+            ended = cluster.attempt(*recover, f"--data-dir={name}")
+            expect(ended.returncode == 0 or name != last, f"{name} does not continue: {ended.stderr}")
+            cluster.start(name)
+        eventually(lambda: expect(all(it["replicas"] == cluster.running() for it in data_groups(cluster)),
+                                  "replicas are missing"))
+        produce(CLIENT, Target(cluster.brokers(), run.directory), CLIENT, numbered(1000, 100))
+        expect_all(run, cluster, 1100)

@@ -1,0 +1,238 @@
+"""Topics while nodes restart, catch up, move and run out of space."""
+
+import collections
+import contextlib
+import json
+import os
+import shutil
+import time
+import urllib.request
+from collections.abc import Iterator
+from typing import Any
+
+from cluster import TIMEOUT_SECONDS
+from files_cluster import DISK_BYTES, Run
+from files_http import KIB, MIB
+from secure_cluster import CLIENT_PORT, eventually, expect
+from streams_clients import Target, consumer
+from streams_installs import library
+from streams_kills import fed, finish_and_audit
+from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
+from streams_wire import EARLIEST, batch, coordinator, create_topic, leader, leaders
+
+CLIENT = "confluent-kafka"
+POLICY_VIOLATION = 44
+MESSAGE_BYTES = 64 * KIB
+# More than the 32 MiB of log that a group keeps for followers, so that one that lacks it needs a snapshot.
+GAP_BYTES = 72 * MIB
+
+
+def flood(cluster: StreamsCluster, topic: str, size: int) -> collections.Counter[int]:
+    """Produces so many bytes at full speed, or until a message is refused. Counts the messages by error code."""
+    codes: collections.Counter[int] = collections.Counter()
+    producer = library("confluent_kafka").Producer({
+        "bootstrap.servers": cluster.brokers(), "queue.buffering.max.kbytes": 32 << 10, "log_level": 0})
+
+    def note(error: Any, _: Any) -> None:
+        codes[error.code() if error else 0] += 1
+
+    for _ in range(size // MESSAGE_BYTES):
+        while len(producer) > 16 * MIB // MESSAGE_BYTES:
+            producer.poll(0.01)
+        if set(codes) - {0}:
+            break
+        producer.produce(topic, os.urandom(MESSAGE_BYTES), on_delivery=note)
+    expect(producer.flush(TIMEOUT_SECONDS) == 0, "messages wait for a response")
+    return codes
+
+
+def fill(cluster: StreamsCluster, topic: str, size: int) -> None:
+    codes = flood(cluster, topic, size)
+    expect(set(codes) == {0}, f"producing has the error codes {codes}")
+
+
+def data_groups(cluster: StreamsCluster) -> list[Any]:
+    """Each with its `replicas` and its `leader`."""
+    return [it for it in health(cluster)["groups"] if it["name"].startswith("messages")]
+
+
+def health(cluster: StreamsCluster) -> Any:
+    ended = cluster.attempt("--output=json", "cluster", "health")
+    expect(ended.stdout != "", f"`synod cluster health`: {ended.stderr}")
+    return json.loads(ended.stdout)
+
+
+def findings(cluster: StreamsCluster) -> set[str]:
+    return {it["kind"] for it in health(cluster)["findings"]}
+
+
+def apply_plan(cluster: StreamsCluster) -> None:
+    eventually(lambda: cluster.run("cluster", "apply"))
+    eventually(lambda: expect(not cluster.read("cluster", "plan")["has_begun"], "the plan is not done"))
+
+
+def await_votes(cluster: StreamsCluster, name: str) -> None:
+    """Waits until a node has applied what the leaders have: without another one, it is needed for every append."""
+    other = next(it for it in cluster.running() if it != name)
+    cluster.stop(other)
+
+    def append() -> None:
+        with leader(cluster.brokers(), "bulk") as connection:
+            expect(connection.produce("bulk", batch([b"last"]))[0] == 0, f"{name} does not catch up")
+
+    eventually(append, TIMEOUT_SECONDS)
+    cluster.start(other)
+
+
+def received_bytes(cluster: StreamsCluster, name: str) -> int:
+    """From other members, since the node's start."""
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://{cluster.host(name)}:{CLIENT_PORT}/metrics", timeout=TIMEOUT_SECONDS) as response:
+        lines = response.read().decode().splitlines()
+    return sum(int(float(it.split()[-1])) for it in lines if it.startswith("etcd_network_peer_received_bytes_total"))
+
+
+def restart(run: Run) -> None:
+    """All nodes are killed and started, and then stopped and started: offsets, groups and sequences are as before."""
+    with streams_cluster(run) as cluster:
+        brokers = cluster.brokers()
+        create_topic(brokers, "t", 3)
+        with leader(brokers, "t") as connection:
+            producer = connection.producer_id()
+        for sequence, is_killed in enumerate((True, False)):
+            for partition in range(3):
+                with leader(brokers, "t", partition) as connection:
+                    written = connection.produce("t", batch([b"x"], producer=(producer, 0, sequence)), partition)
+                    expect(written == (0, sequence), f"partition {partition} responds with {written}")
+            with coordinator(brokers, "g") as connection:
+                expect(connection.commit("g", "t", sequence + 1, "note") == 0, "a commit is refused")
+            for name in cluster.members:
+                if is_killed:
+                    cluster.kill(name)
+                else:
+                    cluster.stop(name)
+            cluster.start(*cluster.members)
+            for partition in range(3):
+                with leader(brokers, "t", partition) as connection:
+                    again = connection.produce("t", batch([b"x"], producer=(producer, 0, sequence)), partition)
+                    found = (again, connection.offset("t", partition=partition))
+                    expect(found == ((0, sequence), sequence + 1), f"a retry in partition {partition}: {found}")
+            with coordinator(brokers, "g") as connection:
+                committed = connection.committed("g", "t")
+                expect(committed == (0, sequence + 1, "note"), f"the group has {committed}")
+
+
+def catch_up(run: Run) -> None:
+    """A node that was away receives only the messages that it lacks, and one that has lost its disk all of them."""
+    before = run.scaled(3 * GAP_BYTES, GAP_BYTES)
+    with streams_cluster(run) as cluster:
+        create_topic(cluster.brokers(), "bulk")
+        fill(cluster, "bulk", before)
+        await_votes(cluster, "n3")
+        cluster.stop("n3")
+        fill(cluster, "bulk", GAP_BYTES)
+        cluster.start("n3")
+        await_votes(cluster, "n3")
+        received = received_bytes(cluster, "n3")
+        run.say(f"it had {before // MIB} MiB, lacked {GAP_BYTES // MIB}, and has received {received // MIB}")
+        expect(GAP_BYTES <= received < GAP_BYTES * 3 // 2, "that is not what it lacked")
+        cluster.kill("n3")
+        cluster.wipe("n3")
+        eventually(lambda: cluster.run("member", "replace", "n3"))
+        cluster.join("n3")
+        eventually(lambda: expect(all(len(it["replicas"]) == 3 for it in data_groups(cluster)), "replicas are missing"))
+        await_votes(cluster, "n3")
+        run.say(f"after the loss of its disk, it has received {received_bytes(cluster, 'n3') // MIB} MiB")
+        for name in cluster.members:
+            cluster.stop(name)
+        cluster.run("backup", "create", "of-n3", "--data-dir=n3")
+        saved = cluster.read("backup", "list", "of-n3")[0]["bytes"]
+        expect(saved > before + GAP_BYTES, f"n3 has only {saved // MIB} MiB")
+
+
+@contextlib.contextmanager
+def traffic(run: Run, cluster: StreamsCluster, partitions: int) -> Iterator[None]:
+    """A producer and a consumer group run meanwhile. Afterwards, nothing may be lost, doubled or out of order."""
+    target = Target(cluster.brokers(), run.directory)
+    create_topic(target.brokers, CLIENT, partitions)
+    with fed(CLIENT, target) as feed, consumer(CLIENT, target, CLIENT, "g") as reader:
+        reader.until("read a first message", lambda: bool(reader.lines))
+        began = time.monotonic()
+        yield
+        finish_and_audit(feed, [reader])
+        reader.finish()
+        run.say(f"{len(feed.times)} messages; the longest wait: {feed.longest_wait(began, time.monotonic()):.1f} s")
+
+
+def moves(run: Run) -> None:
+    """Clients go on while five nodes empty one member, remove it and another that has failed, and add both again."""
+    def has_leaders(*names: str) -> None:
+        found = sorted({cluster.name_of(it) for it in leaders(cluster.brokers(), CLIENT)})
+        expect(found == sorted(names), f"the leaders are {found}")
+
+    def has_hosts(*names: str) -> None:
+        hosts = [it["replicas"] for it in data_groups(cluster)]
+        expect([len(it) for it in hosts] == [3] * 5 and {name for it in hosts for name in it} == set(names),
+               f"the replicas are on {hosts}")
+
+    with streams_cluster(run, size=5) as cluster, traffic(run, cluster, 10):
+        eventually(lambda: has_leaders(*cluster.members))
+        cluster.run("member", "drain", "n5")
+        expect("messages " in cluster.run("cluster", "plan"), "the plan does not name the data groups")
+        apply_plan(cluster)
+        has_hosts("n1", "n2", "n3", "n4")
+        eventually(lambda: has_leaders("n1", "n2", "n3", "n4"))
+        cluster.run("member", "remove", "n5")
+        cluster.processes.pop("n5").wait(TIMEOUT_SECONDS)
+        cluster.kill("n4")
+        eventually(lambda: cluster.run("member", "remove", "n4"))
+        eventually(lambda: has_hosts("n1", "n2", "n3"))
+        cluster.wipe("n4", "n5")
+        cluster.members = cluster.running()
+        cluster.add("n4")
+        cluster.add("n5")
+        apply_plan(cluster)
+        has_hosts(*cluster.members)
+        eventually(lambda: has_leaders(*cluster.members))
+
+
+def free_bytes(cluster: StreamsCluster) -> int:
+    """On the fullest of the small disks."""
+    return min(shutil.disk_usage(f"/proc/{it.pid}/cwd/{name}").free for name, it in cluster.processes.items())
+
+
+def retention_under_load(run: Run) -> None:
+    """A producer at full speed writes twice the size of the disks into a topic that keeps little, without an error."""
+    with streams_nodes(run, f"--streams-reserve-bytes={DISK_BYTES // 8}") as cluster:
+        cluster.start_on_small_disks()
+        create_topic(cluster.brokers(), "bulk", 3, {"retention.bytes": str(8 * MIB)})
+        began, size = time.monotonic(), 2 * DISK_BYTES
+        fill(cluster, "bulk", size)
+        run.say(f"{size // MIB} MiB in {time.monotonic() - began:.0f} s; {free_bytes(cluster) // MIB} MiB are free")
+        with leader(cluster.brokers(), "bulk") as connection:
+            expect(connection.offset("bulk", EARLIEST) > 0, "nothing was deleted")
+
+
+def full_disk(run: Run) -> None:
+    """A producer at full speed is refused in time also if only a follower's disk fills up, and nothing else is."""
+    # The default for a disk of this size.
+    with streams_nodes(run, f"--streams-reserve-bytes={DISK_BYTES // 4}") as cluster:
+        cluster.start_on_small_disks()
+        brokers = cluster.brokers()
+        create_topic(brokers, "bulk")
+        follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(brokers, "bulk"))
+        ballast = f"/proc/{cluster.processes[follower].pid}/cwd/{follower}/ballast"
+        with open(ballast, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, DISK_BYTES // 3)
+        codes = flood(cluster, "bulk", DISK_BYTES)
+        expect(set(codes) == {0, POLICY_VIOLATION}, f"producing has the error codes {codes}")
+        eventually(lambda: expect("messages-refused" in findings(cluster), "there is no finding"))
+        with leader(brokers, "bulk") as connection:
+            expect(connection.offset("bulk") == codes[0], "not exactly the acknowledged messages are written")
+            expect(connection.fetch("bulk", 0)[1] != [], "consumers are refused")
+        with coordinator(brokers, "g") as connection:
+            expect(connection.commit("g", "bulk", 1) == 0, "offsets are refused")
+        cluster.run("put", "key", "value", at=follower)
+        run.say(f"refused after {codes[0] * MESSAGE_BYTES // MIB} MiB; {free_bytes(cluster) // MIB} MiB are free")
+        os.remove(ballast)
+        eventually(lambda: fill(cluster, "bulk", MIB))
