@@ -131,7 +131,7 @@ class Program:
         while not holds():
             if self.process.poll() is not None or time.monotonic() > deadline:
                 raise self.failure(f"fails to {what}: {len(self.lines)} lines, exit code {self.process.poll()}")
-            time.sleep(0.05)
+            time.sleep(0.2)
 
     def messages(self) -> list[Message]:
         """What a consumer has printed so far."""

@@ -68,7 +68,11 @@ def finish_and_audit(feed: Feed, consumers: Sequence[Program]) -> None:
     feed.program.finish()
     count, client = len(feed.times), CLIENTS[feed.program.name]
     expect(client.program is None or len(feed.program.lines) == count, "not every message is acknowledged")
-    consumers[-1].until(f"read {count} messages", lambda: len({it.key for it in read_by(consumers)}) >= count)
+
+    def is_read() -> bool:
+        return sum(len(it.lines) for it in consumers) >= count and len({it.key for it in read_by(consumers)}) >= count
+
+    consumers[-1].until(f"read {count} messages", is_read)
     expect_exactly(read_by(consumers), count, allows_retries=not client.is_idempotent)
 
 
@@ -81,7 +85,8 @@ def kills(run: Run) -> None:
             create_topic(target.brokers, name, PARTITIONS)
             feeds[name] = stack.enter_context(fed(name, target))
             consumers[name] = stack.enter_context(consumer(name, target, name, name))
-            consumers[name].until("read a first message", lambda: bool(consumers[name].lines))
+        for it in consumers.values():
+            it.until("read a first message", lambda: bool(it.lines))
         seconds = run.scaled(10, 4)
         for node in cluster.members:
             eventually(lambda: expect(cluster.broker(node) in leaders(target.brokers, names[0]), f"{node} leads none"))

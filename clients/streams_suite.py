@@ -45,7 +45,8 @@ def kafka_python(run: Run) -> None:
     with streams_cluster(run, size=1) as cluster:
         variables = {"KAFKA_URI": f"kafka://{cluster.brokers()}", "KAFKA_VERSION": KAFKA_VERSION}
         ended = subprocess.run([python(), "-m", "pytest", "test/integration", "-k", "not sasl and not ssl", "-rpfE",
-                                "--tb=line", "--timeout=60", "-p", "no:cacheprovider"], cwd=source,
+                                "--tb=line", "--timeout=60", "--timeout-method=signal", "--log-level=WARNING",
+                                "-p", "no:cacheprovider"], cwd=source,
                                env=clean_environment(run.directory) | variables | {"COLUMNS": "300"},
                                capture_output=True, text=True)
     passed, listed = set(re.findall(r"^PASSED \S+::(.*)", ended.stdout, re.M)), set(PASSING.read_text().splitlines())
