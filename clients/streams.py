@@ -5,7 +5,7 @@
 """
 
 from scenarios import main
-from streams_basics import clients, dev, first_use, idle, transactions
+from streams_basics import addresses, clients, dev, first_use, idle, transactions
 from streams_clients import CLIENTS
 from streams_commands import commands
 from streams_kills import groups, kills
@@ -14,12 +14,12 @@ from streams_quirks import quirks
 from streams_refusals import arbitrary_bytes, bad_input, no_room
 from streams_spark import spark
 from streams_suite import kafka_python
-from streams_tools import tools
-from streams_topics import add_partitions, delete_records, retention, seek
+from streams_tools import other_tools, tools
+from streams_topics import add_partitions, delete_records, retention, seek, topic_settings
 
 if __name__ == "__main__":
     main(__doc__, "streams", (
-        dev, first_use, clients, kills, groups, idle, static_members, cooperative, retention, delete_records,
-        add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python, tools, spark,
-        commands,
+        first_use, clients, kills, groups, dev, addresses, idle, static_members, cooperative, retention, topic_settings,
+        delete_records, add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python,
+        tools, other_tools, spark,
     ), list(CLIENTS))

@@ -3,7 +3,7 @@
 import collections
 from collections.abc import Iterable, Sequence
 
-from secure_cluster import expect
+from secure_cluster import Failed, expect
 from streams_clients import Message
 
 
@@ -28,13 +28,13 @@ def expect_exactly(messages: Sequence[Message], count: int, allows_retries: bool
     seen: set[int] = set()
     for it in messages:
         number = int(it.key)
-        expect(it.offset == ends[it.partition], f"{it} comes instead of offset {ends[it.partition]}")
-        expect(it.value == value_of(number), f"{it} is damaged")
+        if it.offset != ends[it.partition] or it.value != value_of(number):
+            raise Failed(f"{it} is damaged, or comes instead of offset {ends[it.partition]}")
         ends[it.partition] += 1
-        if number in seen:
-            expect(allows_retries, f"{it} is a duplicate")
+        if number in seen and allows_retries:
             continue
-        expect(number > last.get(it.partition, -1), f"{it} comes after number {last.get(it.partition)}")
+        if number in seen or number < last.get(it.partition, -1):
+            raise Failed(f"{it} is a duplicate, or out of order after number {last.get(it.partition)}")
         last[it.partition] = number
         seen.add(number)
     wrong = sorted(seen ^ set(range(count)))

@@ -7,6 +7,7 @@ import statistics
 import subprocess
 import threading
 import time
+import unittest.mock
 from collections.abc import Callable, Iterable
 
 from cluster import TIMEOUT_SECONDS, free_ports
@@ -17,7 +18,7 @@ from streams_audit import expect_exactly, numbered
 from streams_clients import CLIENTS, CODECS, Target, consume, produce
 from streams_installs import java, kcat, library
 from streams_kafka import kafka_tools
-from streams_nodes import streams_cluster
+from streams_nodes import streams_cluster, streams_nodes
 from streams_wire import batch, create_topic, leader, leaders
 
 # A Fetch waits for 500 ms.
@@ -101,6 +102,25 @@ def first_use(run: Run) -> None:
             expect_exactly(consume(name, target, "new", "new", 100), 100)
 
     for_each(chosen(run), check)
+
+
+def addresses(run: Run) -> None:
+    """Clients get the advertised address. If only one node has the port, it serves all partitions and groups."""
+    with streams_nodes(run) as cluster:
+        port = free_ports(1)[0]
+        advertised, ordinary = f"localhost:{port}", cluster.node_flags
+        for name in cluster.members[1:]:
+            flags = [it for it in ordinary(name, run.synod) if "kafka" not in it]
+            with unittest.mock.patch.object(cluster, "node_flags", return_value=flags):
+                cluster.launch(name, run.synod)
+        cluster.launch("n1", run.synod, f"--listen-kafka-urls=http://127.0.0.1:{port}",
+                       f"--advertise-kafka-url=http://{advertised}")
+        cluster.await_ready(*cluster.members)
+        target = Target(f"127.0.0.1:{port}", run.directory)
+        create_topic(target.brokers, "t", 6)
+        expect(set(leaders(target.brokers, "t")) == {advertised}, f"clients get {leaders(target.brokers, 't')}")
+        produce("java", target, "t", numbered(0, 1000))
+        expect_exactly(consume("java", target, "t", "g", 1000), 1000)
 
 
 def idle(run: Run) -> None:

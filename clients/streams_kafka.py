@@ -19,6 +19,17 @@ TOOLS = {
     "get-offsets": "org.apache.kafka.tools.GetOffsetShell",
     "delete-records": "org.apache.kafka.tools.DeleteRecordsCommand",
     "consumer-perf-test": "org.apache.kafka.tools.ConsumerPerformance",
+    "console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
+    "console-producer": "org.apache.kafka.tools.ConsoleProducer",
+    "broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
+    "cluster": "org.apache.kafka.tools.ClusterTool",
+    "groups": "org.apache.kafka.tools.GroupsCommand",
+    "acls": "org.apache.kafka.tools.AclCommand",
+    "leader-election": "org.apache.kafka.tools.LeaderElectionCommand",
+    "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
+    "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
+    "reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+    "transactions": "org.apache.kafka.tools.TransactionsCommand",
     "producer-perf-test": "org.apache.kafka.tools.ProducerPerformance",
 }
 # Any 16 bytes in Base64.
@@ -107,7 +118,10 @@ class Tools:
         watchdog = threading.Timer(TIMEOUT_SECONDS, self.process.kill)
         watchdog.start()
         try:
-            print(TOOLS[tool], "--bootstrap-server", brokers, *words, sep="\t", file=self.process.stdin, flush=True)
+            # Only this one wants its subcommand first.
+            first = words[:1] if tool == "cluster" else ()
+            print(TOOLS[tool], *first, "--bootstrap-server", brokers, *words[len(first):], sep="\t",
+                  file=self.process.stdin, flush=True)
             line = self.process.stdout.readline()
         finally:
             watchdog.cancel()

@@ -5,11 +5,15 @@ import json
 import pathlib
 import re
 import shlex
+import subprocess
 
+from cluster import TIMEOUT_SECONDS
 from files_cluster import Run
 from secure_cluster import expect
+from streams_basics import for_each
 from streams_clients import Target, consumer
-from streams_kafka import Tools, kafka_tools, real_kafka
+from streams_installs import java
+from streams_kafka import TOOLS, Tools, kafka_tools, real_kafka
 from streams_kills import stable
 from streams_nodes import streams_cluster
 from streams_wire import batch, leader, now_ms
@@ -86,6 +90,23 @@ NOISE = {
 # Each command with other output, and words of its line in docs/streams.md.
 DIFFERENCES: dict[str, str] = {
 }
+UNSUPPORTED = "does not support"
+# Each command, and a pattern in its output.
+OTHERS = {
+    "console-consumer --topic t --from-beginning --max-messages 1 --group g": "first",
+    "console-consumer --topic t --command-property group.protocol=consumer": "not support the new CONSUMER",
+    "producer-perf-test --topic t --num-records 1000 --record-size 100 --throughput -1": "1000 records sent",
+    "broker-api-versions": r"Produce\(0\): 0 to 9",
+    "cluster cluster-id": r"Cluster ID: \w+",
+    "groups --list": r"\ng ",
+    "configs --describe --entity-type users": UNSUPPORTED,
+    "acls --list": UNSUPPORTED,
+    "leader-election --election-type preferred --all-topic-partitions": UNSUPPORTED,
+    "log-dirs --describe": UNSUPPORTED,
+    "metadata-quorum describe --status": UNSUPPORTED,
+    "reassign-partitions --list": UNSUPPORTED,
+    "transactions list": UNSUPPORTED,
+}
 DOCUMENT = pathlib.Path(__file__).resolve().parent.parent / "docs" / "streams.md"
 
 
@@ -132,3 +153,19 @@ def tools(run: Run) -> None:
     expect(set(DIFFERENCES) <= set(differing), f"no longer different: {set(DIFFERENCES) - set(differing)}")
     missing = [words for words in DIFFERENCES.values() if words not in DOCUMENT.read_text()]
     expect(not missing, f"{DOCUMENT.name} lacks {missing}")
+
+
+def other_tools(run: Run) -> None:
+    """The rest of Kafka's tools work, or fail at once because Synod lacks their call."""
+    with streams_cluster(run) as cluster, kafka_tools(run.directory) as running:
+        brokers, document = cluster.brokers(), DOCUMENT.read_text()
+        subprocess.run(java(TOOLS["console-producer"], "--bootstrap-server", brokers, "--topic", "t"), input=b"first\n",
+                       check=True, timeout=TIMEOUT_SECONDS)
+
+        def check(line: str) -> None:
+            tool, *words = line.split()
+            printed = running.attempt(tool, brokers, *words)[1]
+            expect(re.search(OTHERS[line], printed) is not None, f"it prints {printed[:1000]}")
+            expect(f"`kafka-{tool}" in document, f"{DOCUMENT.name} does not mention it")
+
+        for_each(OTHERS, check)

@@ -1,10 +1,12 @@
 """What a topic keeps, and where consumers begin."""
 
 import contextlib
+import time
 from typing import Any
 
 from cluster import TIMEOUT_SECONDS
 from files_cluster import Run
+from files_tools import clean_environment, output_of
 from secure_cluster import eventually, expect
 from streams_audit import expect_exactly, in_log_order, numbered
 from streams_clients import CODECS, Target, consume, consumer, produce
@@ -14,6 +16,8 @@ from streams_wire import EARLIEST, batch, create_topic, leader, leaders, now_ms
 
 HOUR_MS = 3_600_000
 OFFSET_OUT_OF_RANGE = 1
+# Half of it is several times the interval at which leaders apply it.
+RETENTION_SECONDS = 12
 
 
 def only_result(futures: dict[Any, Any]) -> Any:
@@ -22,7 +26,7 @@ def only_result(futures: dict[Any, Any]) -> Any:
 
 
 def admin(brokers: str) -> Any:
-    return library("confluent_kafka.admin").AdminClient({"bootstrap.servers": brokers})
+    return library("confluent_kafka.admin").AdminClient({"bootstrap.servers": brokers, "log_level": 0})
 
 
 def bounds(brokers: str, topic: str) -> tuple[int, int]:
@@ -38,32 +42,59 @@ def append(brokers: str, topic: str, batches: list[bytes]) -> None:
 
 
 def retention(run: Run) -> None:
-    """Messages leave by age and by size, also after a change of the setting. Offsets never go back."""
-    old, size = now_ms() - 2 * HOUR_MS, 100_000
+    """Messages leave by the time since their arrival, and by size, also after a change. Offsets never go back."""
+    size, old = 100_000, now_ms() - 30 * 24 * HOUR_MS
     with streams_cluster(run) as cluster:
         brokers, calls = cluster.brokers(), library("confluent_kafka.admin")
-        settings = {"age": {"retention.ms": str(HOUR_MS)}, "size": {"retention.bytes": str(10 * size)},
-                    "forever": {"retention.ms": "-1"}, "default": {}}
+        settings = {"size": {"retention.bytes": str(10 * size)}, "forever": {"retention.ms": "-1"}, "default": {},
+                    "age": {"retention.ms": str(RETENTION_SECONDS * 1000)}}
         for topic, given in settings.items():
             create_topic(brokers, topic, 1, given)
-            append(brokers, topic, [batch([bytes(size)], [old if it < 20 else now_ms()]) for it in range(50)])
+            append(brokers, topic, [batch([bytes(size)], [old])] * (20 if topic == "age" else 50))
+        time.sleep(RETENTION_SECONDS / 2)
+        expect(bounds(brokers, "age") == (0, 20), "messages leave too early")
+        append(brokers, "age", [batch([b"x"] * 30)])
 
-        def expect_bounds(**starts: tuple[int, ...]) -> None:
+        def expect_bounds(**starts: int) -> None:
             found = {topic: bounds(brokers, topic) for topic in starts}
-            expect(all(start in starts[it] and end == 50 for it, (start, end) in found.items()), f"bounds: {found}")
+            expect(found == {topic: (start, 50) for topic, start in starts.items()}, f"bounds: {found}")
 
-        eventually(lambda: expect_bounds(age=(20,), size=(40, 41), forever=(0,), default=(0,)), TIMEOUT_SECONDS)
+        eventually(lambda: expect_bounds(age=20, size=40, forever=0, default=0))
         client = admin(brokers)
         entry = calls.ConfigEntry("retention.ms", "1", incremental_operation=calls.AlterConfigOpType.SET)
         only_result(client.incremental_alter_configs([calls.ConfigResource("topic", "forever",
                                                                            incremental_configs=[entry])]))
-        eventually(lambda: expect_bounds(forever=(50,)), TIMEOUT_SECONDS)
+        eventually(lambda: expect_bounds(forever=50, age=50))
         cluster.kill(*cluster.members)
         cluster.start(*cluster.members)
-        expect_bounds(age=(20,), size=(40, 41), forever=(50,), default=(0,))
+        expect_bounds(age=50, size=40, forever=50, default=0)
         with leader(brokers, "forever") as connection:
             expect(connection.fetch("forever", 49)[0] == OFFSET_OUT_OF_RANGE, "an expired message is not refused")
             expect(connection.produce("forever", batch([b"next"])) == (0, 50), "an emptied partition begins anew")
+
+
+def topic_settings(run: Run) -> None:
+    """The settings of sizes and timestamps have their effect, and those of Kafka's files are accepted."""
+    with streams_cluster(run) as cluster:
+        brokers, now = cluster.brokers(), now_ms()
+        cases = [
+            ({"max.message.bytes": "2000000"}, batch([bytes(1_999_900)]), 0),
+            ({"max.message.bytes": "1000"}, batch([bytes(1000)]), 10),
+            ({"message.timestamp.after.max.ms": str(3 * HOUR_MS)}, batch([b"x"], [now + 2 * HOUR_MS]), 0),
+            ({"message.timestamp.before.max.ms": str(HOUR_MS)}, batch([b"x"], [now - 2 * HOUR_MS]), 32),
+            ({"segment.bytes": "1048576", "min.insync.replicas": "2", "compression.type": "zstd"}, batch([b"x"]), 0),
+        ]
+        for number, (given, records, wanted) in enumerate(cases):
+            create_topic(brokers, f"t{number}", 1, given)
+            with leader(brokers, f"t{number}") as connection:
+                error, _ = connection.produce(f"t{number}", records)
+                codecs = [it.codec for it in connection.fetch(f"t{number}", 0)[1]]
+            expect((error, codecs) == (wanted, [] if wanted else [0]), f"{given}: error {error}, codecs {codecs}")
+        create_topic(brokers, "stamped", 1, {"message.timestamp.type": "LogAppendTime"})
+        append(brokers, "stamped", [batch([b"x", b"y"], [1000, 2000])])
+        reader = Target(brokers, run.directory).kcat("-Ceq", "-t", "stamped", "-Xcheck.crcs=true", "-f", "%T ")
+        times = output_of(reader, clean_environment(run.directory)).split()
+        expect(len(times) == 2 and all(now <= int(it) <= now_ms() for it in times), f"times of arrival: {times}")
 
 
 def delete_records(run: Run) -> None:

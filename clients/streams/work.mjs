@@ -12,22 +12,26 @@ const session = { sessionTimeout: 6000, heartbeatInterval: 1000 };
 // Keeps a batch below the limit of 1 MiB.
 const MESSAGES_PER_SEND = 500;
 
-/** Calls `send` with the lines that have arrived, one call at a time. */
-async function produce(send) {
-  const waiting = [];
-  let sending = Promise.resolve();
+/**
+ * Calls `send` with the lines that have arrived, one call at a time for each partition.
+ * Both libraries retry a call for several partitions wrongly if their leaders change.
+ */
+async function produce(partitions, send) {
+  const lanes = Array.from({ length: partitions }, () => ({ waiting: [], sending: Promise.resolve() }));
+  let count = 0;
   for await (const line of createInterface({ input: process.stdin })) {
-    const colon = line.indexOf(":");
-    waiting.push({ topic, key: line.slice(0, colon), value: line.slice(colon + 1) });
-    sending = sending.then(async () => {
-      const messages = waiting.splice(0, MESSAGES_PER_SEND);
+    const [colon, partition] = [line.indexOf(":"), count++ % partitions];
+    const lane = lanes[partition];
+    lane.waiting.push({ topic, partition, key: line.slice(0, colon), value: line.slice(colon + 1) });
+    lane.sending = lane.sending.then(async () => {
+      const messages = lane.waiting.splice(0, MESSAGES_PER_SEND);
       if (messages.length > 0) {
         await send(messages);
         console.log(messages.map((it) => it.key).join("\n"));
       }
     });
   }
-  await sending;
+  await Promise.all(lanes.map((it) => it.sending));
 }
 
 function print(partition, { offset, key, value }) {
@@ -46,8 +50,12 @@ async function kafkajs() {
   if (action === "produce") {
     const producer = kafka.producer({ idempotent: true });
     const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[argument];
+    const admin = kafka.admin();
+    await admin.connect();
+    const { topics } = await admin.fetchTopicMetadata({ topics: [topic] });
+    await admin.disconnect();
     await producer.connect();
-    await produce((messages) => producer.send({ topic, messages, compression }));
+    await produce(topics[0].partitions.length, (messages) => producer.send({ topic, messages, compression }));
     await producer.disconnect();
     return;
   }
@@ -75,7 +83,8 @@ async function platformatic() {
       autocreateTopics: true,
       compression: argument,
     });
-    await produce((messages) => producer.send({ messages }));
+    const { topics } = await producer.metadata({ topics: [topic], autocreateTopics: true });
+    await produce(topics.get(topic).partitionsCount, (messages) => producer.send({ messages }));
     await producer.close();
     return;
   }

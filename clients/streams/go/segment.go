@@ -28,7 +28,7 @@ func segmentProduce(codec string) {
 	writer := &kafka.Writer{
 		Addr: kafka.TCP(brokers...), Topic: topic, Balancer: &kafka.Hash{}, RequiredAcks: kafka.RequireAll,
 		Transport: &kafka.Transport{TLS: tlsSettings(), SASL: segmentLogin()}, AllowAutoTopicCreation: true,
-		BatchTimeout: 10 * time.Millisecond, Async: true, MaxAttempts: 100,
+		BatchTimeout: 250 * time.Millisecond, Async: true, MaxAttempts: 100,
 		Completion: func(sent []kafka.Message, err error) {
 			check(err)
 			for _, it := range sent {
