@@ -88,7 +88,17 @@ NOISE = {
     r"(?m)^(.*__consumer_offsets.*|\t(at |\.\.\. ).*)\n": "", r"[ \t]+": " ",
 }
 # Each command with other output, and words of its line in docs/streams.md.
-DIFFERENCES: dict[str, str] = {
+DIFFERENCES = {
+    "topics --create --topic 'a b'": "Refusals have other texts",
+    "topics --create --topic bad --replication-factor 5": "Refusals have other texts",
+    "topics --alter --topic plain --partitions 1": "Refusals have other texts",
+    "configs --alter --topic plain --add-config nonsense=1": "Refusals have other texts",
+    "consumer-groups --describe --group missing": "Refusals have other texts",
+    "topics --describe --topic orders": "`Elr: N/A`",
+    "topics --describe --topic plain": "`Elr: N/A`",
+    "topics --describe --topics-with-overrides": "`min.insync.replicas` only if it was set",
+    "configs --describe --topic plain --all": "lists fewer settings",
+    "configs --describe --entity-type brokers": "none of brokers",
 }
 UNSUPPORTED = "does not support"
 # Each command, and a pattern in its output.
@@ -150,6 +160,8 @@ def tools(run: Run) -> None:
     run.say(f"{len(ours) - len(differing)} of {len(ours)} commands print the same")
     unknown = [f"{command}\n    {lines}" for command, lines in differing.items() if command not in DIFFERENCES]
     expect(not unknown, "\n  ".join(["Kafka (-) and Synod (+) differ:", *unknown]))
+    codes = [(command, lines[0]) for command, lines in ours]
+    expect(codes == [(command, lines[0]) for command, lines in theirs], f"other exit codes than Kafka's: {codes}")
     expect(set(DIFFERENCES) <= set(differing), f"no longer different: {set(DIFFERENCES) - set(differing)}")
     missing = [words for words in DIFFERENCES.values() if words not in DOCUMENT.read_text()]
     expect(not missing, f"{DOCUMENT.name} lacks {missing}")

@@ -52,10 +52,11 @@ async function kafkajs() {
     const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[argument];
     const admin = kafka.admin();
     await admin.connect();
-    const { topics } = await admin.fetchTopicMetadata({ topics: [topic] });
+    const { topics } = await admin.fetchTopicMetadata();
     await admin.disconnect();
     await producer.connect();
-    await produce(topics[0].partitions.length, (messages) => producer.send({ topic, messages, compression }));
+    const partitions = topics.find((it) => it.name === topic)?.partitions.length ?? 1;
+    await produce(partitions, (messages) => producer.send({ topic, messages, compression }));
     await producer.disconnect();
     return;
   }
