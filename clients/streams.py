@@ -21,5 +21,5 @@ if __name__ == "__main__":
     main(__doc__, "streams", (
         first_use, clients, kills, groups, dev, addresses, idle, static_members, cooperative, retention, topic_settings,
         delete_records, add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python,
-        tools, other_tools, spark,
+        tools, other_tools, commands, spark,
     ), list(CLIENTS))
