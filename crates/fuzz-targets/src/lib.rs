@@ -20,6 +20,7 @@ mod etcd_files;
 mod gossip;
 mod input;
 mod kafka;
+mod kafka_sasl;
 mod loopback;
 mod peer;
 mod replication;
@@ -50,6 +51,7 @@ pub const TARGETS: &[Target] = &[
     kafka::REQUESTS,
     kafka::RESPONSES,
     kafka::RECORDS,
+    kafka_sasl::SASL,
     peer::FRAMES,
     peer::HELLO,
     peer::SERVICES,

@@ -7,9 +7,9 @@ use crate::append_queue::AppendQueues;
 use crate::dispatch::dispatch;
 use crate::errors::of_topics;
 use crate::frames::{FrameMemory, Frames, Reservation, invalid};
-use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, REQUESTS_IN_FLIGHT_MAX, SMALL_FRAME_BYTES_MAX};
+use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, REQUESTS_IN_FLIGHT_MAX};
 use crate::login::Login;
-use crate::{Call, Streams, produce};
+use crate::{Call, Streams, audit, produce};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
@@ -18,7 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use synod_backend::AuditedRequest;
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
-use synod_kafka_wire::{MAX_FRAME_BYTES, Request, RequestHeader, decode_request, encode_response};
+use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
 use synod_port::{Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId};
 use synod_tls::Stream;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
@@ -87,17 +87,20 @@ impl Connection {
         responses: mpsc::Sender<(Pending, Reservation)>,
     ) -> io::Result<()> {
         loop {
-            let bytes_max =
-                if self.login.access().is_some() { MAX_FRAME_BYTES } else { SMALL_FRAME_BYTES_MAX };
+            let bytes_max = self.login.frame_bytes_max();
             let Some((frame, reservation)) = frames.next(bytes_max).await? else { return Ok(()) };
             let pending = self.begin(frame).await?;
-            if responses.send((pending, reservation)).await.is_err() {
+            if responses.send((pending, reservation)).await.is_err() || self.login.has_failed() {
                 return Ok(());
             }
         }
     }
 
     async fn begin(&mut self, frame: Bytes) -> io::Result<Pending> {
+        if self.login.expects_bare_message() {
+            let response = self.login.bare_message(&frame).await.map_err(invalid)?;
+            return Ok(ready(Ok(vec![response])).boxed());
+        }
         let (header, request) = match decode_request(frame) {
             Ok(decoded) => decoded,
             Err(bad) => {
@@ -107,10 +110,8 @@ impl Connection {
             }
         };
         self.client_id.clone_from(&header.client_id);
-        if let Request::ApiVersions(_) = request {
-            return Ok(
-                ready(Ok(encode_response(&header, &ApiVersionsResponse::offered().into()))).boxed()
-            );
+        if let Some(response) = self.before_login(&header, &request).await? {
+            return Ok(ready(Ok(encode_response(&header, &response))).boxed());
         }
         let mut running =
             self.port.counters.begin(header.api.name()).named(RequestId::None, self.peer.address);
@@ -138,18 +139,37 @@ impl Connection {
             {
                 running.measure(ready(())).await;
             }
+            let (is_change, group) = (audit::is_change(&request), audit::group_of(&request));
             let response = dispatch(&call, request).await?;
+            if is_change {
+                audit::log(&call, &group, &response).await;
+            }
             running.end(Outcome::Done);
             Ok(encode_response(&call.header, &response))
         }))
     }
 
+    /// Responds to the calls that need no login; `None` for the others.
+    async fn before_login(
+        &mut self,
+        header: &RequestHeader,
+        request: &Request,
+    ) -> io::Result<Option<Response>> {
+        Ok(Some(match request {
+            Request::ApiVersions(_) => ApiVersionsResponse::offered().into(),
+            Request::SaslHandshake(request) => {
+                self.login.handshake(header.version, &request.mechanism).into()
+            }
+            Request::SaslAuthenticate(request) => {
+                self.login.authenticate(&request.auth_bytes).await.map_err(invalid)?.into()
+            }
+            _ => return Ok(None),
+        }))
+    }
+
     async fn call(&self, header: RequestHeader) -> io::Result<Call> {
-        let needs_login = || {
-            invalid("authentication is enabled, and it has not logged in: set security.protocol=SASL_SSL".to_owned())
-        };
-        let (access, streams) =
-            (self.login.access().ok_or_else(needs_login)?, self.port.streams.clone());
+        self.login.admit(header.api).await.map_err(invalid)?;
+        let (access, streams) = (self.login.access(), self.port.streams.clone());
         let service = streams.begin().await;
         let service = service.map_err(|failure| {
             invalid(format!("streams are not available: {}", of_topics(&failure)))

@@ -37,7 +37,7 @@ fn unreadable(group: &str, error: &Unreadable) -> ErrorCode {
 }
 
 async fn require(call: &Call, group: &str, right: GroupUse) -> Result<(), ErrorCode> {
-    let access = call.access.about(format!("group={group:.249}"));
+    let access = call.access.about(format!("consumer_group={group:.249}"));
     access.require_all(&[Need::consumer_group(group, right)]).await.map_err(|it| code_of(&it))
 }
 

@@ -13,6 +13,7 @@
 
 mod admin;
 mod append_queue;
+mod audit;
 mod call;
 mod connection;
 mod dispatch;
@@ -31,6 +32,7 @@ mod streams;
 mod topic_changes;
 mod wakeups;
 
+pub use metadata::PARTITIONS_DEFAULT;
 pub use server::Kafka;
 pub use streams::Streams;
 

@@ -6,6 +6,7 @@ use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_auth::{Need, TopicUse};
+use synod_backend::AuditResult;
 use synod_consensus::{GroupId, StoreId};
 use synod_kafka::brokers::{Broker, Brokers};
 use synod_kafka::settings::Settings;
@@ -22,7 +23,7 @@ use synod_topics::TopicId;
 use tokio::time::timeout;
 
 /// The partitions of a topic that is created on first use, as in Kafka.
-pub(crate) const PARTITIONS_DEFAULT: i32 = 1;
+pub const PARTITIONS_DEFAULT: i32 = 1;
 
 /// The endpoint type of brokers; the other one is that of Kafka's controllers.
 const BROKERS: i8 = 1;
@@ -146,7 +147,10 @@ async fn find(
         .create(&call.access, (name, right), (PARTITIONS_DEFAULT, Settings::default()), false)
         .await
     {
-        Ok(topic) => Ok(Arc::new(topic)),
+        Ok(topic) => {
+            call.access.about(format!("topic={name}")).log_change(AuditResult::Done).await;
+            Ok(Arc::new(topic))
+        }
         // Another client may have been faster.
         Err(error) => call
             .streams

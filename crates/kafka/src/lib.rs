@@ -16,6 +16,7 @@ mod error;
 pub mod groups;
 pub mod limits;
 pub mod retention;
+pub mod sasl;
 mod service_keys;
 pub mod settings;
 #[cfg(test)]
