@@ -131,6 +131,15 @@ pub mod synod {
         }
     }
 
+    /// Topics and consumer groups, for operators.
+    pub mod streams {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.streams.v1.rs");
+        }
+    }
+
     /// Commits and reads over several key spaces, znodes and files.
     pub mod transactions {
         /// Version 1.

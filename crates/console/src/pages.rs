@@ -15,5 +15,6 @@ pub(crate) mod overview;
 pub(crate) mod sagas;
 pub(crate) mod services;
 pub(crate) mod slow;
+pub(crate) mod streams;
 mod traffic;
 mod trail;

@@ -11,7 +11,7 @@ use http::StatusCode;
 use synod_auth::Need;
 
 /// The menu: page, title, and whether the port of a team's key space has it.
-const MENU: [(&str, &str, bool); 14] = [
+const MENU: [(&str, &str, bool); 16] = [
     ("", "Overview", false),
     ("doctor", "Doctor", false),
     ("slow", "Slow requests", false),
@@ -21,6 +21,8 @@ const MENU: [(&str, &str, bool); 14] = [
     ("locks", "Locks", true),
     ("services", "Services", true),
     ("files", "Files", false),
+    ("topics", "Topics", false),
+    ("consumer-groups", "Consumer groups", false),
     ("sagas", "Sagas", false),
     ("jobs", "Jobs", false),
     ("key-spaces", "Key spaces", false),

@@ -37,10 +37,21 @@ pub struct Pages {
     pub quota_bytes: u64,
 }
 
+/// Metrics whose labels are names that not every user may see, in Prometheus' text format. [`Pages`] finds this among the
+/// [extensions](Frontend::extensions). While authentication is enabled, only a port that has nothing but the pages shows them:
+/// the operator decides who reaches that one.
+#[derive(Clone)]
+pub struct RestrictedMetrics(pub Arc<dyn Fn() -> BoxFuture<'static, Arc<String>> + Send + Sync>);
+
+/// Marks the pages of a port that has nothing else.
+#[derive(Clone, Copy)]
+struct ForMonitors;
+
 impl Pages {
     /// Serves a port that has nothing but the pages, until the frontend closes.
     #[must_use]
-    pub fn serve(self, port: ClientPort) -> BoxFuture<'static, ()> {
+    pub fn serve(mut self, port: ClientPort) -> BoxFuture<'static, ()> {
+        self.frontend.extensions.insert(ForMonitors);
         let closing = self.frontend.closing.clone();
         let nothing = Services::new(service_fn(async |_| Ok(not_found())));
         let services = self.before(no_services(), nothing);
@@ -106,13 +117,19 @@ impl Pages {
     }
 
     async fn metrics(self: Arc<Self>) -> Response<Body> {
-        match self.metrics_text().await {
-            Some(page) => reply::of(StatusCode::OK, METRICS, page),
-            None => reply::error(StatusCode::SERVICE_UNAVAILABLE, "synod: stopping"),
+        let Some(mut page) = Arc::clone(&self).metrics_text().await else {
+            return reply::error(StatusCode::SERVICE_UNAVAILABLE, "synod: stopping");
+        };
+        let extensions = &self.frontend.extensions;
+        let may_show =
+            extensions.get::<ForMonitors>().is_some() || !self.frontend.as_node().checks_rights();
+        if let Some(RestrictedMetrics(read)) = extensions.get().filter(|_| may_show) {
+            page += &read().await;
         }
+        reply::of(StatusCode::OK, METRICS, page)
     }
 
-    /// The text of `/metrics`; `None` if the node stops. It is written on a blocking thread, because it reads files of the system.
+    /// The text of `/metrics` without [`RestrictedMetrics`]; `None` if the node stops. It is written on a blocking thread, because it reads files of the system.
     pub async fn metrics_text(self: Arc<Self>) -> Option<String> {
         let node = self.frontend.as_node();
         // The port of a key space knows no others.

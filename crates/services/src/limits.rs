@@ -94,3 +94,23 @@ pub(crate) const BACKUP_NAME_BYTES_MAX: usize = 255;
 
 /// The longest directory in the record of a backup, in bytes: Linux's `PATH_MAX`.
 pub(crate) const BACKUP_DIRECTORY_BYTES_MAX: usize = 4096;
+
+/// The topics or consumer groups of one page: as many as the console shows at a time.
+pub(crate) const STREAMS_PAGE_MAX: usize = 100;
+
+/// How long one host may take to report the offsets of its partitions. It outlasts an election, and leaves time to ask a
+/// second host before the console or a command gives up.
+pub(crate) const EXTENTS_TIMEOUT: Duration = Duration::from_millis(1800);
+
+/// The partitions in one question to a host, which takes some tens of milliseconds to read them.
+pub(crate) const EXTENTS_ASKED_MAX: usize = 10_000;
+
+/// The series of topics and consumer groups on `/metrics`: about 10 MB of text. That is enough for every series of 10,000
+/// partitions, each with a consumer group.
+pub(crate) const STREAM_SERIES_MAX: usize = 100_000;
+
+/// How long those series are reused, so that frequent requests, which need no login, cost little.
+pub(crate) const STREAM_SERIES_SHARED_FOR: Duration = Duration::from_secs(1);
+
+/// After so many offsets of consumer groups, one request reads no further group. Each makes two series.
+pub(crate) const POSITIONS_READ_MAX: usize = STREAM_SERIES_MAX / 2;

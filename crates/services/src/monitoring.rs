@@ -26,6 +26,7 @@ mod traffic;
 
 pub use measure::NodeFacts;
 pub use monitor::Monitor;
+pub(crate) use recent::Recent;
 
 use crate::files::errors::not_here;
 use crate::limits::{DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, SLOW_REQUESTS_MAX};

@@ -11,6 +11,7 @@ use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
 use crate::monitoring::{Monitor, Monitoring};
 use crate::sagas::Sagas;
+use crate::streams::Streams;
 use crate::transactions::Transactions;
 use crate::tree::Tree;
 use futures::future::BoxFuture;
@@ -25,23 +26,25 @@ use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::monitoring::v1::backup_records_server::BackupRecordsServer;
 use synod_api::synod::monitoring::v1::monitoring_server::MonitoringServer;
 use synod_api::synod::sagas::v1::sagas_server::SagasServer;
+use synod_api::synod::streams::v1::streams_server::StreamsServer;
 use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
 use synod_backend::AccessControl;
 use synod_etcd::Limits;
 use synod_etcd::extension::{LockPort, ServiceBase};
 use synod_port::{ClientPort, Frontend, ShutdownSignal};
+use tonic::codegen::http::Extensions;
 use tonic::service::Routes;
 
 fn add_services(
     routes: Routes,
     base: &ServiceBase,
     locks: &LockPort,
-    files: Option<synod_files::Files>,
-    ports: ProtocolPorts,
-    monitor: Option<Monitor>,
-    sagas: Option<synod_saga_server::Sagas>,
+    extensions: &Extensions,
 ) -> Routes {
+    let files: Option<synod_files::Files> = extensions.get().cloned();
+    let ports: ProtocolPorts = extensions.get().cloned().unwrap_or_default();
+    let monitor: Option<Monitor> = extensions.get().cloned();
     // Responses are not limited: a list may be larger than any request.
     macro_rules! service {
         ($server:ident, $service:expr) => {
@@ -67,7 +70,8 @@ fn add_services(
         .add_service(service!(KeySpacesServer, KeySpaces(base.clone())))
         .add_service(service!(LocksServer, Locks(locks.clone())))
         .add_service(service!(MonitoringServer, Monitoring { base: base.clone(), monitor }))
-        .add_service(service!(SagasServer, Sagas(base.clone(), sagas)))
+        .add_service(service!(SagasServer, Sagas(base.clone(), extensions.get().cloned())))
+        .add_service(service!(StreamsServer, Streams(base.clone(), extensions.get().cloned())))
         .add_service(service!(TreeServer, Tree(base.clone())))
 }
 
@@ -94,12 +98,9 @@ pub fn serve_with(
     limits: Limits,
     extend: impl FnOnce(Routes) -> Routes,
 ) -> BoxFuture<'static, ()> {
-    let files = frontend.extensions.get().cloned();
-    let ports = frontend.extensions.get().cloned().unwrap_or_default();
-    let monitor = frontend.extensions.get().cloned();
-    let sagas = frontend.extensions.get().cloned();
-    let extend = Box::new(|routes, base: &_, locks: &_| {
-        extend(add_services(routes, base, locks, files, ports, monitor, sagas))
+    let extensions = frontend.extensions.clone();
+    let extend = Box::new(move |routes, base: &_, locks: &_| {
+        extend(add_services(routes, base, locks, &extensions))
     });
     synod_etcd::serve_with(port, frontend, limits, extend)
 }

@@ -1,5 +1,5 @@
 //! The client commands: `synod put`, `get`, `del`, `txn`, `watch`, `lease`, `lock`, `elect`,
-//! `status`, `doctor`, `member`, `cluster`, `keyspace`, `files`, `saga`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
+//! `status`, `doctor`, `member`, `cluster`, `keyspace`, `files`, `saga`, `topic`, `consumer-group`, `spark`, `broadcast`, `service`, `proxy`, `user`, `role`, `auth`, `backup`, `import` and, in builds with the feature `compute`, `sql`,
 //! `mapreduce` and `job`.
 //!
 //! They use etcd's API, of Synod or etcd, through [`synod_client`]; the last three use
@@ -14,6 +14,7 @@ pub(crate) mod brokers;
 mod cluster;
 mod connection;
 mod consume;
+mod consumer_group;
 pub(crate) mod credentials;
 mod del;
 mod doctor;
@@ -47,6 +48,7 @@ mod sql;
 mod status;
 mod text;
 pub(crate) mod tls;
+mod topic;
 mod txn;
 mod user;
 mod watch;
@@ -153,6 +155,12 @@ pub(crate) enum Command {
     /// List, show, retry and stop sagas and other transactions over services
     #[command(subcommand)]
     Saga(saga::Saga),
+    /// List, create, describe and delete the topics of Kafka's clients
+    #[command(subcommand)]
+    Topic(topic::Topic),
+    /// List and describe consumer groups, with their lag
+    #[command(subcommand)]
+    ConsumerGroup(consumer_group::ConsumerGroup),
     /// Run Apache Spark on the cluster's files
     #[command(subcommand)]
     Spark(spark::Spark),
@@ -256,6 +264,8 @@ async fn dispatch(command: Command, global: &Global) -> Result<Report, Problem> 
         Command::Produce(command) => command.run(&cluster, global).await,
         Command::Consume(command) => command.run(&cluster, global).await,
         Command::Saga(command) => command.run(&cluster).await,
+        Command::Topic(command) => command.run(&cluster).await,
+        Command::ConsumerGroup(command) => command.run(&cluster).await,
         Command::Spark(command) => command.run(&cluster, global).await,
         Command::User(command) => command.run(&cluster).await,
         Command::Role(command) => command.run(&cluster, global).await,

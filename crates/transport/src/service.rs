@@ -26,6 +26,8 @@ impl Service {
     pub const CHUNKS: Self = Self(7);
     /// The other node's state, traffic and slow requests.
     pub const REPORTS: Self = Self(8);
+    /// The offsets and sizes of partitions that the other node hosts.
+    pub const PARTITIONS: Self = Self(9);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -58,6 +60,7 @@ impl fmt::Display for Service {
             Self::REPLICAS => write!(f, "service {} (replicas)", self.0),
             Self::CHUNKS => write!(f, "service {} (chunks)", self.0),
             Self::REPORTS => write!(f, "service {} (reports)", self.0),
+            Self::PARTITIONS => write!(f, "service {} (partitions)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

@@ -208,6 +208,14 @@ const ROUTES: &[Route] = &[
     ("synod.sagas.v1.Sagas/Retry", &[("gid", "none")], Root),
     ("synod.sagas.v1.Sagas/Show", &[("gid", "none")], Login),
     ("synod.sagas.v1.Sagas/Stop", &[("gid", "none")], Root),
+    // Nor has it streams. `clients/streams_rights.py` covers the rights to topics and consumer groups.
+    ("synod.streams.v1.Streams/CreateTopic", &[("topic", "none")], Root),
+    ("synod.streams.v1.Streams/DeleteTopic", &[("topic", "none")], Root),
+    ("synod.streams.v1.Streams/DescribeConsumerGroup", &[("consumer_group", "none")], RootReads),
+    ("synod.streams.v1.Streams/DescribeTopic", &[("topic", "none")], RootReads),
+    ("synod.streams.v1.Streams/ListBrokers", &[], Login),
+    ("synod.streams.v1.Streams/ListConsumerGroups", &[], Login),
+    ("synod.streams.v1.Streams/ListTopics", &[], Login),
     // `routes/transactions.rs` has the rights in the key spaces of teams.
     (
         "synod.transactions.v1.Transactions/Authenticate",

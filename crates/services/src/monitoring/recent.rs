@@ -9,19 +9,19 @@ use tokio::time::Instant;
 type Completed<T> = (Instant, Arc<T>);
 
 /// See the module's documentation.
-pub(super) struct Recent<T> {
+pub(crate) struct Recent<T> {
     shared_for: Duration,
     last: Arc<Mutex<Option<Completed<T>>>>,
 }
 
 impl<T: Send + Sync + 'static> Recent<T> {
-    pub(super) fn shared_for(shared_for: Duration) -> Self {
+    pub(crate) fn shared_for(shared_for: Duration) -> Self {
         Self { shared_for, last: Arc::default() }
     }
 
     /// The last result if it is recent, or else that of `collect`, which gets the last one. A collection continues without its
     /// caller, so that those who wait for it never wait for a second one.
-    pub(super) async fn get<E: Send + 'static, F>(
+    pub(crate) async fn get<E: Send + 'static, F>(
         &self,
         collect: impl FnOnce(Option<Arc<T>>) -> F,
     ) -> Result<Arc<T>, E>

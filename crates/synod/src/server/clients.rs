@@ -19,7 +19,7 @@ use synod_kafka_server::Streams;
 use synod_node::{NodeHandle, StopReason};
 use synod_port::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
 use synod_saga_server::{Sagas, SagasOptions};
-use synod_services::{Monitor, NodeFacts, ProtocolPorts};
+use synod_services::{Monitor, NodeFacts, ProtocolPorts, StreamsMonitor};
 use synod_tls::ServerTls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -101,6 +101,7 @@ pub(super) async fn serve_clients(
     frontend.extensions.insert(sagas);
     let streams = Streams::new(&frontend.access_control, kafka_addresses(&ports.advertised));
     tasks.spawn(streams.clone().run());
+    tasks.spawn(StreamsMonitor::install(&mut frontend, streams.clone(), Arc::new(node.clone())));
     frontend.extensions.insert(streams);
     let pages = synod_etcd::pages(frontend.clone(), &plan.limits);
     let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);

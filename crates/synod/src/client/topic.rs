@@ -1,0 +1,181 @@
+//! `synod topic`.
+
+use super::connection::Cluster;
+use super::output::{Report, table};
+use super::problem::Problem;
+use clap::Subcommand;
+use serde_json::{Map, Value, json};
+use synod_api::synod::streams::v1 as pb;
+use synod_api::synod::streams::v1::streams_client::StreamsClient;
+use synod_client::{Kind, UserChannel};
+
+const CREATE_HELP: &str = "\
+A producer also creates a topic, with the defaults, when it first uses it.
+
+Example:
+  synod topic create orders --partitions 12 --config retention.ms=86400000";
+
+/// Subcommands of `synod topic`.
+#[derive(Subcommand, Clone, Debug)]
+pub(crate) enum Topic {
+    /// List the topics, each with its numbers of partitions, messages and bytes
+    List,
+    /// Create a topic
+    #[command(after_help = CREATE_HELP)]
+    Create {
+        /// Its name
+        name: String,
+        /// How many partitions it has [default: 1]
+        #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+        partitions: Option<u32>,
+        /// A setting by Kafka's name, such as retention.ms; can be repeated
+        #[arg(long = "config", value_name = "NAME=VALUE", value_parser = parse_setting)]
+        settings: Vec<pb::Setting>,
+    },
+    /// Show the settings of a topic, and the leader, offsets and size of each partition
+    Describe {
+        /// Its name
+        name: String,
+    },
+    /// Delete a topic with its messages and committed offsets
+    Delete {
+        /// Its name
+        name: String,
+    },
+}
+
+fn parse_setting(text: &str) -> Result<pb::Setting, String> {
+    let (name, value) = text.split_once('=').ok_or("write it as NAME=VALUE")?;
+    Ok(pb::Setting { name: name.to_owned(), value: value.to_owned(), is_default: false })
+}
+
+pub(super) fn client(channel: UserChannel) -> StreamsClient<UserChannel> {
+    StreamsClient::new(channel).max_decoding_message_size(usize::MAX)
+}
+
+impl Topic {
+    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+        match self {
+            Self::List => list(cluster).await,
+            Self::Create { name, partitions, settings } => {
+                let partitions = partitions.unwrap_or(0);
+                let request = pb::CreateTopicRequest { topic: name, partitions, settings };
+                let create =
+                    |channel| async { client(channel).create_topic(request.clone()).await };
+                cluster.call(Kind::Once, create).await?;
+                Ok(Report::default())
+            }
+            Self::Describe { name } => {
+                let request = pb::DescribeTopicRequest { topic: name };
+                let describe =
+                    |channel| async { client(channel).describe_topic(request.clone()).await };
+                let topic = cluster.call(Kind::Read, describe).await?.topic;
+                Ok(topic.as_ref().map_or_else(|| not_found("topic"), described))
+            }
+            Self::Delete { name } => {
+                let request = pb::DeleteTopicRequest { topic: name };
+                let delete =
+                    |channel| async { client(channel).delete_topic(request.clone()).await };
+                let deleted = cluster.call(Kind::Once, delete).await?.deleted;
+                Ok(if deleted { Report::default() } else { not_found("topic") })
+            }
+        }
+    }
+}
+
+/// `command` is the one whose `list` shows the names.
+pub(super) fn not_found(command: &str) -> Report {
+    eprintln!(
+        "synod: there is no such {}: `synod {command} list` shows the names",
+        command.replace('-', " ")
+    );
+    Report { negative: true, ..Report::default() }
+}
+
+/// A report whose plain form has the rows, separated by tabs.
+pub(super) fn listing(columns: &[&'static str], rows: Vec<Vec<String>>, json: Value) -> Report {
+    let plain = rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes();
+    Report { plain, columns: columns.to_vec(), rows, json, ..Report::default() }
+}
+
+pub(super) fn or_dash(value: Option<impl ToString>) -> String {
+    value.map(|it| it.to_string()).filter(|it| !it.is_empty()).unwrap_or_else(|| "-".to_owned())
+}
+
+pub(super) fn warn_of_unavailable(partitions: u32) {
+    if partitions > 0 {
+        eprintln!(
+            "synod: the sums leave out {partitions} partitions whose replicas have no majority: see `synod cluster health`"
+        );
+    }
+}
+
+async fn list(cluster: &Cluster) -> Result<Report, Problem> {
+    let mut all = Vec::<pb::Topic>::new();
+    loop {
+        let after = all.last().map(|topic| topic.name.clone()).unwrap_or_default();
+        let request = pb::ListTopicsRequest { after };
+        let list = |channel| async { client(channel).list_topics(request.clone()).await };
+        let page = cluster.call(Kind::Read, list).await?;
+        all.extend(page.topics);
+        if !page.more {
+            break;
+        }
+    }
+    warn_of_unavailable(all.iter().map(|topic| topic.unavailable_partitions).sum());
+    let row = |it: &pb::Topic| {
+        let numbers = [it.partition_count.into(), it.messages, it.bytes].map(|it| it.to_string());
+        [it.name.clone()].into_iter().chain(numbers).collect()
+    };
+    let columns = ["topic", "partitions", "messages", "bytes"];
+    Ok(listing(&columns, all.iter().map(row).collect(), all.iter().map(summary).collect()))
+}
+
+fn summary(topic: &pb::Topic) -> Value {
+    json!({
+        "name": topic.name,
+        "partition_count": topic.partition_count,
+        "messages": topic.messages,
+        "bytes": topic.bytes,
+        "unavailable_partitions": topic.unavailable_partitions,
+    })
+}
+
+fn described(topic: &pb::Topic) -> Report {
+    let row = |it: &pb::Partition| {
+        let replica = |name: &String| match it.unreachable_replicas.contains(name) {
+            true => format!("{name}(unreachable)"),
+            false => name.clone(),
+        };
+        vec![
+            it.index.to_string(),
+            or_dash(Some(&it.leader)),
+            it.replicas.iter().map(replica).collect::<Vec<_>>().join(","),
+            or_dash(it.extent.map(|it| it.start_offset)),
+            or_dash(it.extent.map(|it| it.end_offset)),
+            or_dash(it.extent.map(|it| it.bytes)),
+        ]
+    };
+    let partition = |it: &pb::Partition| {
+        json!({
+            "partition": it.index,
+            "leader": Some(&it.leader).filter(|name| !name.is_empty()),
+            "replicas": it.replicas,
+            "unreachable_replicas": it.unreachable_replicas,
+            "start_offset": it.extent.map(|it| it.start_offset),
+            "end_offset": it.extent.map(|it| it.end_offset),
+            "bytes": it.extent.map(|it| it.bytes),
+        })
+    };
+    let mut json = summary(topic);
+    json["partitions"] = topic.partitions.iter().map(partition).collect();
+    let settings = topic.settings.iter().map(|it| (it.name.clone(), it.value.clone().into()));
+    json["settings"] = settings.collect::<Map<_, _>>().into();
+    let is_shown = |it: &&pb::Setting| !it.is_default || it.name.starts_with("retention.");
+    let settings = topic.settings.iter().filter(is_shown);
+    let settings: String = settings.map(|it| [&it.name, "=", &it.value, "\n"].concat()).collect();
+    let columns = vec!["partition", "leader", "replicas", "start", "end", "bytes"];
+    let rows: Vec<_> = topic.partitions.iter().map(row).collect();
+    let plain = format!("{settings}\n{}", table(&columns, &rows)).into_bytes();
+    Report { plain, columns, rows, json, ..Report::default() }
+}
