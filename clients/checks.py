@@ -133,6 +133,7 @@ CHECKS = (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
         (sys.executable, "clients/streams.py", "--resume"),
         (sys.executable, "clients/streams_cluster.py", "--resume"),
+        (sys.executable, "clients/streams_rights.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),

@@ -16,6 +16,8 @@ from files_tools import settings
 from sagas_http import Coordinator, saga
 from sagas_tools import ON_LOOPBACK, Service, base_url
 from secure_cluster import CLIENT_PORT, ROOT_USER, S3_PORT, ZOOKEEPER_PORT, eventually, expect
+from streams_nodes import streams_nodes
+from streams_operations import fill as fill_streams
 
 TEAM_PORT = CLIENT_PORT + 10
 # May read `app/`.
@@ -86,7 +88,7 @@ def pages(run: Run) -> None:
     """every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run"""
     pictures = BUILD / "screenshots"
     pictures.mkdir(parents=True, exist_ok=True)
-    with (run.nodes(ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
+    with (streams_nodes(run, ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
           Service().running() as service):
         for name in cluster.members:
             cluster.launch(name, cluster.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
@@ -121,6 +123,12 @@ def pages(run: Run) -> None:
         visit("buckets", "/console/files", (), BUCKET, "accepts")
         visit("files", "/console/files", (BUCKET, "documents/"), "notes.txt")
         visit("file", "/console/files", (BUCKET, "documents/", "notes.txt"), "The second line.")
+        fill_streams(cluster)
+        visit("topics", "/console/topics", (), "orders\t10\t55")
+        visit("topic", "/console/topics", ("orders",), "retention.ms\t123456789", "End offset")
+        visit("consumer-groups", "/console/consumer-groups", (), "billing\tEmpty\t0\t45\torders")
+        visit("consumer-group", "/console/consumer-groups", ("billing",), "orders\t9\t1\t10\t9")
+        expect(tab.run(tab.commands()[0]).stdout.startswith(b"Empty, lag 45\n"), "the command shows another group")
         api, gid = Coordinator(base_url(cluster, "n1")), "--order <i>$(44)"
         api.expect(200, "submit", saga(gid, service.url, "ok", "fail"))
         api.expect(409, "submit", saga("order-45", service.url, "ok", "refuse", wait_result=True))
