@@ -80,8 +80,8 @@ CLIENTS = {
     "java": Client(lambda: installed.java("Work")),
     "rdkafka": Client(lambda: [installed.rust()]),
     "franz-go": Client(lambda: [installed.go(), "franz-go"]),
-    "sarama": Client(lambda: [installed.go(), "sarama"]),
-    "kafka-go": Client(lambda: [installed.go(), "kafka-go"], is_idempotent=False),
+    "sarama": Client(lambda: [installed.go(), "sarama"], keeps_generation=False),
+    "kafka-go": Client(lambda: [installed.go(), "kafka-go"], is_idempotent=False, keeps_generation=False),
 }
 
 

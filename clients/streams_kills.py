@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 
+from cluster import TIMEOUT_SECONDS
 from files_cluster import Run
 from secure_cluster import eventually, expect
 from streams_audit import expect_exactly, in_log_order, numbered
@@ -14,7 +15,7 @@ from streams_clients import CLIENTS, SESSION_SECONDS, Message, Program, Target, 
 from streams_nodes import StreamsCluster, streams_cluster
 from streams_wire import Group, coordinator, create_topic, leaders
 
-# Each producer gets so many messages at each step.
+# Each producer gets so many messages at each step. A scale below 1 makes the steps longer.
 STEP_MESSAGES, STEP_SECONDS = 10, 0.05
 # Twice the number of data groups, so that each node leads some of each topic.
 PARTITIONS = 6
@@ -27,13 +28,15 @@ CLIENTS_AT_ONCE = 4
 class Feed:
     """Gives a producer messages at a steady rate."""
 
-    def __init__(self, program: Program) -> None:
-        self.program, self.stopped = program, threading.Event()
+    working: concurrent.futures.Future[None]
+
+    def __init__(self, program: Program, step_seconds: float) -> None:
+        self.program, self.step_seconds, self.stopped = program, step_seconds, threading.Event()
         # When each message was given.
         self.times: list[float] = []
 
     def work(self) -> None:
-        while not self.stopped.wait(STEP_SECONDS):
+        while not self.stopped.wait(self.step_seconds):
             lines = numbered(len(self.times), STEP_MESSAGES)
             self.times += [time.monotonic()] * STEP_MESSAGES
             self.program.send(lines)
@@ -45,12 +48,11 @@ class Feed:
 
 
 @contextlib.contextmanager
-def fed(name: str, target: Target) -> Iterator[Feed]:
+def fed(run: Run, name: str, target: Target) -> Iterator[Feed]:
     """A producer of the topic with the client's name."""
     with concurrent.futures.ThreadPoolExecutor(1) as pool, producer(name, target, name) as program:
-        feed = Feed(program)
-        # Its failure shows in `finish`.
-        pool.submit(feed.work)
+        feed = Feed(program, STEP_SECONDS / run.scale)
+        feed.working = pool.submit(feed.work)
         try:
             yield feed
         finally:
@@ -64,7 +66,7 @@ def read_by(consumers: Sequence[Program]) -> list[Message]:
 def finish_and_audit(feed: Feed, consumers: Sequence[Program]) -> None:
     """The last consumer runs."""
     feed.stopped.set()
-    time.sleep(2 * STEP_SECONDS)
+    feed.working.result(TIMEOUT_SECONDS)
     feed.program.finish()
     count, client = len(feed.times), CLIENTS[feed.program.name]
     expect(client.program is None or len(feed.program.lines) == count, "not every message is acknowledged")
@@ -83,7 +85,7 @@ def kills(run: Run) -> None:
         target, feeds, consumers = Target(cluster.brokers(), run.directory), {}, {}
         for name in names:
             create_topic(target.brokers, name, PARTITIONS)
-            feeds[name] = stack.enter_context(fed(name, target))
+            feeds[name] = stack.enter_context(fed(run, name, target))
             consumers[name] = stack.enter_context(consumer(name, target, name, name))
         for it in consumers.values():
             it.until("read a first message", lambda: bool(it.lines))
@@ -140,7 +142,7 @@ def lose_coordinator_and_consumer(run: Run, cluster: StreamsCluster, names: Sequ
         feeds, members, before = {}, {}, {}
         for name in names:
             create_topic(target.brokers, name, PARTITIONS)
-            feeds[name] = stack.enter_context(fed(name, target))
+            feeds[name] = stack.enter_context(fed(run, name, target))
             members[name] = [stack.enter_context(consumer(name, target, name, name)) for _ in range(3)]
         for name in names:
             stable(target.brokers, name, 3)
