@@ -65,7 +65,7 @@ def backup(run: Run) -> None:
         fill(cluster, "bulk", size)
         first = cluster.read("backup", "create", "backups", at="n5")
         expect(first["streams"] and first["new_bytes"] > size, f"the first backup: {first}")
-        with fed(CLIENT, target), consumer(CLIENT, target, CLIENT, "g") as reader:
+        with fed(run, CLIENT, target), consumer(CLIENT, target, CLIENT, "g") as reader:
             eventually(lambda: expect(all(offsets(cluster)), "the group has not committed"))
             committed, written = offsets(cluster), ends(cluster)
             second = cluster.read("backup", "create", "backups", at="n1")

@@ -155,7 +155,7 @@ def traffic(run: Run, cluster: StreamsCluster, partitions: int) -> Iterator[None
     """A producer and a consumer group run meanwhile. Afterwards, nothing may be lost, doubled or out of order."""
     target = Target(cluster.brokers(), run.directory)
     create_topic(target.brokers, CLIENT, partitions)
-    with fed(CLIENT, target) as feed, consumer(CLIENT, target, CLIENT, "g") as reader:
+    with fed(run, CLIENT, target) as feed, consumer(CLIENT, target, CLIENT, "g") as reader:
         reader.until("read a first message", lambda: bool(reader.lines))
         began = time.monotonic()
         yield

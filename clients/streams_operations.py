@@ -59,7 +59,8 @@ def commands(run: Run) -> None:
         def has_caught_up() -> None:
             group = cluster.read("consumer-group", "describe", "billing")
             assigned = {it["member"] for it in group["partitions"]} == {it["id"] for it in group["members"]}
-            expect((group["state"], group["lag"], len(group["partitions"]), assigned) == ("Stable", 0, PARTITIONS, True),
+            found = (group["state"], group["lag"], len(group["partitions"]), assigned)
+            expect(found == ("Stable", 0, PARTITIONS, True),
                    f"the group is {group}")
 
         with consumer("kcat", Target(cluster.brokers(), cluster.directory), "orders", "billing"):
