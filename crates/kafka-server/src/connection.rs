@@ -7,7 +7,7 @@ use crate::append_queue::AppendQueues;
 use crate::dispatch::dispatch;
 use crate::errors::of_topics;
 use crate::frames::{FrameMemory, Frames, Reservation, invalid};
-use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, REQUESTS_IN_FLIGHT_MAX};
+use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, FRAME_TIMEOUT, REQUESTS_IN_FLIGHT_MAX};
 use crate::login::Login;
 use crate::{Call, Streams, audit, produce};
 use bytes::Bytes;
@@ -192,16 +192,16 @@ async fn write_responses(
     // A client that has gone must not cancel its remaining requests.
     let mut written = Ok(());
     while let Some((mut pending, reservation)) =
-        flushed(&mut output, &mut written, responses.recv()).await
+        flushed(&mut output, &mut written, responses.recv()).await?
     {
-        let parts = flushed(&mut output, &mut written, &mut pending).await;
+        let parts = flushed(&mut output, &mut written, &mut pending).await?;
         drop(reservation);
         if parts.is_err() {
-            output.flush().await?;
+            in_time(output.flush()).await??;
         }
         for part in parts? {
             if written.is_ok() {
-                written = output.write_all(&part).await;
+                written = in_time(output.write_all(&part)).await?;
             }
         }
     }
@@ -209,18 +209,24 @@ async fn write_responses(
     output.shutdown().await
 }
 
+/// A client that reads nothing would keep the memory of its further requests from all others.
+async fn in_time<T>(write: impl Future<Output = T>) -> io::Result<T> {
+    let late = |_| invalid(format!("it has not read a response in {FRAME_TIMEOUT:?}"));
+    timeout(FRAME_TIMEOUT, write).await.map_err(late)
+}
+
 /// Awaits `next`, and sends what is buffered unless it is ready at once: responses that are ready together share a write.
 async fn flushed<T>(
     output: &mut BufWriter<WriteHalf<Stream>>,
     written: &mut io::Result<()>,
     next: impl Future<Output = T>,
-) -> T {
+) -> io::Result<T> {
     let mut next = std::pin::pin!(next);
     if let Some(result) = (&mut next).now_or_never() {
-        return result;
+        return Ok(result);
     }
     if written.is_ok() {
-        *written = output.flush().await;
+        *written = in_time(output.flush()).await?;
     }
-    next.await
+    Ok(next.await)
 }
