@@ -157,6 +157,9 @@ pub const LEADER_VALID_FOR: Duration = Duration::from_millis(250);
 /// The same while the group has no leader that is connected, and clients wait for the next one.
 pub const NO_LEADER_VALID_FOR: Duration = Duration::from_millis(40);
 
+/// How long a request waits for a host to confirm a leader that is still connected: a new connection within a region.
+pub const NEWER_LEADER_TIMEOUT: Duration = Duration::from_millis(20);
+
 /// How long a host may take to name the leaders before the next one is asked: a few round trips between regions.
 pub const LEADERS_TIMEOUT: Duration = Duration::from_millis(500);
 

@@ -2,7 +2,7 @@
 
 use crate::handle::NodeHandle;
 use crate::key_spaces::Question;
-use crate::limits::{LEADER_VALID_FOR, LEADERS_TIMEOUT, NO_LEADER_VALID_FOR};
+use crate::limits::{LEADER_VALID_FOR, LEADERS_TIMEOUT, NEWER_LEADER_TIMEOUT, NO_LEADER_VALID_FOR};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -33,6 +33,10 @@ struct Known {
 impl Routes {
     fn lock(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn leader(&self, group: GroupId) -> Option<(Option<StoreId>, Instant)> {
+        self.lock().leaders.get(&group).copied()
     }
 }
 
@@ -101,34 +105,45 @@ impl NodeHandle {
         Ok(hosts)
     }
 
+    /// Waits for the hosts only for a moment, so that slow ones do not delay the requests about all other groups.
     async fn leader_elsewhere(&self, group: GroupId, hosts: &[StoreId]) -> Option<StoreId> {
-        let routes = &self.shared.routes;
-        let last = || routes.lock().leaders.get(&group).copied();
-        let is_valid = |(leader, heard): &(Option<StoreId>, Instant)| {
-            let is_reached = leader.is_some_and(|leader| self.reaches(leader));
-            heard.elapsed() < if is_reached { LEADER_VALID_FOR } else { NO_LEADER_VALID_FOR }
+        let last = self.shared.routes.leader(group);
+        let is_reached = last.and_then(|it| it.0).is_some_and(|leader| self.reaches(leader));
+        let (valid_for, patience) = if is_reached {
+            (LEADER_VALID_FOR, NEWER_LEADER_TIMEOUT)
+        } else {
+            (NO_LEADER_VALID_FOR, LEADERS_TIMEOUT)
         };
-        if let Some((leader, _)) = last().filter(is_valid) {
-            return leader;
+        if last.is_none_or(|(_, heard)| heard.elapsed() >= valid_for) {
+            let refresh = self.clone().refresh_leader(group, hosts.to_vec(), Instant::now());
+            // The task goes on, and a later request gets its result.
+            let _ = timeout(patience, tokio::spawn(refresh)).await;
         }
+        self.shared.routes.leader(group)?.0
+    }
+
+    /// Asks the hosts in turn, unless another request has done so after `needed`.
+    async fn refresh_leader(self, group: GroupId, hosts: Vec<StoreId>, needed: Instant) {
+        let routes = &self.shared.routes;
         let _asking = routes.asking.lock().await;
-        if let Some((leader, _)) = last().filter(is_valid) {
-            return leader;
+        let last = routes.leader(group);
+        if last.is_some_and(|(_, heard)| heard >= needed) {
+            return;
         }
+        let mut believed = last.and_then(|(leader, _)| leader);
         // The last leader knows best. It is also the host that most likely responds.
-        let first = last().and_then(|(leader, _)| leader).filter(|it| hosts.contains(it));
-        let others = hosts.iter().copied().filter(|host| Some(*host) != first);
-        for host in first.into_iter().chain(others) {
+        let first = believed.filter(|it| hosts.contains(it));
+        for host in first.into_iter().chain(hosts.into_iter().filter(|it| Some(*it) != first)) {
             let Some(Leaders(mut leaders)) = self.ask_for_leaders(host).await else { continue };
             leaders.retain(|_, leader| self.reaches(*leader));
             let now = Instant::now();
             routes.lock().leaders.extend(leaders.iter().map(|(of, it)| (*of, (Some(*it), now))));
-            if let Some(leader) = leaders.get(&group) {
-                return Some(*leader);
+            if leaders.contains_key(&group) {
+                return;
             }
+            believed = None;
         }
-        routes.lock().leaders.insert(group, (None, Instant::now()));
-        None
+        routes.lock().leaders.insert(group, (believed, Instant::now()));
     }
 
     async fn ask_for_leaders(&self, host: StoreId) -> Option<Leaders> {
