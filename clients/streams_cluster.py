@@ -5,9 +5,9 @@
 """
 
 from scenarios import main
-from streams_cluster_backups import backup, lost_majority, lost_replicas
+from streams_cluster_backups import backup, golden, lost_majority, lost_replicas
 from streams_cluster_nodes import catch_up, full_disk, moves, restart, retention_under_load
 
 if __name__ == "__main__":
-    main(__doc__, "streams", (restart, catch_up, moves, retention_under_load, full_disk, backup, lost_majority,
-                              lost_replicas))
+    main(__doc__, "streams", (restart, catch_up, moves, retention_under_load, full_disk, backup, golden,
+                              lost_majority, lost_replicas))

@@ -4,13 +4,14 @@ import time
 
 from files_cluster import Run
 from files_http import MIB
+from files_tools import HERE
 from secure_cluster import eventually, expect
 from streams_audit import expect_exactly, in_log_order, numbered
 from streams_clients import Target, consume, consumer, produce
-from streams_cluster_nodes import CLIENT, apply_plan, data_groups, fill, findings
+from streams_cluster_nodes import CLIENT, apply_plan, data_groups, fill, findings, remove
 from streams_kills import fed
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_wire import connect, coordinator, create_topic, leader, leaders
+from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
+from streams_wire import Batch, batch, connect, coordinator, create_topic, leader, leaders
 
 PARTITIONS = 10
 # Exit codes.
@@ -101,6 +102,18 @@ def backup(run: Run) -> None:
         expect({it for it in seen if it.offset < saved[it.partition]} <= restored, "messages have changed")
 
 
+def golden(run: Run) -> None:
+    """The first backup with topics is restored: its messages, and the offset of its consumer group."""
+    with streams_nodes(run, size=1) as cluster:
+        restore(cluster, str(HERE.parent / "crates" / "backup" / "tests" / "golden_with_streams"))
+        with leader(cluster.brokers(), "orders") as connection:
+            found = connection.fetch("orders", 0), connection.produce("orders", batch([b"four"]))
+            expect(found == ((0, [Batch(0, 1, 0), Batch(2, 2, 0)]), (0, 3)), f"the partition has {found}")
+        with coordinator(cluster.brokers(), "billing") as connection:
+            committed = connection.committed("billing", "orders")
+            expect(committed == (0, 2, "note"), f"the group has {committed}")
+
+
 def lost_majority(run: Run) -> None:
     """Stopped members of a cluster of five give a backup with all messages, or one with some, or continue with some."""
     with streams_cluster(run, size=5) as cluster:
@@ -146,7 +159,7 @@ def lost_replicas(run: Run) -> None:
         expect(cluster.attempt(*recover, f"--data-dir={last}").returncode == CANNOT_START, "the others are members")
         cluster.start(last)
         for name in lost:
-            eventually(lambda: cluster.run("member", "remove", name))
+            remove(cluster, name)
         for name in cluster.running():
             cluster.stop(name)
             ended = cluster.attempt(*recover, f"--data-dir={name}")

@@ -68,7 +68,15 @@ def findings(cluster: StreamsCluster) -> set[str]:
 
 def apply_plan(cluster: StreamsCluster) -> None:
     eventually(lambda: cluster.run("cluster", "apply"))
-    eventually(lambda: expect(not cluster.read("cluster", "plan")["has_begun"], "the plan is not done"))
+    eventually(lambda: expect(not cluster.read("cluster", "plan")["moves"], "groups still move"), TIMEOUT_SECONDS)
+
+
+def remove(cluster: StreamsCluster, name: str) -> None:
+    def is_removed() -> None:
+        ended = cluster.attempt("member", "remove", name)
+        expect(cluster.peer_url(name) not in cluster.peer_urls(), f"{name} is not removed: {ended.stderr}")
+
+    eventually(is_removed)
 
 
 def await_votes(cluster: StreamsCluster, name: str) -> None:
@@ -182,10 +190,10 @@ def moves(run: Run) -> None:
         apply_plan(cluster)
         has_hosts("n1", "n2", "n3", "n4")
         eventually(lambda: has_leaders("n1", "n2", "n3", "n4"))
-        cluster.run("member", "remove", "n5")
+        remove(cluster, "n5")
         cluster.processes.pop("n5").wait(TIMEOUT_SECONDS)
         cluster.kill("n4")
-        eventually(lambda: cluster.run("member", "remove", "n4"))
+        remove(cluster, "n4")
         eventually(lambda: has_hosts("n1", "n2", "n3"))
         cluster.wipe("n4", "n5")
         cluster.members = cluster.running()

@@ -210,6 +210,17 @@ fn a_backup_of_the_first_release_with_backups_is_read_and_written_as_it_was() {
     assert_eq!(again.manifest().first().chunks, backup.manifest().first().chunks);
 }
 
+/// `tests/golden_with_streams/` was written by `synod backup create`. `clients/streams_cluster.py` restores it.
+#[test]
+fn the_first_backup_with_streams_is_read() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_streams");
+    let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
+    assert!(Verifier::default().verify(&backup).is_empty());
+    let streams = backup.manifest().streams.as_ref().unwrap();
+    assert_eq!(backup.records(&streams.topics).map(Result::unwrap).count(), 15);
+    assert_eq!(backup.records(&streams.messages[0]).map(Result::unwrap).count(), 4);
+}
+
 #[test]
 fn records_out_of_order_are_refused() {
     let root = tempfile::tempdir().unwrap();
