@@ -1,5 +1,6 @@
 """What operators see of streams: the commands, and the metrics in a real Prometheus."""
 
+import re
 import time
 
 import streams_wire as wire
@@ -129,7 +130,7 @@ def metrics(run: Run) -> None:
 
         def has_all_partitions() -> None:
             began, text = time.monotonic(), page(METRICS_PORT)
-            count = text.count('kafka_topic_partition_current_offset{topic="wide"')
+            count = len(re.findall(r'^kafka_topic_partition_current_offset{.*topic="wide"', text, re.MULTILINE))
             expect(count == MANY_PARTITIONS, f"the page has {count} partitions")
             run.say(f"{MANY_PARTITIONS} partitions: {len(text) / 1e6:.1f} MB in {time.monotonic() - began:.2f} s")
 

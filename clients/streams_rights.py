@@ -301,7 +301,8 @@ def withdrawn(run: Run) -> None:
             for it, root, fetch in zip(readers, roots, fetches, strict=True):
                 errors = it.idle.produce("t", record, it.partition)[0], it.idle.fetch("t", 0, it.partition)
                 expect(errors == (TOPIC_DENIED, (TOPIC_DENIED, [])), f"{it.idle.address} responds with {errors}")
-                expect(root.produce("t", record, it.partition)[0] == 0, "the administrator cannot produce")
+                error, _ = root.produce("t", record, it.partition)
+                expect(error == 0, f"the administrator's append has error {error}")
                 expect(fetch.result() == (TOPIC_DENIED, []), f"a waiting fetch gets {fetch.result()}")
             expect(member.commit("g", "t", 2) == TOPIC_DENIED, "offsets need no right to their topic")
             cluster.run("role", "revoke-permission", ANN[0], "--consumer-group=g", at=name)
