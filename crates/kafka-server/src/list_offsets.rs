@@ -3,6 +3,7 @@
 use crate::Call;
 use crate::errors::not_leader;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use synod_auth::TopicUse;
 use synod_consensus::GroupId;
 use synod_kafka::{Error, batches};
@@ -66,9 +67,9 @@ async fn find(
     timestamp: i64,
 ) -> Result<Option<(i64, i64)>, Error> {
     let access = call.access.in_group(group);
-    if !states.contains_key(&group) {
+    if let Entry::Vacant(state) = states.entry(group) {
         let confirmed = access.linearize().await.and_then(|()| access.as_node().reader_now());
-        states.insert(group, confirmed.ok());
+        state.insert(confirmed.ok());
     }
     let state = states[&group].clone().ok_or_else(not_leader)?;
     Call::require(&access, name, TopicUse::See).await?;

@@ -88,7 +88,7 @@ pub(crate) fn run(flags: BenchFlags, global: &Global) -> ExitCode {
 async fn dispatch(flags: BenchFlags, global: &Global) -> Result<bool, Failed> {
     match flags.command {
         None => cluster::run(flags.cluster, global).await,
-        Some(BenchCommand::Compare(flags)) => compare::run(flags, global).await,
+        Some(BenchCommand::Compare(flags)) => compare::run(*flags, global).await,
         Some(BenchCommand::Merge(flags)) => merge::run(&flags, global.output),
         Some(BenchCommand::Null(flags)) => null::run(&flags).await,
     }

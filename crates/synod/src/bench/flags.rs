@@ -26,7 +26,7 @@ pub(crate) struct BenchFlags {
 pub(super) enum BenchCommand {
     /// Measure two clusters in turn and test whether they differ
     #[command(after_help = COMPARE_HELP)]
-    Compare(CompareFlags),
+    Compare(Box<CompareFlags>),
     /// Add up the results that several generators have written with --save
     #[command(after_help = MERGE_HELP)]
     Merge(MergeFlags),

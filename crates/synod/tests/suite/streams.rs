@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+use crate::common::address;
 use crate::common::cluster::Cluster;
-use crate::common::{SYNOD, address};
+use crate::common::process::SYNOD;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
