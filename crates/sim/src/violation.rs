@@ -83,7 +83,7 @@ pub enum Property {
     /// once, in order, at the offset that its producer received.
     Partitions,
     /// A generation of a consumer group is decided once, and gives each partition to one member. Only its members commit offsets,
-    /// and none of them is told that it is not one.
+    /// and no member is rejected as unknown.
     ConsumerGroups,
     /// No planned move takes a copy of a group from it before another store has one.
     Copies,

@@ -67,7 +67,7 @@ pub(crate) async fn describe_groups(
     request: DescribeGroupsRequest,
 ) -> DescribeGroupsResponse {
     let state = current_state(call).await;
-    // Repetitions must not multiply the response.
+    // Duplicates in the request must not enlarge the response.
     let (mut groups, mut seen) = (Vec::new(), BTreeSet::new());
     for group_id in request.groups.into_iter().filter(|name| seen.insert(name.clone())) {
         let mut group = match read(call, &state, &group_id, GroupUse::See).await {

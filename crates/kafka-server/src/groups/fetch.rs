@@ -20,7 +20,7 @@ const GROUP_ERROR_FROM: i16 = 2;
 /// The first version with several groups.
 const BATCHED_FROM: i16 = 8;
 
-/// The partitions of each topic, each once: repetitions must not multiply the response.
+/// The partitions of each topic, each once: duplicates in the request must not enlarge the response.
 type Wanted = BTreeMap<String, BTreeSet<i32>>;
 
 pub(crate) async fn offset_fetch(call: &Call, request: OffsetFetchRequest) -> OffsetFetchResponse {

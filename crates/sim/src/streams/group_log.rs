@@ -1,4 +1,4 @@
-//! Follows the consumer group through the reference log, and checks the log and what consumers are told.
+//! Follows the consumer group through the reference log, and checks the log and the responses to consumers.
 
 use super::CONSUMER_GROUP;
 use crate::reference_log::ReferenceLog;

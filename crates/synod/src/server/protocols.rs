@@ -43,7 +43,7 @@ pub(crate) struct ProtocolFlags {
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_kafka_urls: Vec<String>,
 
-    /// Where Kafka's clients are told to connect to this node, one URL with TLS and one without
+    /// URLs that this node advertises to Kafka's clients, one with TLS and one without
     /// [default: those that it listens on]
     #[arg(
         long,
