@@ -20,6 +20,7 @@ mod etcd_files;
 mod gossip;
 mod input;
 mod kafka;
+mod kafka_members;
 mod kafka_sasl;
 mod loopback;
 mod peer;
@@ -51,6 +52,7 @@ pub const TARGETS: &[Target] = &[
     kafka::REQUESTS,
     kafka::RESPONSES,
     kafka::RECORDS,
+    kafka_members::MEMBERS,
     kafka_sasl::SASL,
     peer::FRAMES,
     peer::HELLO,
