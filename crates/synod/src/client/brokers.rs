@@ -7,6 +7,7 @@ use super::spark::ports_of_members;
 use crate::server::{HostPort, Scheme};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use synod_api::etcdserverpb::{AuthStatusRequest, auth_client::AuthClient};
 use synod_api::synod::cluster::v1::{self as pb, cluster_client::ClusterClient};
 use synod_client::{Call, Kind};
 use synod_kafka_client::{Client, Error, Login, Mechanism, Options};
@@ -79,16 +80,28 @@ impl BrokerFlags {
         global: &Global,
     ) -> Result<Client, Problem> {
         let tls = global.tls.load()?;
+        let mut user = cluster.user();
         let bootstrap = if self.bootstrap_server.is_empty() {
+            if user.is_some() && is_authentication_disabled(cluster).await {
+                user = None;
+            }
             discover(cluster, global, tls.is_some()).await?
         } else {
             let members = super::members(&self.bootstrap_server, global).map_err(Problem::Usage)?;
             members.into_iter().map(|(address, _)| address).collect()
         };
         let mechanism = self.sasl_mechanism.into();
-        let login = cluster.user().map(|(user, password)| Login { user, password, mechanism });
+        let login = user.map(|(user, password)| Login { user, password, mechanism });
         Ok(Client::new(Options { bootstrap, tls, login, timeout: global.timeout }))
     }
+}
+
+/// Other commands ignore `--user` then, but SCRAM would still check it.
+async fn is_authentication_disabled(cluster: &Cluster) -> bool {
+    let ask = |call: Call| async move {
+        AuthClient::new(call.user_channel()).auth_status(AuthStatusRequest {}).await
+    };
+    cluster.client().call(Kind::Read, ask).await.is_ok_and(|status| !status.enabled)
 }
 
 /// Asks one member for its port, and all of them only if that one has none.
