@@ -49,7 +49,7 @@ impl KeySpace {
     /// The part of [`KeySpace::collect_garbage`] that removes trimmed and dropped batches. The host also calls it while
     /// entries wait: retention must free space under any load. Free if there are none.
     pub fn remove_batches(&mut self, batches_max: usize) -> Result<GarbageCollection, Fatal> {
-        self.batch_garbage.step(&*self.engine, batches_max)
+        self.batch_garbage.step(&*self.engine, &self.layout, batches_max)
     }
 
     /// Has the engine free the space of removed batches, if that is worth its cost. The host calls it every few seconds.

@@ -56,9 +56,11 @@ impl BatchGarbage {
     }
 
     /// Removes `steps` batches, and two more for each one that was appended since the last call: so it outruns any producer.
+    /// The last step reclaims their space.
     pub(crate) fn step(
         &mut self,
         engine: &dyn Engine,
+        layout: &Layout,
         steps: usize,
     ) -> Result<GarbageCollection, Fatal> {
         let mut steps = steps.saturating_add(2 * std::mem::take(&mut self.appended));
@@ -83,6 +85,7 @@ impl BatchGarbage {
         if !removals.is_empty() {
             engine.write(removals)?;
         }
+        self.reclaim(engine, layout)?;
         Ok(if self.ranges.is_empty() { GarbageCollection::Done } else { GarbageCollection::More })
     }
 
