@@ -205,6 +205,8 @@ def check_administration(cluster: StreamsCluster) -> None:
             "CreateTopics": error_of(admin.create_topics([admin_module.NewTopic(topic, 1)])),
             "IncrementalAlterConfigs": error_of(admin.incremental_alter_configs(
                 [admin_module.ConfigResource("topic", topic, incremental_configs=[entry])])),
+            "AlterConfigs": error_of(admin.alter_configs(
+                [admin_module.ConfigResource("topic", topic, set_config={"retention.ms": "6000000"})])),
             "CreatePartitions": error_of(admin.create_partitions([admin_module.NewPartitions(topic, 9)])),
             "DeleteRecords": error_of(admin.delete_records([start])),
             "DeleteTopics": error_of(admin.delete_topics([topic])),

@@ -10,6 +10,7 @@ pub(crate) fn is_change(request: &Request) -> bool {
     match request {
         Request::CreateTopics(request) => !request.validate_only,
         Request::CreatePartitions(request) => !request.validate_only,
+        Request::AlterConfigs(request) => !request.validate_only,
         Request::IncrementalAlterConfigs(request) => !request.validate_only,
         Request::DeleteTopics(_)
         | Request::DeleteRecords(_)
@@ -52,6 +53,9 @@ fn outcomes(group: &str, response: &Response) -> Vec<(String, ErrorCode)> {
         }
         Response::CreatePartitions(it) => {
             it.results.iter().map(|it| (topic(&it.name), it.error_code)).collect()
+        }
+        Response::AlterConfigs(it) => {
+            it.responses.iter().map(|it| (topic(&it.resource_name), it.error_code)).collect()
         }
         Response::IncrementalAlterConfigs(it) => {
             it.responses.iter().map(|it| (topic(&it.resource_name), it.error_code)).collect()

@@ -21,6 +21,7 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::CreatePartitions(request) => admin::create_partitions(call, request).await.into(),
         Request::DeleteRecords(request) => admin::delete_records(call, request).await.into(),
         Request::DescribeConfigs(request) => admin::describe_configs(call, request).await.into(),
+        Request::AlterConfigs(request) => admin::replace_configs(call, request).await.into(),
         Request::IncrementalAlterConfigs(request) => {
             admin::alter_configs(call, request).await.into()
         }

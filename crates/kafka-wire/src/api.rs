@@ -136,6 +136,7 @@ calls! {
     22 InitProducerId 0..=4, 2, init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
     23 OffsetForLeaderEpoch 2..=4, 4, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
     32 DescribeConfigs 1..=4, 4, describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
+    33 AlterConfigs 0..=2, 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
     36 SaslAuthenticate 0..=2, 2, sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     37 CreatePartitions 0..=3, 2, create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
     42 DeleteGroups 0..=2, 2, delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};

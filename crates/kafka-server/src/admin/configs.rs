@@ -1,4 +1,4 @@
-//! `DescribeConfigs` and `IncrementalAlterConfigs`.
+//! `DescribeConfigs`, `AlterConfigs` and `IncrementalAlterConfigs`.
 
 use crate::Call;
 use crate::errors::{fields, of_topics};
@@ -7,6 +7,7 @@ use synod_kafka::Error;
 use synod_kafka::settings::{Setting, Settings, Values};
 use synod_kafka::topics::{Topic, check_name};
 use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::alter_configs::{self as whole, AlterConfigsRequest, AlterConfigsResponse};
 use synod_kafka_wire::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
     DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -106,9 +107,35 @@ pub(crate) async fn alter_configs(
 ) -> IncrementalAlterConfigsResponse {
     let mut response = IncrementalAlterConfigsResponse::default();
     for asked in request.resources {
-        let (error_code, error_message) = fields(&alter(call, &asked, request.validate_only).await);
-        let AlterConfigsResource { resource_type, resource_name, .. } = asked;
+        let AlterConfigsResource { resource_type, resource_name, configs } = asked;
+        let edit = |settings: &mut Settings| configs.iter().try_for_each(|it| change(settings, it));
+        let altered = alter(call, (resource_type, &resource_name), request.validate_only, edit);
+        let (error_code, error_message) = fields(&altered.await);
         response.responses.push(AlterConfigsResourceResponse {
+            error_code,
+            error_message,
+            resource_type,
+            resource_name,
+        });
+    }
+    response
+}
+
+/// The settings that the request does not name return to their defaults.
+pub(crate) async fn replace_configs(
+    call: &Call,
+    request: AlterConfigsRequest,
+) -> AlterConfigsResponse {
+    let mut response = AlterConfigsResponse::default();
+    for asked in request.resources {
+        let whole::AlterConfigsResource { resource_type, resource_name, configs } = asked;
+        let edit = |settings: &mut Settings| {
+            *settings = Settings::default();
+            configs.iter().try_for_each(|it| settings.set(&it.name, it.value.as_deref()))
+        };
+        let altered = alter(call, (resource_type, &resource_name), request.validate_only, edit);
+        let (error_code, error_message) = fields(&altered.await);
+        response.responses.push(whole::AlterConfigsResourceResponse {
             error_code,
             error_message,
             resource_type,
@@ -120,18 +147,18 @@ pub(crate) async fn alter_configs(
 
 async fn alter(
     call: &Call,
-    asked: &AlterConfigsResource,
+    (resource_type, name): (i8, &str),
     only_checks: bool,
+    edit: impl Fn(&mut Settings) -> Result<(), Error> + Sync,
 ) -> Result<Topic, Error> {
-    if asked.resource_type != TOPIC {
+    if resource_type != TOPIC {
         let text = "only topics have settings that can be changed; those of nodes are flags of `synod start`";
         return Err(Error::new(ErrorCode::INVALID_REQUEST, text));
     }
-    let name = &asked.resource_name;
     call.streams
         .change_topic(&call.access, (name, TopicUse::Manage), &|topics, _| {
             let mut topic = Topic::clone(topics.existing(name)?);
-            asked.configs.iter().try_for_each(|config| change(&mut topic.settings, config))?;
+            edit(&mut topic.settings)?;
             let command = (!only_checks).then(|| topics.store(&topic));
             Ok((topic, command))
         })

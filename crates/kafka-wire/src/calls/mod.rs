@@ -1,5 +1,6 @@
 //! One module for each call. Fields have the names of Kafka's protocol guide, which explains them.
 
+pub mod alter_configs;
 pub mod api_versions;
 pub mod create_partitions;
 pub mod create_topics;

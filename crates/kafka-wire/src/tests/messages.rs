@@ -120,6 +120,7 @@ agree! {
     InitProducerId init_producer_id InitProducerIdRequest InitProducerIdResponse
     OffsetForLeaderEpoch offset_for_leader_epoch OffsetForLeaderEpochRequest OffsetForLeaderEpochResponse
     DescribeConfigs describe_configs DescribeConfigsRequest DescribeConfigsResponse
+    AlterConfigs alter_configs AlterConfigsRequest AlterConfigsResponse
     SaslAuthenticate sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse
     CreatePartitions create_partitions CreatePartitionsRequest CreatePartitionsResponse
     DeleteGroups delete_groups DeleteGroupsRequest DeleteGroupsResponse
