@@ -15,11 +15,11 @@ from streams_refusals import arbitrary_bytes, bad_input, no_room
 from streams_spark import spark
 from streams_suite import kafka_python
 from streams_tools import other_tools, tools
-from streams_topics import add_partitions, delete_records, retention, seek, topic_settings
+from streams_topics import add_partitions, delete_records, recreate, retention, seek, topic_settings
 
 if __name__ == "__main__":
     main(__doc__, "streams", (
         first_use, clients, kills, groups, dev, addresses, idle, static_members, cooperative, retention, topic_settings,
-        delete_records, add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks, kafka_python,
-        tools, other_tools, commands, spark,
+        delete_records, recreate, add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks,
+        kafka_python, tools, other_tools, commands, spark,
     ), list(CLIENTS))

@@ -16,6 +16,7 @@ from streams_topics import HOUR_MS, admin, only_result
 from streams_wire import (
     API_VERSIONS,
     CLIENT_ID,
+    FETCH,
     METADATA,
     PRODUCE,
     Connection,
@@ -23,6 +24,7 @@ from streams_wire import (
     batch,
     coordinator,
     create_topic,
+    fetch_body,
     frame,
     leader,
     now_ms,
@@ -153,6 +155,11 @@ def arbitrary_bytes(run: Run) -> None:
             expect_served()
         with Connection(address) as late:
             expect(late.produce("steady", batch([bytes(MIB // 2)]))[0] == 0, "a new connection fails")
+        with Connection(address) as deaf:
+            deaf.send(frame(FETCH, 10, fetch_body("steady", 0)) * 200)
+            logged = cluster.directory / "n1.log"
+            eventually(lambda: expect(b"has not read a response" in logged.read_bytes(), "a deaf client stays"), 90)
+        expect_served()
         peak = peak_bytes(cluster, "n1")
         run.say(f"at most {peak // MIB} MiB resident")
         expect(peak <= MOST_RESIDENT_BYTES, "that is too much")

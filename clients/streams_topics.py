@@ -12,10 +12,10 @@ from streams_audit import expect_exactly, in_log_order, numbered
 from streams_clients import CODECS, Target, consume, consumer, produce
 from streams_installs import library
 from streams_nodes import streams_cluster
-from streams_wire import EARLIEST, batch, create_topic, leader, leaders, now_ms
+from streams_wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
 
 HOUR_MS = 3_600_000
-OFFSET_OUT_OF_RANGE = 1
+OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE = 1, 3, 5
 # Half of it is several times the interval at which leaders apply it.
 RETENTION_SECONDS = 12
 
@@ -95,6 +95,11 @@ def topic_settings(run: Run) -> None:
         reader = Target(brokers, run.directory).kcat("-Ceq", "-t", "stamped", "-Xcheck.crcs=true", "-f", "%T ")
         times = output_of(reader, clean_environment(run.directory)).split()
         expect(len(times) == 2 and all(now <= int(it) <= now_ms() for it in times), f"times of arrival: {times}")
+        client, resource = admin(brokers), library("confluent_kafka.admin").ConfigResource
+        only_result(client.alter_configs([resource("topic", "t1", set_config={"retention.ms": "5000"})]))
+        described = only_result(client.describe_configs([resource("topic", "t1")])).values()
+        own = {it.name: it.value for it in described if not it.is_default}
+        expect(own == {"retention.ms": "5000"}, f"AlterConfigs does not replace all settings: {own}")
 
 
 def delete_records(run: Run) -> None:
@@ -113,6 +118,35 @@ def delete_records(run: Run) -> None:
         create_topic(target.brokers, "t")
         produce("franz-go", target, "t", numbered(0, 2000))
         expect_exactly(consume("java", target, "t", "java", 2000), 2000)
+
+
+def recreate(run: Run) -> None:
+    """A topic's name is free only once its data group refuses the old topic, also on nodes without that group."""
+    def delete(broker: str) -> None:
+        with Connection(broker) as connection:
+            expect(connection.delete_topic("t") == 0, "the deletion is refused")
+
+    with streams_cluster(run, size=5) as cluster:
+        brokers = cluster.brokers()
+        for name in cluster.members * run.scaled(4, 1):
+            create_topic(cluster.broker(name), "t")
+            with leader(brokers, "t") as connection:
+                expect(connection.produce("t", batch([b"x"])) == (0, 0), "a new topic is not empty")
+                delete(cluster.broker(name))
+                error, _ = connection.produce("t", batch([b"x"]))
+                expect(error == UNKNOWN_TOPIC, f"a deleted topic responds with {error}")
+        create_topic(brokers, "t")
+        hosts = cluster.read("topic", "describe", "t")["partitions"][0]["replicas"]
+        cluster.kill(*hosts[:2])
+        survivor = cluster.broker(hosts[2])
+        eventually(lambda: create_topic(survivor, f"probe-{time.monotonic_ns()}", waits=False))
+        delete(survivor)
+        with Connection(survivor) as connection:
+            error, text = connection.create_topic("t")
+            expect(error == LEADER_NOT_AVAILABLE and "deletion" in text, f"the name is used again: {error}, {text}")
+        cluster.start(*hosts[:2])
+        eventually(lambda: create_topic(brokers, "t"))
+        expect(bounds(brokers, "t") == (0, 0), "a new topic is not empty")
 
 
 def add_partitions(run: Run) -> None:

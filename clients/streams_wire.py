@@ -15,6 +15,7 @@ from streams_installs import library
 T = TypeVar("T")
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR = 0, 1, 2, 3, 8, 9, 10
 JOIN_GROUP, HEARTBEAT, DESCRIBE_GROUPS, API_VERSIONS, CREATE_TOPICS, INIT_PRODUCER_ID = 11, 12, 15, 18, 19, 22
+DELETE_TOPICS = 20
 LATEST, EARLIEST = -1, -2
 NOT_IDEMPOTENT = (-1, -1, -1)
 CLIENT_ID = "by-hand"
@@ -72,6 +73,12 @@ def frame(key: int, version: int, body: bytes, correlation: int = 1) -> bytes:
 
 def produce_body(topic: str, partition: int, records: bytes, acks: int = -1) -> bytes:
     return string(None) + pack("hi", acks, 30_000) + of_partition(topic, partition, sized(records))
+
+
+def fetch_body(topic: str, offset: int, partition: int = 0, most_bytes: int = 1 << 24, wait_ms: int = 0,
+               isolation: int = 0) -> bytes:
+    wanted = of_partition(topic, partition, pack("iqqi", -1, offset, -1, most_bytes))
+    return pack("iiiibii", -1, wait_ms, 1, most_bytes, isolation, 0, -1) + wanted + array([])
 
 
 class Fields:
@@ -191,6 +198,12 @@ class Connection:
         it.string()
         return it.number("h"), it.string()
 
+    def delete_topic(self, name: str) -> int:
+        it = self.call(DELETE_TOPICS, 1, array([string(name)]) + pack("i", 30_000))
+        it.take(8)
+        it.string()
+        return it.number("h")
+
     def produce(self, topic: str, records: bytes, partition: int = 0) -> tuple[int, int]:
         """The offset of the first record."""
         error, offset = self.call(PRODUCE, 7, produce_body(topic, partition, records)).only_partition().numbers("hq")
@@ -198,8 +211,7 @@ class Connection:
 
     def fetch(self, topic: str, offset: int, partition: int = 0, most_bytes: int = 1 << 24, wait_ms: int = 0,
               isolation: int = 0) -> tuple[int, list[Batch]]:
-        wanted = of_partition(topic, partition, pack("iqqi", -1, offset, -1, most_bytes))
-        it = self.call(FETCH, 10, pack("iiiibii", -1, wait_ms, 1, most_bytes, isolation, 0, -1) + wanted + array([]))
+        it = self.call(FETCH, 10, fetch_body(topic, offset, partition, most_bytes, wait_ms, isolation))
         it.take(10)
         error = it.only_partition().numbers("hqqq")[0]
         it.array(lambda: it.take(16))
@@ -287,8 +299,11 @@ def coordinator(brokers: str, group: str) -> Connection:
     return Connection(eventually(find))
 
 
-def create_topic(brokers: str, name: str, partitions: int = 1, settings: Mapping[str, str] | None = None) -> None:
+def create_topic(brokers: str, name: str, partitions: int = 1, settings: Mapping[str, str] | None = None,
+                 waits: bool = True) -> None:
+    """`waits` until each partition has a leader."""
     with connect(brokers) as connection:
         error, text = connection.create_topic(name, partitions, settings)
     expect(error == 0, f"creating {name} has error {error}: {text}")
-    leaders(brokers, name)
+    if waits:
+        leaders(brokers, name)

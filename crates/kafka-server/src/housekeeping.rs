@@ -2,16 +2,34 @@
 
 use crate::limits::{
     FORGOTTEN_PRODUCERS_MAX, PRODUCER_IDLE_MS, PRODUCER_SWEEP_INTERVAL, PUBLISH_RETRY_DELAY,
-    RETENTION_INTERVAL,
+    RETENTION_INTERVAL, RETENTION_STEP_BYTES,
 };
 use crate::streams::unreadable;
 use crate::{Streams, now_ms};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use synod_backend::{Access, Failure, Refused};
 use synod_consensus::GroupId;
 use synod_kafka::retention;
 use synod_mvcc::{PartitionCommand, Reader};
-use tokio::time::{Instant, sleep};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info};
+
+/// What this node has accepted for topics with a limit of size.
+#[derive(Default)]
+pub(crate) struct Growth {
+    bytes: AtomicUsize,
+    is_large: Notify,
+}
+
+impl Growth {
+    pub(crate) fn add(&self, bytes: usize) {
+        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        if before % RETENTION_STEP_BYTES + bytes >= RETENTION_STEP_BYTES {
+            self.is_large.notify_one();
+        }
+    }
+}
 
 impl Streams {
     /// Runs until the node stops. It costs nothing while the cluster has no streams.
@@ -22,7 +40,7 @@ impl Streams {
                 return;
             }
         }
-        tokio::join!(self.keep_house(), crate::groups::coordinate(&self));
+        tokio::join!(self.keep_house(), self.finish_deletions(), crate::groups::coordinate(&self));
     }
 
     async fn keep_house(&self) {
@@ -47,7 +65,7 @@ impl Streams {
                 }
             }
             swept = if sweeps { Instant::now() } else { swept };
-            sleep(RETENTION_INTERVAL).await;
+            _ = timeout(RETENTION_INTERVAL, self.0.growth.is_large.notified()).await;
         }
     }
 

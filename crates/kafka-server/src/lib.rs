@@ -16,6 +16,7 @@ mod append_queue;
 mod audit;
 mod call;
 mod connection;
+mod deletions;
 mod dispatch;
 mod errors;
 mod fetch;

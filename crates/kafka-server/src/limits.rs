@@ -59,6 +59,15 @@ pub(crate) const PUBLISH_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How often leaders apply retention. A pass reads one record for each partition.
 pub(crate) const RETENTION_INTERVAL: Duration = Duration::from_secs(2);
 
+/// They also do it after this much was appended to topics with a limit of size: a fast producer must not outrun it.
+pub(crate) const RETENTION_STEP_BYTES: usize = 16 << 20;
+
+/// How long the response to a topic's deletion waits for its data groups: longer than an election.
+pub(crate) const DELETION_WAIT: Duration = Duration::from_secs(5);
+
+/// How often nodes look at a deletion that is not finished.
+pub(crate) const DELETION_RETRY_DELAY: Duration = Duration::from_millis(100);
+
 /// A partition forgets a producer this long after its last batch. Kafka takes a day, but then accepts any sequence.
 pub(crate) const PRODUCER_IDLE_MS: i64 = 7 * 24 * 3_600_000;
 

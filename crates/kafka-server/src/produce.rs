@@ -78,6 +78,9 @@ fn queue(
     if !call.access.has_room_for_appends(group) {
         return Err(no_room());
     }
+    if topic.settings.retention_bytes().is_some() {
+        call.streams.0.growth.add(batch.bytes().len());
+    }
     let append_time_ms = batch.has_append_time().then(|| batch.max_timestamp_ms());
     let (access, follows_failure) = (call.access.in_group(group), queues.refused.take(partition));
     Ok((

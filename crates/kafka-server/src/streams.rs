@@ -1,6 +1,7 @@
 //! What a node knows of streams: their groups, topics and brokers, and which node serves a group.
 
 use crate::groups::Mailbox;
+use crate::housekeeping::Growth;
 use crate::limits::{DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT};
 use crate::lock;
 use crate::wakeups::Wakeups;
@@ -35,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) changing: tokio::sync::Mutex<()>,
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
+    pub(crate) growth: Growth,
     disk_reads: Semaphore,
 }
 
@@ -68,6 +70,7 @@ impl Streams {
             changing: tokio::sync::Mutex::default(),
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
+            growth: Growth::default(),
             disk_reads: Semaphore::new(DISK_READS_MAX),
         }))
     }

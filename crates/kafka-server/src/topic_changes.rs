@@ -9,9 +9,9 @@ use synod_consensus::GroupId;
 use synod_kafka::Error;
 use synod_kafka::settings::Settings;
 use synod_kafka::topics::{Topic, Topics, check_name};
-use synod_mvcc::{Command, PartitionCommand, Reply};
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{Command, Reply};
 use synod_topics::TopicId;
-use tracing::debug;
 
 /// A topic after a change, and the command that makes the change; none if it is only checked.
 pub(crate) type Decision = Result<(Topic, Option<Command>), Error>;
@@ -42,6 +42,14 @@ impl Streams {
         let id = TopicId(random());
         self.change_topic(user, (name, needed), &|topics, groups| {
             let topic = topics.create((name, id), partitions, settings.clone(), groups)?;
+            // The state is at least as new as `topics`, and a later deletion makes the command fail.
+            if self.is_being_deleted(name).map_err(|failure| of_topics(&failure))? {
+                let text = format!(
+                    "the deletion of the last topic '{name}' waits for a data group: try again, and see \
+                     `synod cluster health`"
+                );
+                return Err(Error::new(ErrorCode::LEADER_NOT_AVAILABLE, text));
+            }
             let command = (!only_checks).then(|| topics.store(&topic));
             Ok((topic, command))
         })
@@ -64,13 +72,7 @@ impl Streams {
             Ok((Topic::clone(topic), Some(topics.delete(topic))))
         };
         let topic = self.change_topic(user, (name, TopicUse::Manage), &delete).await?;
-        // So that a leader that does not know of the deletion yet accepts no more batches. Leaders do it themselves soon.
-        let drop = PartitionCommand::DropTopic(topic.id).into();
-        for group in topic.partitions.iter().collect::<std::collections::BTreeSet<_>>() {
-            if let Err(failure) = self.0.meta.in_group(*group).propose(&drop).await {
-                debug!(%group, "the partitions of a deleted topic are left to their leader: {failure}");
-            }
-        }
+        self.await_deletion(name).await;
         Ok(topic)
     }
 

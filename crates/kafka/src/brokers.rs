@@ -95,7 +95,7 @@ impl Brokers {
             out.string(host).u16(*port).bool(*is_encrypted);
         }
         let record = put(format!("{PREFIX}{:016x}", store.0).into(), out.into_bytes());
-        Some(counted(COUNTER, self.version, Bytes::new(), record))
+        Some(counted(COUNTER, self.version, Bytes::new(), [record]))
     }
 }
 

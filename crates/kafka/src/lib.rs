@@ -12,6 +12,7 @@
 
 pub mod batches;
 pub mod brokers;
+pub mod deletions;
 mod error;
 pub mod groups;
 pub mod limits;

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader as Fields};
 use synod_mvcc::{
-    Command, Compare, CompareOperator, CompareTarget, Fatal, KeyRange, KeyValue, Put, Range,
-    ReadError, Reader, Txn, TxnOperation,
+    Command, Compare, CompareOperator, CompareTarget, Delete, Fatal, KeyRange, KeyValue, Put,
+    Range, ReadError, Reader, Txn, TxnOperation,
 };
 
 /// The first byte of a record. Later releases may append fields.
@@ -27,14 +27,23 @@ pub(crate) fn put(key: Bytes, value: Bytes) -> TxnOperation {
     TxnOperation::Put(Put { key, value, ..Put::default() })
 }
 
-/// Carries out a change if the key `counter` still has this version, and then writes `note` to it.
-pub(crate) fn counted(counter: Bytes, version: i64, note: Bytes, change: TxnOperation) -> Command {
+pub(crate) fn delete(key: Bytes) -> TxnOperation {
+    TxnOperation::Delete(Delete { range: KeyRange::single(key), want_previous: false })
+}
+
+/// Carries out changes if the key `counter` still has this version, and then writes `note` to it.
+pub(crate) fn counted(
+    counter: Bytes,
+    version: i64,
+    note: Bytes,
+    changes: impl IntoIterator<Item = TxnOperation>,
+) -> Command {
     let unchanged = Compare {
         range: KeyRange::single(counter.clone()),
         operator: CompareOperator::Equal,
         target: CompareTarget::Version(version),
     };
-    let success = vec![change, put(counter, note)];
+    let success = changes.into_iter().chain([put(counter, note)]).collect();
     Command::Txn(Txn { compares: vec![unchanged], success, failure: Vec::new() })
 }
 

@@ -1,6 +1,7 @@
 //! Topics, brokers, batches and retention on a key space without replication.
 
 use crate::brokers::{Address, Brokers};
+use crate::deletions::Deletion;
 use crate::settings::Settings;
 use crate::topics::{Topic, Topics};
 use crate::{batches, retention};
@@ -84,6 +85,23 @@ fn partitions_spread_over_the_groups_and_a_change_from_an_old_state_fails() {
     let known = known.changed(&space.0.reader()).unwrap().unwrap();
     assert!(known.by_id(one.id).is_none() && known.iter().eq(space.topics().iter()));
     assert!(known.changed(&space.0.reader()).unwrap().is_none());
+}
+
+#[test]
+fn a_deletion_lasts_until_each_of_the_topics_groups_has_finished() {
+    let mut space = Space::new();
+    let topic = space.create("t", 7, 5, &[]);
+    let unfinished = |space: &Space| Deletion::unfinished(&space.0.reader()).unwrap();
+    assert!(space.apply(&space.topics().delete(&topic)));
+    let all = GROUPS.map(|group| Deletion { name: "t".into(), topic: topic.id, group });
+    let stored = &space.0.reader().range(&Range::of(KeyRange::prefix("d/"))).unwrap().keys[0];
+    assert_eq!(stored.key, [&b"d/"[..], &[7; 16], b"\0\0\0\0\0\0\0\x10"].concat());
+    assert_eq!(stored.value, [&[1][..], &[7; 16], b"\x10\x01t"].concat());
+    for (finished, deletion) in all.iter().enumerate() {
+        assert_eq!(unfinished(&space), all[finished..]);
+        space.apply(&deletion.finish());
+    }
+    assert_eq!(unfinished(&space), []);
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! The topics of a cluster, and the decisions on creating, changing and deleting them.
 
 use crate::Error;
+use crate::deletions::Deletion;
 use crate::limits::{PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
-use crate::service_keys::{RECORD_VERSION, counted, decode, get, list, put, version};
+use crate::service_keys::{RECORD_VERSION, counted, decode, delete, get, list, put, version};
 use crate::settings::Settings;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
-use synod_mvcc::{Command, Delete, KeyRange, KeyValue, ReadError, Reader, TxnOperation};
+use synod_mvcc::{Command, KeyValue, ReadError, Reader};
 use synod_topics::{PartitionId, TopicId};
 
 const PREFIX: &str = "t/";
@@ -210,14 +211,14 @@ impl Topics {
     /// The command that stores a topic, unless any topic has changed since this state.
     #[must_use]
     pub fn store(&self, topic: &Topic) -> Command {
-        counted(COUNTER, self.version, key(topic), put(key(topic), topic.encode()))
+        counted(COUNTER, self.version, key(topic), [put(key(topic), topic.encode())])
     }
 
-    /// The same for deleting it.
+    /// The same for deleting it. Its [`Deletion`]s begin.
     #[must_use]
     pub fn delete(&self, topic: &Topic) -> Command {
-        let delete = Delete { range: KeyRange::single(key(topic)), want_previous: false };
-        counted(COUNTER, self.version, key(topic), TxnOperation::Delete(delete))
+        let changes = [delete(key(topic))].into_iter().chain(Deletion::begin(topic));
+        counted(COUNTER, self.version, key(topic), changes)
     }
 }
 
