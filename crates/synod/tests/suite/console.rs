@@ -76,6 +76,10 @@ fn the_address_of_a_member_leads_to_the_overview_and_programs_keep_their_404() {
         assert_eq!(link(&console.get(path, 404), "Go to the overview").unwrap(), "/console/");
     }
     assert!(console.get("/version", 200).contains("etcdserver"));
+    until_some("the group of files", || {
+        let page = console.send("GET /console/file?bucket=absent&key=a", "localhost:1", "", "");
+        (!page.contains("not ready for files")).then_some(())
+    });
     for path in
         ["key?key=absent", "key?key=a&revision=99", "lease?id=7", "file?bucket=absent&key=a"]
     {
