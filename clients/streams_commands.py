@@ -63,6 +63,22 @@ def in_scripts(cluster: StreamsCluster, blob: bytes) -> None:
     piped(cluster, "produce", "keyed", "--key-separator==", data=b"a=b\nc\n", code=4)
 
 
+def through_recreation(cluster: StreamsCluster) -> None:
+    """A consumer that waits for its pipe does not continue in a longer topic with the same name."""
+    for flags, code in (([], 1), (["--group=slow"], 4)):
+        piped(cluster, "produce", "again", data=lines(0, 300_000))
+        with subprocess.Popen(cluster.command("consume", "again", "--from-beginning", *flags), bufsize=0,
+                              stdout=subprocess.PIPE) as reader:
+            assert reader.stdout, "it was started with a pipe"
+            first = reader.stdout.read(1)
+            cluster.run("topic", "delete", "again")
+            piped(cluster, "produce", "again", data=b"new\n" * 400_000)
+            printed = first + reader.communicate(timeout=TIMEOUT_SECONDS)[0]
+        expect(reader.returncode == code and lines(0, 300_000).startswith(printed), "it continues in the new topic")
+        expect(piped(cluster, "consume", "again", "--to-end", *flags) == b"new\n" * 400_000, "messages are skipped")
+        cluster.run("topic", "delete", "again")
+
+
 def through_failovers(cluster: StreamsCluster) -> None:
     """Kills the leader twice, while one command writes and another one reads."""
     create_topic(cluster.brokers(), "numbers")
@@ -118,6 +134,7 @@ def commands(run: Run) -> None:
         with_kcat(cluster)
         in_scripts(cluster, run.chance.randbytes(100_000))
         benchmark(cluster)
+        through_recreation(cluster)
         through_failovers(cluster)
     with streams_cluster(run, size=1, has_tls=True) as cluster:
         cluster.enable_authentication()

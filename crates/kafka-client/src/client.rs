@@ -7,7 +7,9 @@ use std::time::Duration;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use synod_kafka_wire::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
-use synod_kafka_wire::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use synod_kafka_wire::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic,
+};
 use synod_tls::ClientTls;
 use tokio::time::{Instant, sleep};
 
@@ -145,12 +147,27 @@ impl Client {
     /// Asks the first of the known brokers. Every call asks another one, because a broker that
     /// responds may still be cut off from the others.
     async fn metadata(&self, request: MetadataRequest) -> Result<MetadataResponse, Error> {
+        let response = self.metadata_of_first(request).await?;
+        self.known().addresses.rotate_left(1);
+        Ok(response)
+    }
+
+    /// The same, but the next call asks another broker only if this one fails.
+    async fn metadata_of_first(&self, request: MetadataRequest) -> Result<MetadataResponse, Error> {
         let asked = self.known().addresses.first().cloned();
         let asked = asked.ok_or_else(|| Error::Refused("no broker is given".into()))?;
-        let outcome = async { self.connection(&asked).await?.call(request).await }.await;
+        let ask = async {
+            let connection = self.connection(&asked).await?;
+            connection.call(request).await.map_err(|error| match error {
+                Error::Unavailable(text) if self.options.login.is_none() => Error::Unavailable(
+                    format!("{text}; if authentication is enabled, this needs a user"),
+                ),
+                error => error,
+            })
+        };
+        let outcome = ask.await;
         let addresses = &mut self.known().addresses;
-        addresses.rotate_left(1);
-        let response: MetadataResponse = outcome?;
+        let response: MetadataResponse = outcome.inspect_err(|_| addresses.rotate_left(1))?;
         for broker in &response.brokers {
             let address = address(&broker.host, broker.port);
             if !addresses.contains(&address) {
@@ -179,20 +196,8 @@ impl Client {
     }
 
     pub(crate) async fn leaders(&self, topic: &str, missing: IfMissing) -> Result<Leaders, Error> {
-        let request = MetadataRequest {
-            topics: Some(vec![MetadataRequestTopic {
-                name: Some(topic.into()),
-                topic_id: [0; 16],
-            }]),
-            allow_auto_topic_creation: missing == IfMissing::Create,
-            ..MetadataRequest::default()
-        };
-        let response = self.metadata(request).await?;
-        let found = response.topics.first().ok_or_else(Error::incomplete)?;
-        if found.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
-            return Err(Error::Absent(format!("the topic `{topic}` does not exist")));
-        }
-        Error::check(found.error_code, None)?;
+        let response = self.metadata(about(topic, missing)).await?;
+        let found = only_topic(&response, topic)?;
         let mut leaders = vec![None; found.partitions.len()];
         for partition in &found.partitions {
             let index = usize::try_from(partition.partition_index).ok();
@@ -209,6 +214,17 @@ impl Client {
         self.leaders(topic, IfMissing::Fail).await.map_err(|error| match error {
             Error::Absent(text) => Error::Unavailable(text),
             error => error,
+        })
+    }
+
+    /// Returns a topic's id, which changes if it is deleted and created again. Old brokers return zeros.
+    ///
+    /// # Errors
+    /// If the topic does not exist, the user may not see it, or no broker responds.
+    pub async fn topic_id(&self, topic: &str) -> Result<[u8; 16], Error> {
+        retrying!(self, {
+            let response = self.metadata_of_first(about(topic, IfMissing::Fail)).await;
+            response.and_then(|response| Ok(only_topic(&response, topic)?.topic_id))
         })
     }
 
@@ -274,6 +290,25 @@ impl Client {
             result => Error::check(result.error_code, result.error_message.as_deref()),
         }
     }
+}
+
+fn about(topic: &str, missing: IfMissing) -> MetadataRequest {
+    MetadataRequest {
+        topics: Some(vec![MetadataRequestTopic { name: Some(topic.into()), topic_id: [0; 16] }]),
+        allow_auto_topic_creation: missing == IfMissing::Create,
+        ..MetadataRequest::default()
+    }
+}
+
+fn only_topic<'a>(
+    response: &'a MetadataResponse,
+    topic: &str,
+) -> Result<&'a MetadataResponseTopic, Error> {
+    let found = response.topics.first().ok_or_else(Error::incomplete)?;
+    if found.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
+        return Err(Error::Absent(format!("the topic `{topic}` does not exist")));
+    }
+    Error::check(found.error_code, None).map(|()| found)
 }
 
 pub(crate) fn address(host: &str, port: i32) -> String {

@@ -57,8 +57,10 @@ impl Connection {
         let mut connection = Self { requests, offered: Arc::new([first]) };
         let versions: ApiVersionsResponse =
             connection.call(ApiVersionsRequest::default()).await.map_err(|error| {
-                let tls = if options.tls.is_some() { "with" } else { "without" };
-                Error::Unavailable(format!("{error}; is it a port for Kafka's clients, {tls} TLS?"))
+                let need = if options.tls.is_some() { "a client certificate" } else { "TLS" };
+                Error::Unavailable(format!(
+                    "{error}; is it a port for Kafka's clients, and does it need {need}?"
+                ))
             })?;
         Error::check(versions.error_code, None)?;
         connection.offered = versions.api_keys.into();

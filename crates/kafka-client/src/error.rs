@@ -58,6 +58,9 @@ fn meaning(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => "the user lacks the right to this topic",
         ErrorCode::GROUP_AUTHORIZATION_FAILED => "the user lacks the right to this consumer group",
+        ErrorCode::LEADER_NOT_AVAILABLE => {
+            "the topic is not available: it may be in creation or deletion, or lack a majority"
+        }
         ErrorCode::MESSAGE_TOO_LARGE => "the batch is larger than the topic's max.message.bytes",
         ErrorCode::UNKNOWN_MEMBER_ID => {
             "the consumer group has active members; stop them, or use another group"

@@ -7,7 +7,7 @@ use super::problem::Problem;
 use super::{Global, message_json, text};
 use clap::Args;
 use std::io::{self, BufWriter, Write};
-use synod_kafka_client::{Client, Consumer, Edge, Fetched, IfMissing, Offsets};
+use synod_kafka_client::{Client, Consumer, Edge, Error, Fetched, IfMissing, Offsets};
 use synod_kafka_wire::records::Record;
 
 /// Examples for the help.
@@ -25,7 +25,7 @@ command continues at the next leader, and neither misses nor repeats a message.
 --group stores the offsets after it has printed the messages, so a command that is killed in between
 leaves them for the next one. It does not join the group: two commands at once both print everything.
 
-Exit code 1: the topic or the partition does not exist.";
+Exit code 1: the topic or the partition does not exist, or the topic was deleted and created again.";
 
 /// The size of the buffer for the output: that of a pipe.
 const OUTPUT_BYTES: usize = 64 << 10;
@@ -78,19 +78,20 @@ struct Printer<'a, W> {
 #[derive(Debug)]
 enum Stop {
     Output(io::Error),
-    Message(synod_kafka_client::Error),
+    Message(Error),
 }
 
 impl Consume {
     pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let client = self.brokers.client(cluster, global).await?;
+        let id = client.topic_id(&self.topic).await?;
         let count = client.partitions(&self.topic, IfMissing::Fail).await?;
         check_partition(self.partition, &self.topic, count)?;
         let partitions: Vec<i32> =
             self.partition.map_or_else(|| (0..count).collect(), |it| vec![it]);
         let (mut positions, ends) = self.locate(&client, &partitions).await?;
         // Fails before anything is printed if the group has members, and keeps a start at the end.
-        self.commit(&client, &positions).await?;
+        self.commit(&client, id, &positions).await?;
 
         let ends = if self.to_end { ends } else { Offsets::new() };
         positions
@@ -100,7 +101,11 @@ impl Consume {
         let left = self.count.unwrap_or(u64::MAX);
         let mut printer = Printer { flags: &self, format: global.output, out, ends, left };
         while printer.left > 0 && !consumer.positions().is_empty() {
-            let printed = match printer.print_all(&consumer.next().await?) {
+            let fetched = consumer.next().await;
+            if !matches!(fetched, Err(Error::Unavailable(_))) {
+                self.confirm_topic(&client, id).await?;
+            }
+            let printed = match printer.print_all(&fetched?) {
                 Ok(printed) => printed,
                 // The reader has closed the pipe because it needs no more.
                 Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => break,
@@ -109,7 +114,7 @@ impl Consume {
                 }
                 Err(Stop::Message(error)) => return Err(error.into()),
             };
-            self.commit(&client, &printed).await.map_err(|problem| {
+            self.commit(&client, id, &printed).await.map_err(|problem| {
                 Problem::Incomplete(format!("cannot store the offsets: {}", problem.reason()))
             })?;
             for (partition, position) in &printed {
@@ -173,8 +178,25 @@ impl Consume {
         }
     }
 
-    async fn commit(&self, client: &Client, offsets: &Offsets) -> Result<(), Problem> {
+    /// Fetches and commits name the topic, and its offsets mean nothing in a new one with that name.
+    async fn confirm_topic(&self, client: &Client, id: [u8; 16]) -> Result<(), Problem> {
+        if client.topic_id(&self.topic).await? == id {
+            return Ok(());
+        }
+        Err(Problem::Absent(format!(
+            "the topic `{}` was deleted and created again: run the command again to read the new one",
+            self.topic
+        )))
+    }
+
+    async fn commit(
+        &self,
+        client: &Client,
+        id: [u8; 16],
+        offsets: &Offsets,
+    ) -> Result<(), Problem> {
         let Some(group) = &self.group else { return Ok(()) };
+        self.confirm_topic(client, id).await?;
         Ok(client.commit(group, &self.topic, offsets).await?)
     }
 }

@@ -124,8 +124,8 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
     }
     warn_of_unavailable(all.iter().map(|topic| topic.unavailable_partitions).sum());
     let row = |it: &pb::Topic| {
-        let numbers = [it.partition_count.into(), it.messages, it.bytes].map(|it| it.to_string());
-        [it.name.clone()].into_iter().chain(numbers).collect()
+        let known = |sum| or_dash((it.unavailable_partitions < it.partition_count).then_some(sum));
+        vec![it.name.clone(), it.partition_count.to_string(), known(it.messages), known(it.bytes)]
     };
     let columns = ["topic", "partitions", "messages", "bytes"];
     Ok(listing(&columns, all.iter().map(row).collect(), all.iter().map(summary).collect()))
