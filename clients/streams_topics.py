@@ -10,6 +10,7 @@ from files_tools import clean_environment, output_of
 from secure_cluster import eventually, expect
 from streams_audit import expect_exactly, in_log_order, numbered
 from streams_clients import CODECS, Target, consume, consumer, produce
+from streams_cluster_nodes import findings
 from streams_installs import library
 from streams_nodes import streams_cluster
 from streams_wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
@@ -114,6 +115,8 @@ def delete_records(run: Run) -> None:
         for name in ("confluent-kafka", "java"):
             offsets = [it.offset for it in consume(name, target, "t", name, 667)]
             expect(offsets == list(range(333, 1000)), f"{name} reads {len(offsets)} messages from {offsets[0]} on")
+        # The first one may take the killed node for the controller, and does not ask again for minutes.
+        client = admin(target.brokers)
         only_result(client.delete_topics(["t"]))
         create_topic(target.brokers, "t")
         produce("franz-go", target, "t", numbered(0, 2000))
@@ -121,7 +124,7 @@ def delete_records(run: Run) -> None:
 
 
 def recreate(run: Run) -> None:
-    """A topic's name is free only once its data group refuses the old topic, also on nodes without that group."""
+    """A topic's name is free only once its data group refuses the old topic, and new topics avoid a lost group."""
     def delete(broker: str) -> None:
         with Connection(broker) as connection:
             expect(connection.delete_topic("t") == 0, "the deletion is refused")
@@ -139,7 +142,9 @@ def recreate(run: Run) -> None:
         hosts = cluster.read("topic", "describe", "t")["partitions"][0]["replicas"]
         cluster.kill(*hosts[:2])
         survivor = cluster.broker(hosts[2])
-        eventually(lambda: create_topic(survivor, f"probe-{time.monotonic_ns()}", waits=False))
+        eventually(lambda: expect("messages-unavailable" in findings(cluster), "there is no finding"))
+        # Each of its partitions gets a leader.
+        create_topic(survivor, "other", 10)
         delete(survivor)
         with Connection(survivor) as connection:
             error, text = connection.create_topic("t")

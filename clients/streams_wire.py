@@ -299,11 +299,8 @@ def coordinator(brokers: str, group: str) -> Connection:
     return Connection(eventually(find))
 
 
-def create_topic(brokers: str, name: str, partitions: int = 1, settings: Mapping[str, str] | None = None,
-                 waits: bool = True) -> None:
-    """`waits` until each partition has a leader."""
+def create_topic(brokers: str, name: str, partitions: int = 1, settings: Mapping[str, str] | None = None) -> None:
     with connect(brokers) as connection:
         error, text = connection.create_topic(name, partitions, settings)
     expect(error == 0, f"creating {name} has error {error}: {text}")
-    if waits:
-        leaders(brokers, name)
+    leaders(brokers, name)

@@ -5,6 +5,7 @@ use crate::limits::{DELETION_RETRY_DELAY, DELETION_WAIT, RETENTION_INTERVAL};
 use crate::streams::unreadable;
 use futures::future::join_all;
 use synod_backend::{Failure, Refused};
+use synod_consensus::GroupId;
 use synod_kafka::deletions::Deletion;
 use synod_mvcc::PartitionCommand;
 use tokio::sync::watch;
@@ -44,7 +45,13 @@ impl Streams {
     /// Returns whether no group had any.
     async fn finish_own_deletions(&self) -> bool {
         let Ok(deletions) = self.deletions() else { return false };
-        let own = deletions.iter().filter(|it| self.leads(it.group));
+        let groups = self.stream_groups().unwrap_or_default();
+        let leads_service = groups.service.is_some_and(|service| self.leads(service));
+        let is_own = |it: &&Deletion| match groups.data.contains(&it.group) {
+            true => self.leads(it.group),
+            false => leads_service,
+        };
+        let own = deletions.iter().filter(is_own);
         for failure in
             join_all(own.map(|it| self.finish(it))).await.iter().filter_map(|it| it.as_ref().err())
         {
@@ -54,11 +61,21 @@ impl Streams {
     }
 
     async fn finish(&self, deletion: &Deletion) -> Result<(), Failure> {
-        let drop = PartitionCommand::DropTopic(deletion.topic).into();
-        let dropped = self.0.meta.in_group(deletion.group).propose(&drop).await?;
-        dropped.result.map_err(|refusal| Failure::Fatal(format!("{refusal:?}")))?;
+        if !self.is_lost(deletion.group).await? {
+            let drop = PartitionCommand::DropTopic(deletion.topic).into();
+            let dropped = self.0.meta.in_group(deletion.group).propose(&drop).await?;
+            dropped.result.map_err(|refusal| Failure::Fatal(format!("{refusal:?}")))?;
+        }
         let service = self.service().ok_or(Failure::Refused(Refused::UnknownGroup))?;
         service.propose(&deletion.finish()).await.map(|_| ())
+    }
+
+    /// Whether a recovery has given up a data group that a topic names.
+    async fn is_lost(&self, group: GroupId) -> Result<bool, Failure> {
+        if !self.stream_groups()?.data.contains(&group) {
+            self.0.meta.linearize().await?;
+        }
+        Ok(!self.stream_groups()?.data.contains(&group))
     }
 
     fn deletions(&self) -> Result<Vec<Deletion>, Failure> {

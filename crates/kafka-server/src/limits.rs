@@ -62,8 +62,9 @@ pub(crate) const RETENTION_INTERVAL: Duration = Duration::from_secs(2);
 /// They also do it after this much was appended to topics with a limit of size: a fast producer must not outrun it.
 pub(crate) const RETENTION_STEP_BYTES: usize = 16 << 20;
 
-/// How long the response to a topic's deletion waits for its data groups: longer than an election.
-pub(crate) const DELETION_WAIT: Duration = Duration::from_secs(5);
+/// How long the response to a topic's deletion waits for its data groups: longer than an election, shorter than a
+/// command's timeout.
+pub(crate) const DELETION_WAIT: Duration = Duration::from_secs(3);
 
 /// How often nodes look at a deletion that is not finished.
 pub(crate) const DELETION_RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -2,9 +2,10 @@
 
 use crate::errors::of_topics;
 use crate::{Streams, random};
+use futures::future::join_all;
 use std::sync::Arc;
 use synod_auth::{Need, TopicUse};
-use synod_backend::Access;
+use synod_backend::{Access, Failure, GroupRoute};
 use synod_consensus::GroupId;
 use synod_kafka::Error;
 use synod_kafka::settings::Settings;
@@ -76,6 +77,17 @@ impl Streams {
         Ok(topic)
     }
 
+    /// The data groups for new partitions: those with a majority that can be reached, or else all.
+    async fn available_groups(&self) -> Result<Vec<GroupId>, Failure> {
+        let all = self.stream_groups()?.data.clone();
+        let routes = join_all(all.iter().map(|group| self.0.meta.route(*group))).await;
+        let has_majority = |route: &GroupRoute| 2 * route.reachable.len() > route.hosts.len();
+        let available =
+            all.iter().zip(routes).filter(|(_, it)| it.as_ref().is_ok_and(has_majority));
+        let available: Vec<GroupId> = available.map(|(group, _)| *group).collect();
+        Ok(if available.is_empty() { all } else { available })
+    }
+
     /// Decides from the current topics and data groups, and again if another change came first.
     pub(crate) async fn change_topic(
         &self,
@@ -89,10 +101,11 @@ impl Streams {
         let user = user.in_group(self.begin().await.map_err(failed)?);
         // Members that were added get data groups of their own.
         self.0.meta.create_stream_groups().await.map_err(failed)?;
+        let groups = self.available_groups().await.map_err(failed)?;
         let _turn = self.0.changing.lock().await;
         loop {
             let topics: Arc<Topics> = self.current_topics().await.map_err(failed)?;
-            let (topic, command) = decide(&topics, &self.stream_groups().map_err(failed)?.data)?;
+            let (topic, command) = decide(&topics, &groups)?;
             let Some(command) = command else { return Ok(topic) };
             let applied = user.propose_needing(&needs, &command).await.map_err(failed)?;
             if matches!(applied.result, Ok(Reply::Txn(reply)) if reply.succeeded) {
