@@ -3,12 +3,15 @@
 
     clients/key_spaces.py churn [--rounds N] [--consensus raft|paxos] [--seed N]
     clients/key_spaces.py budget [--count N] [--consensus raft|paxos]
+    clients/key_spaces.py idle [--count N] [--consensus raft|paxos]
     clients/key_spaces.py throughput [--count N] [--consensus raft|paxos]
     clients/key_spaces.py isolation [--cores N] [--consensus raft|paxos]
 """
 
 import argparse
 import base64
+import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -25,6 +28,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster import NODES, TIMEOUT_SECONDS, Cluster, free_ports
+from installs import release
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
@@ -34,6 +38,10 @@ HOSTS = [f"127.0.0.{place + 1}" for place in range(NODES)]
 ATTEMPT_SECONDS = 1.0
 # For how long an idle cluster is observed.
 IDLE_SECONDS = 20
+IDLE_ROUNDS = 5
+# After this time, the engines have written what they had in memory.
+FLUSH_SECONDS = 35
+LAST_RELEASE = "61394d7"
 # Small puts a second: a load that leaves the nodes idle most of the time.
 SMALL_RATE = "100"
 # How often `isolation` measures.
@@ -221,7 +229,7 @@ def idle_percent(cluster: Cluster) -> list[float]:
     before = [processor_seconds(process) for process in cluster.processes]
     time.sleep(IDLE_SECONDS)
     after = [processor_seconds(process) for process in cluster.processes]
-    return [round((end - begin) / IDLE_SECONDS * 100, 1) for begin, end in zip(before, after, strict=True)]
+    return [round((end - begin) / IDLE_SECONDS * 100, 2) for begin, end in zip(before, after, strict=True)]
 
 
 def seconds_until_all_write(ports: list[int], since: float) -> float:
@@ -265,6 +273,24 @@ def budget(synod: str, consensus: str, count: int) -> None:
             print(f"all accept writes {seconds_until_all_write(ports, time.monotonic())} s after all were killed")
         finally:
             cluster.stop()
+
+
+def idle(synod: str, consensus: str, count: int) -> None:
+    """Prints the CPU time of idle members with many key spaces, beside that of the last release at the same time."""
+    with contextlib.ExitStack() as stack:
+        clusters = []
+        for binary in (synod, release(LAST_RELEASE, TARGET)):
+            cluster = start(binary, stack.enter_context(tempfile.TemporaryDirectory(dir=TARGET)), consensus)
+            stack.callback(cluster.stop)
+            clusters.append(cluster)
+            for number, port in enumerate(free_ports(count)):
+                create(cluster, f"team-{number}", port)
+                Client(port).put("key", "x" * 1000)
+        time.sleep(FLUSH_SECONDS)
+        for _ in range(IDLE_ROUNDS):
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                ours, theirs = (sum(it) / NODES for it in pool.map(idle_percent, clusters))
+            print(f"{consensus}: % of a core: {ours:.2f}, {LAST_RELEASE}: {theirs:.2f}; ratio {ours / theirs:.2f}")
 
 
 class Quota:
@@ -388,7 +414,7 @@ def throughput(synod: str, consensus: str, count: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("part", choices=("churn", "budget", "throughput", "isolation"))
+    parser.add_argument("part", choices=("churn", "budget", "idle", "throughput", "isolation"))
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--count", type=int, default=100)
     parser.add_argument("--cores", type=float, default=1, help="for all nodes together, in `isolation`")
@@ -399,6 +425,7 @@ def main() -> None:
     parts: dict[str, Callable[[str], None]] = {
         "churn": lambda consensus: churn(str(given.synod), consensus, given.rounds, given.seed),
         "budget": lambda consensus: budget(str(given.synod), consensus, given.count),
+        "idle": lambda consensus: idle(str(given.synod), consensus, given.count),
         "throughput": lambda consensus: throughput(str(given.synod), consensus, given.count),
         "isolation": lambda consensus: isolation(str(given.synod), consensus, given.cores),
     }

@@ -1,6 +1,6 @@
 //! Configuration and status of a group.
 
-use synod_consensus::{Config, GroupId, LogIndex, Membership, SoftState};
+use synod_consensus::{Ballot, Config, GroupId, LogIndex, Membership, SoftState};
 
 /// Configuration of one group member.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,4 +51,15 @@ pub struct GroupStatus {
     pub settled_at: Option<LogIndex>,
     /// Why the member has stopped, if it has.
     pub stopped: Option<&'static str>,
+}
+
+/// See [`crate::Group::status_mark`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct StatusMark {
+    pub(crate) soft_state: SoftState,
+    pub(crate) promised: Ballot,
+    pub(crate) indexes: [LogIndex; 4],
+    pub(crate) settled_at: Option<LogIndex>,
+    pub(crate) has_what_it_accepted: bool,
+    pub(crate) is_stopped: bool,
 }

@@ -8,7 +8,7 @@ use crate::requests::{AppliedWaits, Question, Requests};
 use crate::snapshot_sessions::{IncomingSnapshot, OutgoingSnapshots};
 use crate::{
     AskId, Committed, Consensus, ForwardedAnswer, GroupConfig, GroupEffects, GroupMessage,
-    GroupStatus, Input, LogWrite, Outcome, Outgoing, RefusedReason, RequestId,
+    GroupStatus, Input, LogWrite, Outcome, Outgoing, RefusedReason, RequestId, StatusMark,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -405,6 +405,26 @@ impl<C: Consensus> Group<C> {
         status.committed = self.replica.committed();
         status.applied = self.applied;
         status.stopped = self.stopped;
+    }
+
+    /// Returns a value that changes with the status, the log's start and the promise. Only a change of the membership
+    /// can leave it equal, and that comes with a write.
+    #[must_use]
+    pub fn status_mark(&self) -> StatusMark {
+        let replica = &self.replica;
+        StatusMark {
+            soft_state: replica.soft_state(),
+            promised: replica.promised(),
+            indexes: [
+                replica.first_index(),
+                replica.last_index(),
+                replica.committed(),
+                self.applied,
+            ],
+            settled_at: replica.settled_at(),
+            has_what_it_accepted: replica.has_what_it_accepted(),
+            is_stopped: self.stopped.is_some(),
+        }
     }
 
     /// Returns the origin of the last accepted proposal.

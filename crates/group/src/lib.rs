@@ -40,7 +40,7 @@ mod snapshot_sessions;
 mod snapshot_transfer;
 mod wire;
 
-pub use config::{GroupConfig, GroupFault, GroupStatus};
+pub use config::{GroupConfig, GroupFault, GroupStatus, StatusMark};
 pub use consensus::Consensus;
 pub use effects::{
     Committed, ControlRefused, Evaluate, GroupEffects, LogWrite, Outcome, Outgoing, RefusedReason,

@@ -225,6 +225,7 @@ impl CoreGroup {
         let progress = loop {
             self.recorded.take_effects(effects);
             effects.writes.iter().for_each(|write| self.times.queued(write));
+            self.published = self.published.filter(|_| effects.writes.is_empty());
             router.route(id, effects);
             let own = self.shared.bytes_to_apply();
             let is_crowded = own > 0 && router.apply.bytes() >= APPLY_QUEUE_BYTES_MAX;
@@ -243,7 +244,11 @@ impl CoreGroup {
             router.apply_committed(id, committed, bytes);
         };
         self.note_confirmed(&router.requests);
-        self.shared.update_status(self.recorded.group());
+        let mark = self.recorded.group().status_mark();
+        // Most turns of an idle group are heartbeats, which change nothing.
+        if self.published.replace(mark) != Some(mark) {
+            self.shared.update_status(self.recorded.group());
+        }
         progress
     }
 }

@@ -4,6 +4,7 @@ use crate::entry_times::EntryTimes;
 use crate::recording::Recording;
 use crate::shared_status::SharedGroup;
 use std::sync::Arc;
+use synod_group::StatusMark;
 use synod_group::recording::RecordedGroup;
 
 /// A group as the core owns it.
@@ -15,6 +16,8 @@ pub(crate) struct CoreGroup {
     pub(crate) times: EntryTimes,
     /// How many reads the group had confirmed at the end of its last turn.
     pub(crate) confirmed_reads: u64,
+    /// The mark of the status in `shared`, unless the group has written since.
+    pub(crate) published: Option<StatusMark>,
 }
 
 impl CoreGroup {
@@ -23,7 +26,14 @@ impl CoreGroup {
         recording: Option<Recording>,
         shared: Arc<SharedGroup>,
     ) -> Self {
-        Self { recorded, recording, shared, times: EntryTimes::default(), confirmed_reads: 0 }
+        Self {
+            recorded,
+            recording,
+            shared,
+            times: EntryTimes::default(),
+            confirmed_reads: 0,
+            published: None,
+        }
     }
 
     pub(crate) fn record(&mut self) {

@@ -119,6 +119,7 @@ impl FlushThread {
                 .set_urgent(self.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_URGENT);
             let mut engines: Vec<_> = self.engines.all();
             let flushed = |group: &_| flushed_rights.get(group).copied().unwrap_or(0);
+            engines.retain(|(_, engine)| engine.unflushed_bytes() > 0);
             engines.retain(|(group, _)| {
                 !running.contains_key(group) || flushed(group) < self.required_rights(*group)
             });

@@ -131,16 +131,23 @@ impl Transactions {
     pub async fn sweep(self, group: GroupId) {
         let Some(shared) = self.host().status().group(group) else { return };
         let (clock, mut sweeper) = (self.host().clock(), Sweeper::default());
+        let (mut applied, mut leader) = (shared.revision_changed(), shared.leader_changed());
+        // `shared` keeps the senders of both. An idle group wakes nobody.
         loop {
             sleep(clock.until_check(SWEEP_INTERVAL)).await;
-            if shared.leader() != Some(self.host().config().store) {
+            if *leader.borrow_and_update() != Some(self.host().config().store) {
                 sweeper = Sweeper::default();
+                let _ = leader.changed().await;
                 continue;
             }
+            applied.mark_unchanged();
             match sweeper.look(Config::default(), seed, clock.now(), (group, &shared.reader())) {
                 Ok(Some(task)) => drop(self.spawn(None, task)),
                 Ok(None) => {}
                 Err(fatal) => self.host().stop_signal().send(StopReason::State(fatal.to_string())),
+            }
+            if sweeper.is_idle() {
+                let _ = applied.changed().await;
             }
         }
     }

@@ -48,6 +48,12 @@ impl Due {
 }
 
 impl Sweeper {
+    /// Whether the last look has found no record. The next one can then wait until the group's state changes.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        [&self.prepared, &self.pauses, &self.decisions].iter().all(|due| due.0.is_empty())
+    }
+
     /// Looks at the local state of a group, and returns the work that is due. Call it every [`SWEEP_INTERVAL`], without
     /// waiting for earlier tasks. `seed` is asked for a random number if there is work.
     ///

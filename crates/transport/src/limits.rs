@@ -34,6 +34,12 @@ pub const OUTBOX_BYTES_MAX: usize = 64 << 20;
 /// acknowledgements, while the entries of another group fill it.
 pub const OUTBOX_SHARE_BYTES: usize = 64 << 10;
 
+/// A group's empty send queue is kept if it has room for no more frames than this: enough for heartbeats.
+pub const OUTBOX_KEPT_FRAMES_MAX: usize = 8;
+
+/// The most such queues for one peer. Those of deleted groups stay until the connection ends.
+pub const OUTBOX_KEPT_GROUPS_MAX: usize = 2048;
+
 /// A group sends about this many bytes before it is the turn of the others, or one larger frame.
 pub const OUTBOX_TURN_BYTES: usize = 64 << 10;
 

@@ -5,7 +5,8 @@
 
 use crate::Frame;
 use crate::limits::{
-    OUTBOX_BYTES_MAX, OUTBOX_FRAMES_MAX, OUTBOX_SHARE_BYTES, OUTBOX_TURN_BYTES, WRITE_BYTES_TARGET,
+    OUTBOX_BYTES_MAX, OUTBOX_FRAMES_MAX, OUTBOX_KEPT_FRAMES_MAX, OUTBOX_KEPT_GROUPS_MAX,
+    OUTBOX_SHARE_BYTES, OUTBOX_TURN_BYTES, WRITE_BYTES_TARGET,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -34,9 +35,9 @@ pub(crate) struct Outbox {
 #[derive(Debug, Default)]
 struct Waiting {
     open: bool,
-    /// The frames of each group that has any.
+    /// The frames of each group. An empty queue may stay, so that the next heartbeat allocates nothing.
     groups: BTreeMap<GroupId, GroupFrames>,
-    /// The same groups, in the order of their turns.
+    /// The groups that have frames, in the order of their turns.
     turns: VecDeque<GroupId>,
     frames: usize,
     bytes: usize,
@@ -141,10 +142,12 @@ impl Waiting {
         }
         group.bytes -= taken;
         self.bytes -= taken;
-        if group.frames.is_empty() {
-            self.groups.remove(&id);
-        } else {
+        if !group.frames.is_empty() {
             self.turns.push_back(id);
+        } else if group.frames.capacity() > OUTBOX_KEPT_FRAMES_MAX
+            || self.groups.len() > OUTBOX_KEPT_GROUPS_MAX
+        {
+            self.groups.remove(&id);
         }
         taken
     }

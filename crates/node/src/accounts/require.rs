@@ -130,7 +130,9 @@ pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
     let Some(shared) = node.host().status().group(group) else { return };
     let Ok(copy) = node.accounts_of(group) else { return };
     let accounts = &copy.accounts;
+    let mut applied = shared.revision_changed();
     loop {
+        applied.mark_unchanged();
         let seen = accounts.version();
         let required = accounts.read().settings().required;
         let known = shared.reader().required_rights();
@@ -143,8 +145,17 @@ pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
         }
         if known >= required || !node.requires_rights(copy.realm, group) {
             // After a start, the group may learn only later what it requires.
-            let pause = node.host().clock().until_check(RIGHTS_CHECK_INTERVAL);
-            let _ = timeout(pause, accounts.reach(seen + 1)).await;
+            let next_check = async {
+                if known >= required {
+                    // `shared` keeps the sender.
+                    let _ = applied.changed().await;
+                }
+                sleep(node.host().clock().until_check(RIGHTS_CHECK_INTERVAL)).await;
+            };
+            tokio::select! {
+                () = next_check => {}
+                _ = accounts.reach(seen + 1) => {}
+            }
             continue;
         }
         if shared.leader() == Some(node.store())

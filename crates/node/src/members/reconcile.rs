@@ -29,7 +29,7 @@ pub(crate) async fn reconcile(node: NodeHandle, group: GroupId) {
             Some(pause) => pause,
             None => {
                 node.see_to_settled(group, led_since).await;
-                SETTLED_CHECK_INTERVAL
+                node.host().clock().until_check(SETTLED_CHECK_INTERVAL)
             }
         };
         let ended = tokio::select! {
