@@ -10,20 +10,24 @@ use std::path::{Path, PathBuf};
 /// New files are synced after about this many bytes. A disk writes them in a millisecond or two, for which the log may wait.
 const SYNC_BYTES: usize = 1 << 20;
 
+/// How many numbers after a known file are tried for a newer one. Listing thousands of files for each MiB would cost more
+/// than writing it.
+const NUMBERS_TRIED: u64 = 8;
+
 /// A file by its number, and its length in bytes.
 type Written = (u64, u64);
 
 /// The files of one flush or merge.
 pub(super) struct WriteBehind {
-    /// Each with what was synced last in it.
-    directories: [(PathBuf, Written); 2],
+    /// Each with its newest file, as far as that is synced.
+    directories: [(PathBuf, Option<Written>); 2],
     unsynced_bytes: usize,
 }
 
 impl WriteBehind {
     /// For the engine in `directory`.
     pub(super) fn new(directory: &Path) -> Self {
-        let directories = [TABLES_FOLDER, BLOBS_FOLDER].map(|name| (directory.join(name), (0, 0)));
+        let directories = [TABLES_FOLDER, BLOBS_FOLDER].map(|name| (directory.join(name), None));
         Self { directories, unsynced_bytes: 0 }
     }
 
@@ -33,23 +37,28 @@ impl WriteBehind {
         if self.unsynced_bytes >= SYNC_BYTES {
             self.unsynced_bytes = 0;
             for (directory, synced) in &mut self.directories {
-                *synced = sync_newest(directory, *synced).unwrap_or(*synced);
+                *synced = sync_newest(directory, *synced).or(*synced);
             }
         }
     }
 }
 
 /// Files are numbered, and the one with the highest number is being written. Syncs it if it has grown enough to be worth that.
-fn sync_newest(directory: &Path, (last, last_length): Written) -> Option<Written> {
-    let names = std::fs::read_dir(directory)
-        .ok()?
-        .filter_map(|item| item.ok()?.file_name().into_string().ok());
-    let newest = names.filter_map(|name| name.parse::<u64>().ok()).max()?;
-    let file = File::open(directory.join(newest.to_string())).ok()?;
+fn sync_newest(directory: &Path, known: Option<Written>) -> Option<Written> {
+    let path = |number: u64| directory.join(number.to_string());
+    let near = known
+        .and_then(|(last, _)| (last..=last + NUMBERS_TRIED).rev().find(|it| path(*it).exists()));
+    let newest = near.or_else(|| highest_number(directory))?;
+    let file = File::open(path(newest)).ok()?;
     let length = file.metadata().ok()?.len();
-    let synced_bytes = if newest == last { last_length } else { 0 };
+    let synced_bytes = known.filter(|(last, _)| *last == newest).map_or(0, |(_, synced)| synced);
     let has_grown = length >= synced_bytes + SYNC_BYTES as u64 / 2;
-    (has_grown && file.sync_data().is_ok()).then_some((newest, length))
+    Some((newest, if has_grown && file.sync_data().is_ok() { length } else { synced_bytes }))
+}
+
+fn highest_number(directory: &Path) -> Option<u64> {
+    let names = std::fs::read_dir(directory).ok()?;
+    names.filter_map(|item| item.ok()?.file_name().to_str()?.parse().ok()).max()
 }
 
 #[cfg(test)]
@@ -59,11 +68,14 @@ mod tests {
     #[test]
     fn the_file_with_the_highest_number_is_synced_when_it_has_grown() {
         let (directory, length) = (tempfile::tempdir().unwrap(), SYNC_BYTES as u64);
-        assert_eq!(sync_newest(directory.path(), (0, 0)), None);
+        assert_eq!(sync_newest(directory.path(), None), None);
         for name in ["9", "10", "other"] {
             File::create(directory.path().join(name)).unwrap().set_len(length).unwrap();
         }
-        assert_eq!(sync_newest(directory.path(), (9, length)), Some((10, length)));
-        assert_eq!(sync_newest(directory.path(), (10, length - 1)), None);
+        for known in [None, Some((9, length)), Some((0, length))] {
+            assert_eq!(sync_newest(directory.path(), known), Some((10, length)));
+        }
+        let synced = Some((10, length - 1));
+        assert_eq!(sync_newest(directory.path(), synced), synced);
     }
 }
