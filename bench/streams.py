@@ -4,6 +4,7 @@
     bench/streams.py --directory DIRECTORY [PART ...]
 
 throughput  64 batches of 64 KiB in flight; then a consumer reads them all
+small       the same with batches of 15 KiB, the size that Java's producer fills by default
 latency     one message at a time; a waiting consumer's requests, and its latency
 consumers   the CPU time that 4 consumers of new messages add
 beside      Synod only: etcd's puts alone, beside a producer, and beside a consumer of old messages
@@ -53,7 +54,7 @@ JVM = ("-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:Initi
 NODES = 3
 PARTITIONS = 6
 MESSAGE_BYTES = 1024
-BATCH_MESSAGES = 64
+BATCH_MESSAGES, SMALL_BATCH_MESSAGES = 64, 15
 BATCH_MB = BATCH_MESSAGES * MESSAGE_BYTES / 1e6
 BATCHES = (f"--message-size={MESSAGE_BYTES}", f"--batch-messages={BATCH_MESSAGES}")
 SINGLES = (f"--message-size={MESSAGE_BYTES}", "--batch-messages=1")
@@ -180,6 +181,16 @@ def throughput(system: System) -> None:
         system.add("reading all of it", row)
 
 
+def small(system: System) -> None:
+    with system.topic() as topic:
+        before = system.settled_usage()
+        result = system.produce(topic, f"--message-size={MESSAGE_BYTES}", f"--batch-messages={SMALL_BATCH_MESSAGES}",
+                                "--clients=64")
+        cost = system.settled_usage().since(before).cost(system.megabytes(topic))
+        rate = result["per_second"] * SMALL_BATCH_MESSAGES * MESSAGE_BYTES / 1e6
+        system.add("producing small batches", {"MB/s": rate, **cost}, result)
+
+
 def idle_fetches_per_second(system: System, topic: str) -> float:
     """Of librdkafka with its defaults, by its own statistics."""
     counts: list[tuple[float, int]] = []
@@ -294,7 +305,7 @@ def failover(system: System) -> None:
 
 
 # `failover` is last, because its node stays down.
-PARTS: list[Callable[[System], None]] = [throughput, latency, consumers, beside, values, partitions, failover]
+PARTS: list[Callable[[System], None]] = [throughput, small, latency, consumers, beside, values, partitions, failover]
 ONLY_SYNOD = (beside, values, partitions)
 
 

@@ -230,6 +230,7 @@ CHECKS = (
          f"--directory={BENCH_DIRECTORY}", "values", "upload", "query"),
         ("bench/console.py", "--rounds=1", "--seconds=1", f"--directory={BENCH_DIRECTORY}"),
         ("bench/sagas.py", "--rounds=1", "--seconds=1", "--waiting=1000", f"--directory={BENCH_DIRECTORY}"),
+        ("bench/streams.py", "--rounds=1", "--seconds=1", "--warm-up=5", f"--directory={BENCH_DIRECTORY}"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
          "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),

@@ -8,6 +8,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use synod_catalog::StreamGroups;
 use synod_consensus::GroupId;
 use synod_mvcc::KeySpaceStore;
 use synod_pacer::Pacer;
@@ -32,6 +33,8 @@ struct OwnEngines {
     open: BTreeMap<GroupId, Arc<dyn Engine>>,
     /// Whether new engines keep large values in blob files.
     may_have_blobs: bool,
+    /// The data groups of streams.
+    with_messages: Vec<GroupId>,
     /// Engines that are deleted when their last user drops them.
     closing: BTreeMap<GroupId, Weak<()>>,
 }
@@ -72,6 +75,15 @@ impl Engines {
         self.lock().may_have_blobs = true;
     }
 
+    /// Tells which groups belong to streams, before their engines are opened.
+    ///
+    /// They are paced as one. A producer's appends are small or large as they happen to be batched, and its groups would
+    /// slow each other down.
+    pub fn note_stream_groups(&self, groups: StreamGroups) {
+        self.pacer.count_as_one(groups.iter());
+        self.lock().with_messages = groups.data;
+    }
+
     /// The engine of a group, which is opened when it is first asked for.
     pub fn of(&self, group: GroupId) -> Result<Arc<dyn Engine>, EngineError> {
         if BOOTSTRAP_GROUPS.contains(&group) {
@@ -84,6 +96,8 @@ impl Engines {
         assert!(!own.is_closing(group), "the old state would be deleted with the new one");
         let options = self.options.paced(&self.pacer, group);
         let options = if own.may_have_blobs { options.with_blobs() } else { options };
+        let options =
+            if own.with_messages.contains(&group) { options.with_small_blobs() } else { options };
         let engine: Arc<dyn Engine> = Arc::new(LsmEngine::open(&self.directory(group), &options)?);
         own.open.insert(group, Arc::clone(&engine));
         Ok(engine)
@@ -159,6 +173,29 @@ mod tests {
         let mut batch = WriteBatch::default();
         batch.put("key", vec![1; 1000]);
         engine.write(batch).expect("the engine works");
+    }
+
+    #[test]
+    fn only_data_groups_keep_values_of_a_few_kib_in_blob_files() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let engines = Engines::open(directory.path(), LsmOptions::default(), Pacer::default())
+            .expect("it is new");
+        engines.allow_blobs();
+        engines.note_stream_groups(StreamGroups {
+            service: Some(GroupId(16)),
+            data: vec![GroupId(17)],
+        });
+        let blob_files = |group| {
+            let (engine, mut batch) = (engines.of(group).expect("it opens"), WriteBatch::default());
+            batch.put("key", vec![1; 5000]);
+            engine.write(batch).and_then(|()| engine.flush()).expect("the engine works");
+            assert_eq!(
+                engine.view().get(b"key").expect("it is intact"),
+                Some(vec![1; 5000].into())
+            );
+            fs::read_dir(engines.directory(group).join("blobs")).expect("it exists").count()
+        };
+        assert_eq!([GroupId(16), GroupId(17)].map(blob_files), [0, 1]);
     }
 
     #[test]

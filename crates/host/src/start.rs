@@ -20,7 +20,7 @@ use crate::stop_signal::StopSignal;
 use crate::transactions::{GroupLocator, Transactions};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use synod_catalog::LeftGroup;
+use synod_catalog::{LeftGroup, StreamGroups};
 use synod_consensus::GroupId;
 use synod_storage::{Generation, GroupLog, Log};
 use tokio::sync::{Mutex, Semaphore};
@@ -58,6 +58,11 @@ impl OpenHost {
         let (mut machines, mut groups) = (Vec::new(), BTreeMap::new());
         for (group, log) in logs.into_iter().filter(|(group, _)| !left.contains_key(group)) {
             let opened = OpenGroup::open(&config, clock, &engines, group, log, 0)?;
+            if group == GroupId::META {
+                // The node reports a damaged record when it follows the groups.
+                let streams = StreamGroups::read_existing(&opened.core.shared.reader());
+                engines.note_stream_groups(streams.unwrap_or_default());
+            }
             newest.insert(group, opened.generation);
             shared.insert(group, Arc::clone(&opened.core.shared));
             machines.push(opened.machine);

@@ -49,6 +49,11 @@ impl Pacer {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// From now on, the small writes of these groups do not slow each other's bulk work down. Replaces earlier such groups.
+    pub fn count_as_one(&self, groups: impl Iterator<Item = GroupId>) {
+        self.lock().schedule.count_as_one(groups.collect());
+    }
+
     /// The share of the time that bulk work gets while it is paced, up to 1.
     #[must_use]
     pub fn share(&self) -> f64 {

@@ -2,7 +2,7 @@
 
 use crate::limits::{LONG_WRITE_BYTES, PACED_FOR, WAIT_MAX};
 use crate::share::Share;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use synod_consensus::GroupId;
 use synod_random::SplitMix64;
@@ -20,6 +20,8 @@ pub(crate) struct Schedule {
     bulk_until: Option<Instant>,
     /// The groups that have written bulk data beside small writes within the last seconds.
     accounts: BTreeMap<GroupId, Account>,
+    /// Groups that count as the first of them.
+    joined: BTreeSet<GroupId>,
     random: SplitMix64,
 }
 
@@ -36,7 +38,21 @@ struct Account {
 impl Schedule {
     pub(crate) fn new(share_min: f64, seed: u64) -> Self {
         let (share, random) = (Share::at_least(share_min), SplitMix64::new(seed));
-        Self { share, small: [None; 2], bulk_until: None, accounts: BTreeMap::new(), random }
+        let (accounts, joined) = Default::default();
+        Self { share, small: [None; 2], bulk_until: None, accounts, joined, random }
+    }
+
+    pub(crate) fn count_as_one(&mut self, groups: BTreeSet<GroupId>) {
+        self.joined = groups;
+    }
+
+    /// The group whose small writes are a group's own. The groups of every cluster share an engine, so they count as one.
+    fn owner(&self, group: GroupId) -> GroupId {
+        match self.joined.first() {
+            Some(first) if self.joined.contains(&group) => *first,
+            _ if group == GroupId::META => GroupId::DEFAULT,
+            _ => group,
+        }
     }
 
     pub(crate) fn share(&self) -> f64 {
@@ -45,13 +61,15 @@ impl Schedule {
 
     /// Until when the bulk work of a group is paced, if it is now.
     pub(crate) fn paced_until(&self, group: GroupId, now: Instant) -> Option<Instant> {
-        let (_, written) = self.small.iter().flatten().find(|(other, _)| *other != owner(group))?;
+        let owner = self.owner(group);
+        let (_, written) = self.small.iter().flatten().find(|(other, _)| *other != owner)?;
         Some(*written + PACED_FOR).filter(|until| now < *until && self.share() < 1.0)
     }
 
     /// Reports small writes of these groups, the slowest of which `took` so long from the queue to the end of the sync.
     pub(crate) fn wrote_small(&mut self, groups: &[GroupId], took: Duration, now: Instant) {
-        for group in groups.iter().copied().map(owner) {
+        for group in groups {
+            let group = self.owner(*group);
             if self.small[0].is_some_and(|(last, _)| last != group) {
                 self.small[1] = self.small[0];
             }
@@ -116,11 +134,6 @@ fn weighed(took: Duration, bytes: usize) -> Duration {
     took.mul_f64((bytes as f64 / LONG_WRITE_BYTES as f64).clamp(1.0, 2.0))
 }
 
-/// The groups of every cluster share an engine, so they count as one.
-fn owner(group: GroupId) -> GroupId {
-    if group == GroupId::META { GroupId::DEFAULT } else { group }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,6 +175,19 @@ mod tests {
     fn own_small_writes_and_rare_ones_hardly_slow_it_down() {
         assert!(share_beside(BULK, 2) > 0.99);
         assert!(share_beside(SMALL, 2000) > 0.9);
+    }
+
+    #[test]
+    fn groups_that_count_as_one_pace_only_others() {
+        let (mut schedule, now) = (Schedule::new(0.1, 1), Instant::now());
+        schedule.count_as_one([BULK, GroupId(17), GroupId(18)].into());
+        let paced = |schedule: &Schedule| {
+            [1, 16, 17, 19].map(|group| schedule.paced_until(GroupId(group), now).is_some())
+        };
+        schedule.wrote_small(&[GroupId(17), GroupId(18)], MS, now);
+        assert_eq!(paced(&schedule), [true, false, false, true]);
+        schedule.wrote_small(&[SMALL], MS, now);
+        assert_eq!(paced(&schedule), [true; 4]);
     }
 
     #[test]

@@ -9,12 +9,12 @@ use crate::leader_log::log_leader_changes;
 use crate::limits::{
     FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL, SAGAS_HISTORY, STREAMS_HISTORY,
 };
-use crate::members::reconcile;
+use crate::members::{reconcile, unreadable};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::Realm;
 use synod_backend::{Failure, Refused};
-use synod_catalog::{Duty, GroupRecords, GroupState, Service};
+use synod_catalog::{Duty, GroupRecords, GroupState, Service, StreamGroups};
 use synod_consensus::{GroupId, Instant};
 use synod_host::{StopReason, compact_automatically};
 use synod_mvcc::Retention;
@@ -170,6 +170,10 @@ impl NodeHandle {
     async fn follow_records(&self) -> Result<Followed, Failure> {
         let records = self.group_records()?;
         self.follow_quotas()?;
+        if let Some(engines) = self.host().engines() {
+            let streams = StreamGroups::read_existing(&self.host().status().meta().reader());
+            engines.note_stream_groups(streams.map_err(unreadable)?);
+        }
         let mut waits = self.serve_clients(&records);
         for (group, record) in records.iter() {
             waits |= self.end_abandoned_restore(group, record).await?;

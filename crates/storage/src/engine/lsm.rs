@@ -84,6 +84,7 @@ pub struct LsmOptions {
     pacer: Pacer,
     group: GroupId,
     wants_blobs: bool,
+    blob_bytes_min: u32,
     compression: Compression,
 }
 
@@ -94,7 +95,15 @@ impl LsmOptions {
         let blocks = Arc::new(Cache::with_capacity_bytes(cache_bytes));
         let files = Arc::new(DescriptorTable::new(open_files));
         let (pacer, compression) = (Pacer::default(), Compression::None);
-        Self { blocks, files, pacer, group: GroupId::DEFAULT, wants_blobs: false, compression }
+        Self {
+            blocks,
+            files,
+            pacer,
+            group: GroupId::DEFAULT,
+            wants_blobs: false,
+            blob_bytes_min: BLOB_BYTES_MIN,
+            compression,
+        }
     }
 
     /// The same options for an engine that compresses the tables which it writes.
@@ -108,6 +117,12 @@ impl LsmOptions {
     #[must_use]
     pub fn with_blobs(self) -> Self {
         Self { wants_blobs: true, ..self }
+    }
+
+    /// The same options for an engine whose values are read once or twice, in order. Smaller ones go to its blob files, too.
+    #[must_use]
+    pub fn with_small_blobs(self) -> Self {
+        Self { blob_bytes_min: blobs::SMALL_BLOB_BYTES_MIN, ..self }
     }
 
     /// The same options for an engine whose flushes and merges are the bulk work of a group.
@@ -195,7 +210,7 @@ impl Shared {
     fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
         let diagnosis = Arc::new(Diagnosis::new(directory));
         let created = create_directory(directory)
-            .and_then(|()| blobs::options(directory, options.wants_blobs));
+            .and_then(|()| blobs::options(directory, options.wants_blobs, options.blob_bytes_min));
         let blobs = created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;
         let next = SequenceNumberCounter::default();
         // The tree advances its own visible sequence number when its files change, even during a
@@ -204,8 +219,12 @@ impl Shared {
         let interrupt = Interrupt::default();
         let pacing = Pacing::new(options.pacer.clone(), options.group, directory);
         let with_blobs = blobs.is_some().then(|| directory.to_owned());
-        let filters =
-            MergeFilters { interrupt: interrupt.clone(), pacing: pacing.clone(), with_blobs };
+        let filters = MergeFilters {
+            interrupt: interrupt.clone(),
+            pacing: pacing.clone(),
+            with_blobs,
+            blob_bytes_min: options.blob_bytes_min,
+        };
         let compression = CompressionPolicy::all(match options.compression {
             Compression::None => CompressionType::None,
             Compression::Lz4 => CompressionType::Lz4,

@@ -19,6 +19,9 @@ use synod_codec::Reader;
 /// Values of this many bytes go to blob files. Reading one costs opening a file, which is little beside copying so much.
 pub const BLOB_BYTES_MIN: u32 = 32 << 10;
 
+/// The same for values that gain nothing from the tables' cache and compression. Java's producers send batches of up to 16 KiB.
+pub(super) const SMALL_BLOB_BYTES_MIN: u32 = 4 << 10;
+
 /// A merge copies the rest of a blob file once this share of it is removed.
 pub(super) const GARBAGE_SHARE_MAX: f32 = 0.25;
 
@@ -27,14 +30,18 @@ const CHECKSUM: std::ops::Range<usize> = 4..20;
 const HEADER_BYTES: usize = 38;
 
 /// Returns the tree's options for blob files, if the engine in `directory` has them. A new one gets them if `wanted`.
-pub(super) fn options(directory: &Path, wanted: bool) -> io::Result<Option<KvSeparationOptions>> {
+pub(super) fn options(
+    directory: &Path,
+    wanted: bool,
+    bytes_min: u32,
+) -> io::Result<Option<KvSeparationOptions>> {
     let blobs = directory.join(BLOBS_FOLDER);
     if wanted && !directory.join(CURRENT_VERSION_FILE).try_exists()? {
         create_directory(&blobs)?;
     }
     let options = KvSeparationOptions::default()
         .compression(CompressionType::None)
-        .separation_threshold(BLOB_BYTES_MIN)
+        .separation_threshold(bytes_min)
         .staleness_threshold(GARBAGE_SHARE_MAX)
         .age_cutoff(1.0);
     Ok(blobs.try_exists()?.then_some(options))

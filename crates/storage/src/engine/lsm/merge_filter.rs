@@ -1,7 +1,7 @@
 //! Sees every item of a merge. It paces the merge, and ends it early when the engine closes: merging a large tree takes
 //! minutes. The tree deletes the files of an incomplete merge when it is opened again.
 
-use super::blobs::{BLOB_BYTES_MIN, sync_names};
+use super::blobs::sync_names;
 use super::pacing::Pacing;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use std::path::PathBuf;
@@ -29,6 +29,7 @@ pub(super) struct MergeFilters {
     pub(super) pacing: Pacing,
     /// The engine's directory, if it has blob files.
     pub(super) with_blobs: Option<PathBuf>,
+    pub(super) blob_bytes_min: u32,
 }
 
 impl Factory for MergeFilters {
@@ -38,7 +39,12 @@ impl Factory for MergeFilters {
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
         let (interrupt, with_blobs) = (self.interrupt.clone(), self.with_blobs.clone());
-        Box::new(MergeFilter { interrupt, pace: self.pacing.of_merge(), with_blobs })
+        Box::new(MergeFilter {
+            interrupt,
+            pace: self.pacing.of_merge(),
+            with_blobs,
+            blob_bytes_min: self.blob_bytes_min,
+        })
     }
 }
 
@@ -46,6 +52,7 @@ struct MergeFilter<P> {
     interrupt: Interrupt,
     pace: P,
     with_blobs: Option<PathBuf>,
+    blob_bytes_min: u32,
 }
 
 impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
@@ -55,7 +62,7 @@ impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
         }
         // The merge may copy a value in a blob file, whose size only reading it would tell.
         let bytes =
-            if item.is_indirection() { BLOB_BYTES_MIN as usize } else { item.value()?.len() };
+            if item.is_indirection() { self.blob_bytes_min as usize } else { item.value()?.len() };
         (self.pace)(item.key().len() + bytes);
         Ok(Verdict::Keep)
     }

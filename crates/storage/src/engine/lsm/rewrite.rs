@@ -14,15 +14,19 @@ const TABLE_BYTES: u64 = 64 << 20;
 /// Less than this is not worth a flush and two merges.
 const RECLAIMED_BYTES_MIN: u64 = 4 << 20;
 
-/// Reclaiming rewrites the tables, so it waits until this fraction of their size was removed. Large values are not in the
-/// tables, and their space is reclaimed sooner.
-const TABLES_PER_RECLAIMED: u64 = 8;
+/// Reclaiming rewrites the tables, so it waits until this fraction of the engine's size was removed.
+const STORED_PER_RECLAIMED: u64 = 8;
+
+/// Or this many times the size of the tables, which are small if most values are in blob files. Its two merges then add half
+/// a byte to each byte that was written.
+const RECLAIMED_PER_TABLES: u64 = 4;
 
 impl Shared {
     /// Whether enough was removed that merges have not freed already.
     pub(super) fn is_worth_reclaiming(&self, removed_bytes: u64, live_bytes: u64) -> bool {
-        let least = RECLAIMED_BYTES_MIN.max(self.table_bytes() / TABLES_PER_RECLAIMED);
         let stored = self.tree.disk_space() + self.pacing.unflushed_bytes.load(Ordering::Relaxed);
+        let least = (stored / STORED_PER_RECLAIMED).min(RECLAIMED_PER_TABLES * self.table_bytes());
+        let least = least.max(RECLAIMED_BYTES_MIN);
         removed_bytes >= least && stored.saturating_sub(live_bytes) >= least
     }
 
