@@ -81,10 +81,10 @@ class FilesCluster(SecureCluster):
             self.launch(name, self.synod)
         self.await_ready(*names)
 
-    def start_on_small_disks(self) -> None:
+    def start_on_small_disks(self, size: int = DISK_BYTES) -> None:
         """Each disk is in memory, in a mount namespace that ends with its node."""
         for name in self.members:
-            mount = f'mkdir {name} && mount -t tmpfs -o size={DISK_BYTES},mode=700 tmpfs {name} && exec "$@"'
+            mount = f'mkdir {name} && mount -t tmpfs -o size={size},mode=700 tmpfs {name} && exec "$@"'
             self.launch(name, self.synod, wrapper=[*OWN_MOUNTS, "sh", "-c", mount, "sh"])
         self.await_ready(*self.members)
         self.await_files()

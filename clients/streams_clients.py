@@ -75,7 +75,7 @@ CLIENTS = {
     "confluent-kafka": Client(in_python("confluent-kafka")),
     "kafka-python": Client(in_python("kafka-python")),
     "aiokafka": Client(in_python("aiokafka")),
-    "kafkajs": Client(lambda: [*installed.javascript(), "kafkajs"], codecs=("none", "gzip")),
+    "kafkajs": Client(lambda: [*installed.javascript(), "kafkajs"], codecs=("none", "gzip"), keeps_generation=False),
     "platformatic": Client(lambda: [*installed.javascript(), "platformatic"]),
     "java": Client(lambda: installed.java("Work")),
     "rdkafka": Client(lambda: [installed.rust()]),

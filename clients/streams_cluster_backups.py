@@ -91,7 +91,8 @@ def backup(run: Run) -> None:
         for name in ("n2", "n3", "n4", "n5"):
             cluster.add(name)
         apply_plan(cluster)
-        eventually(lambda: expect(len(set(leaders(target.brokers, CLIENT))) == 5, "not every member leads"))
+        eventually(lambda: expect(len(set(leaders(target.brokers, CLIENT))) == 5,
+                                  f"not every member leads: {data_groups(cluster)}"))
         cluster.kill("n1")
         produce(CLIENT, target, CLIENT, numbered(1_000_000, 100))
         wanted = {(partition, offset) for partition, end in enumerate(ends(cluster))
@@ -105,7 +106,8 @@ def backup(run: Run) -> None:
 def golden(run: Run) -> None:
     """The first backup with topics is restored: its messages, and the offset of its consumer group."""
     with streams_nodes(run, size=1) as cluster:
-        restore(cluster, str(HERE.parent / "crates" / "backup" / "tests" / "golden_with_streams"))
+        sample = HERE.parent / "crates" / "backup" / "tests" / "golden_with_streams"
+        restore(cluster, str(sample), f"--consensus={run.consensus}")
         with leader(cluster.brokers(), "orders") as connection:
             found = connection.fetch("orders", 0), connection.produce("orders", batch([b"four"]))
             expect(found == ((0, [Batch(0, 1, 0), Batch(2, 2, 0)]), (0, 3)), f"the partition has {found}")

@@ -211,10 +211,12 @@ def free_bytes(cluster: StreamsCluster) -> int:
 
 def retention_under_load(run: Run) -> None:
     """A producer at full speed writes twice the size of the disks into a topic that keeps little, without an error."""
-    with streams_nodes(run, f"--streams-reserve-bytes={DISK_BYTES // 8}") as cluster:
-        cluster.start_on_small_disks()
+    # The log of three busy groups takes more than half of it.
+    disk_bytes = 1280 * MIB
+    with streams_nodes(run, f"--streams-reserve-bytes={disk_bytes // 8}") as cluster:
+        cluster.start_on_small_disks(disk_bytes)
         create_topic(cluster.brokers(), "bulk", 3, {"retention.bytes": str(8 * MIB)})
-        began, size = time.monotonic(), 2 * DISK_BYTES
+        began, size = time.monotonic(), 2 * disk_bytes
         fill(cluster, "bulk", size)
         run.say(f"{size // MIB} MiB in {time.monotonic() - began:.0f} s; {free_bytes(cluster) // MIB} MiB are free")
         with leader(cluster.brokers(), "bulk") as connection:

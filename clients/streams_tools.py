@@ -104,7 +104,6 @@ UNSUPPORTED = "does not support"
 # Each command, and a pattern in its output.
 OTHERS = {
     "console-consumer --topic t --from-beginning --max-messages 1 --group g": "first",
-    "console-consumer --topic t --command-property group.protocol=consumer": "not support the new CONSUMER",
     "producer-perf-test --topic t --num-records 1000 --record-size 100 --throughput -1": "1000 records sent",
     "broker-api-versions": r"Produce\(0\): 0 to 9",
     "cluster cluster-id": r"Cluster ID: \w+",
@@ -173,6 +172,11 @@ def other_tools(run: Run) -> None:
         brokers, document = cluster.brokers(), DOCUMENT.read_text()
         subprocess.run(java(TOOLS["console-producer"], "--bootstrap-server", brokers, "--topic", "t"), input=b"first\n",
                        check=True, timeout=TIMEOUT_SECONDS)
+        # The reason is in its log.
+        refused = subprocess.run(java(TOOLS["console-consumer"], "--bootstrap-server", brokers, "--topic", "t",
+                                      "--command-property", "group.protocol=consumer"),
+                                 capture_output=True, text=True, timeout=TIMEOUT_SECONDS).stderr
+        expect("not support the new CONSUMER" in refused, f"the new protocol of groups: {refused[:1000]}")
 
         def check(line: str) -> None:
             tool, *words = line.split()

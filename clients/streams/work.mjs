@@ -98,3 +98,5 @@ async function platformatic() {
 }
 
 await { kafkajs, platformatic }[library]();
+// After a consumer has restarted itself, kafkajs can leave a connection or a timer behind.
+process.stdout.write("", () => process.exit(0));
