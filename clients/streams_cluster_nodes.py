@@ -211,7 +211,7 @@ def free_bytes(cluster: StreamsCluster) -> int:
 
 def retention_under_load(run: Run) -> None:
     """A producer at full speed writes twice the size of the disks into a topic that keeps little, without an error."""
-    # The log of three busy groups takes more than half of it.
+    # The log of three busy groups can take more than half of it.
     disk_bytes = 1280 * MIB
     with streams_nodes(run, f"--streams-reserve-bytes={disk_bytes // 8}") as cluster:
         cluster.start_on_small_disks(disk_bytes)

@@ -105,6 +105,7 @@ impl FlushThread {
         let started = Instant::now();
         let mut flushed_at = BTreeMap::new();
         let mut flushed_rights = BTreeMap::new();
+        let mut applied_at_flush = BTreeMap::new();
         let mut running = BTreeMap::new();
         let mut is_last = false;
         while !is_last {
@@ -129,8 +130,12 @@ impl FlushThread {
                 let bytes = engine.unflushed_bytes();
                 let since = flushed_at.entry(group).or_insert(started);
                 let is_late = since.elapsed() >= self.interval && bytes > 0;
-                let is_due =
-                    bytes >= self.thresholds.engine || is_late || total > self.thresholds.total;
+                // An engine that reclaims space flushes by itself, but only a flush from here shortens the log.
+                let applied = self.applied_bytes(group);
+                let logged = applied.abs_diff(applied_at_flush.get(&group).copied().unwrap_or(0));
+                let is_due = bytes.max(logged / 2) >= self.thresholds.engine
+                    || is_late
+                    || total > self.thresholds.total;
                 let rights = self.required_rights(group);
                 let has_new_rights = flushed_rights.insert(group, rights).unwrap_or(0) < rights;
                 if !has_new_rights && (is_last || !is_due) {
@@ -144,6 +149,7 @@ impl FlushThread {
                     _ => self.flush(group, || engine.flush())?,
                 }
                 flushed_at.insert(group, Instant::now());
+                applied_at_flush.insert(group, applied);
                 total -= bytes.min(total);
             }
         }
@@ -159,6 +165,11 @@ impl FlushThread {
     ) -> io::Result<ScopedJoinHandle<'s, Result<(), EngineError>>> {
         let thread = std::thread::Builder::new().name("synod-flush".to_owned());
         thread.spawn_scoped(scope, move || self.flush(group, || engine.flush_in_background()))
+    }
+
+    fn applied_bytes(&self, group: Option<GroupId>) -> u64 {
+        let shared = self.status.group(group.unwrap_or(GroupId::DEFAULT));
+        shared.map_or(0, |shared| shared.applied_bytes())
     }
 
     /// The version of the rights that the clients' data in an engine requires.

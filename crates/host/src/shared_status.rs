@@ -63,6 +63,8 @@ pub struct SharedGroup {
     serves: AtomicBool,
     /// The size of the entries that the state machine has and has not applied yet.
     bytes_to_apply: AtomicUsize,
+    /// The size of all entries that it has applied since the node's start.
+    applied_bytes: AtomicU64,
     /// How large the group may become, in bytes; 0 if it has no quota of its own.
     quota: AtomicU64,
 }
@@ -165,8 +167,18 @@ impl SharedGroup {
         let leader = watch::Sender::new(status.group.soft_state.leader);
         let (status, reader) = (RwLock::new(status), RwLock::new(reader));
         let (leader_changes, serves) = (AtomicU64::new(0), AtomicBool::new(false));
-        let (bytes_to_apply, quota) = (AtomicUsize::new(0), AtomicU64::new(0));
-        Self { status, reader, revision, leader, leader_changes, serves, bytes_to_apply, quota }
+        let (bytes_to_apply, applied_bytes, quota) = Default::default();
+        Self {
+            status,
+            reader,
+            revision,
+            leader,
+            leader_changes,
+            serves,
+            bytes_to_apply,
+            applied_bytes,
+            quota,
+        }
     }
 
     /// Sets whether clients may use the group on this node.
@@ -203,6 +215,11 @@ impl SharedGroup {
     /// Counts entries that are applied.
     pub(crate) fn applied(&self, bytes: usize) {
         self.bytes_to_apply.fetch_sub(bytes, Ordering::Relaxed);
+        self.applied_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn applied_bytes(&self) -> u64 {
+        self.applied_bytes.load(Ordering::Relaxed)
     }
 
     pub(crate) fn bytes_to_apply(&self) -> usize {
