@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_backend::{Backend, Context, Failure};
 use synod_catalog::{
-    GroupRecord, Step, group_size, keeps_copies, next_demotion, next_step, note_size,
+    GroupRecord, GroupState, Step, group_size, keeps_copies, next_demotion, next_step, note_size,
 };
 use synod_consensus::{GroupId, Instant, StoreId};
 use tokio::time::sleep;
@@ -142,6 +142,10 @@ impl NodeHandle {
         else {
             return Ok(false);
         };
+        if record.state == GroupState::Running && !shared.serves() {
+            // A new host may lead a moment before it takes requests, also that for the transfer.
+            return Ok(false);
+        }
         if self.pass_leadership(group, record).await {
             // The next leader does the rest.
             return Ok(false);
