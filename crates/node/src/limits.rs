@@ -28,6 +28,10 @@ pub const REPAIR_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 /// stop the other one.
 pub const LEADER_RETURN_DELAY: Duration = Duration::from_secs(300);
 
+/// How often the leadership is offered to the member that should lead, before a move ends without it. A new host may be busy
+/// with the data that it has just received, but each attempt can hold back writes for an election timeout.
+pub const MOVE_TRANSFERS_MAX: usize = 3;
+
 /// How often the leader of a group that has the wanted members checks that, if neither group 0 nor the leader has changed:
 /// what is left is that a member can be reached again. There can be many groups.
 pub const SETTLED_CHECK_INTERVAL: Duration = Duration::from_secs(5);

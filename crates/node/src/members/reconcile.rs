@@ -2,7 +2,9 @@
 
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
-use crate::limits::{LEADER_RETURN_DELAY, MEMBERS_STEP_INTERVAL, SETTLED_CHECK_INTERVAL};
+use crate::limits::{
+    LEADER_RETURN_DELAY, MEMBERS_STEP_INTERVAL, MOVE_TRANSFERS_MAX, SETTLED_CHECK_INTERVAL,
+};
 use crate::members::unreadable;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -125,6 +127,17 @@ impl NodeHandle {
         passed.is_ok()
     }
 
+    /// Passes the leadership at the end of a move. Returns whether this node no longer leads, whoever does.
+    async fn insist_on_leader(&self, group: GroupId, record: &GroupRecord) -> bool {
+        for _ in 0..MOVE_TRANSFERS_MAX {
+            let has_passed = self.pass_leadership(group, record).await;
+            if has_passed || self.host().leader_of(group) != Some(self.store()) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Notes in group 0 that a group has reached its hosts, so that those that it has left can go. Returns whether nothing is
     /// left to do.
     async fn end_move(&self, group: GroupId) -> Result<bool, Failure> {
@@ -146,7 +159,8 @@ impl NodeHandle {
             // A new host may lead a moment before it takes requests, also that for the transfer.
             return Ok(false);
         }
-        if self.pass_leadership(group, record).await {
+        // A leader that has removed itself is passing the leadership to any host already.
+        if !hosts.contains(&self.store()) || self.insist_on_leader(group, record).await {
             // The next leader does the rest.
             return Ok(false);
         }

@@ -3,11 +3,11 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::transactions::until_hosted;
-use crate::common::{TestEnv, put_command, until_done, with_timeout};
+use crate::common::{TestEnv, put_command, until, until_done, with_timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_backend::{Administration, Backend, Context, Failure, MemberChange, Refused};
-use synod_catalog::GroupRecords;
+use synod_catalog::{GroupRecord, GroupRecords};
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_mvcc::{KeyRange, Range, Reply};
 use synod_node::{ClusterVersion, CreateGroupError, Node, NodeConfig, Replicas};
@@ -96,7 +96,12 @@ fn hosts_of(nodes: &BTreeMap<String, Node>, group: GroupId) -> BTreeSet<StoreId>
 }
 
 /// Gives a group other hosts, and waits until it is on them alone.
-async fn move_to(nodes: &BTreeMap<String, Node>, group: GroupId, hosts: &BTreeSet<StoreId>) {
+async fn move_to(
+    nodes: &BTreeMap<String, Node>,
+    group: GroupId,
+    hosts: &BTreeSet<StoreId>,
+    leader: Option<StoreId>,
+) {
     let node = nodes.values().next().unwrap().handle();
     with_timeout(async {
         loop {
@@ -106,7 +111,8 @@ async fn move_to(nodes: &BTreeMap<String, Node>, group: GroupId, hosts: &BTreeSe
             if record.hosts.as_ref() == Some(hosts) {
                 return;
             }
-            let change = records.replace(group, &record.with_hosts(hosts.clone()));
+            let moved = GroupRecord { leader, ..record.with_hosts(hosts.clone()) };
+            let change = records.replace(group, &moved);
             // Without effect if the record has changed since.
             let _ = node.propose(&META, &change).await;
         }
@@ -134,13 +140,13 @@ async fn a_group_moves_to_other_members_and_back_with_all_its_data() {
         let all: BTreeSet<StoreId> = nodes.values().map(|node| node.handle().store()).collect();
         let mut second: BTreeSet<StoreId> = all.difference(&first).copied().collect();
         second.extend(first.first());
-        move_to(&nodes, group, &second).await;
+        move_to(&nodes, group, &second, None).await;
         for node in on(&second) {
             assert_eq!(read(node, group).await.as_deref(), Some("before"), "{protocol}");
         }
         write(on(&second)[0], group, "between").await;
         // Two of them return.
-        move_to(&nodes, group, &first).await;
+        move_to(&nodes, group, &first, None).await;
         for node in on(&first) {
             until_done(|| node.handle().linearize(&Context::new(group))).await;
             assert_eq!(read(node, group).await.as_deref(), Some("between"), "{protocol}");
@@ -152,6 +158,27 @@ async fn a_group_moves_to_other_members_and_back_with_all_its_data() {
         for node in nodes.values().filter(|node| first.contains(&node.handle().store())) {
             until_done(|| node.handle().linearize(&Context::new(group))).await;
             assert_eq!(read(node, group).await.as_deref(), Some("after"), "{protocol}");
+        }
+        stop_all(nodes).await;
+    }
+}
+
+/// A leader that leaves hands over to whichever host has most of the log. That races with the end of the move.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_intended_member_leads_after_a_move_that_the_leader_leaves() {
+    for protocol in [Protocol::Raft, Protocol::Paxos] {
+        let env = TestEnv::new(&["a", "b", "c", "d"], protocol);
+        let nodes = env.start_all(|_| {}).await;
+        let group = create(&nodes["a"], Replicas::Few).await;
+        let mut leaving = *hosts_of(&nodes, group).first().unwrap();
+        for round in 0..8 {
+            let others = nodes.values().map(Node::handle).filter(|it| it.store() != leaving);
+            let others: Vec<_> = others.collect();
+            let next = &others[round % others.len()];
+            let hosts = others.iter().map(|it| it.store()).collect();
+            move_to(&nodes, group, &hosts, Some(next.store())).await;
+            until(|| next.host().leader_of(group) == Some(next.store())).await;
+            leaving = next.store();
         }
         stop_all(nodes).await;
     }
