@@ -6,9 +6,11 @@ import dataclasses
 import functools
 import os
 import pathlib
+import platform
 import signal
 import subprocess
 import time
+import zipfile
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
@@ -45,11 +47,23 @@ class Spark:
     def home(self) -> pathlib.Path:
         return next(self.programs.parent.glob("lib/python*/site-packages/pyspark"))
 
+    def snappy(self) -> pathlib.Path:
+        """The directory of Snappy's library for glibc.
+
+        snappy-java 1.1.10.8 loads its library for musl wherever musl is installed, as it is for `packaging/build`.
+        """
+        member = f"org/xerial/snappy/native/Linux/{platform.machine()}/libsnappyjava.so"
+        library = self.programs.parent / member
+        if not library.exists():
+            with zipfile.ZipFile(next(self.home().glob("jars/snappy-java-*.jar"))) as jar:
+                jar.extract(member, self.programs.parent)
+        return library.parent
+
     def environment(self, directory: pathlib.Path) -> dict[str, str]:
         """Keeps temporary files in `directory`, because killed JVMs leave them behind."""
+        options = f"{JAVA_OPTIONS} -Djava.io.tmpdir={directory} -Dorg.xerial.snappy.lib.path={self.snappy()}"
         return {**clean_environment(directory), "PATH": f"{self.programs}:{os.environ['PATH']}",
-                "JAVA_TOOL_OPTIONS": f"{JAVA_OPTIONS} -Djava.io.tmpdir={directory}", "TMPDIR": str(directory),
-                "PYTHONDONTWRITEBYTECODE": "1"}
+                "JAVA_TOOL_OPTIONS": options, "TMPDIR": str(directory), "PYTHONDONTWRITEBYTECODE": "1"}
 
 
 @functools.cache
