@@ -90,8 +90,20 @@ async function platformatic() {
     return;
   }
   const consumer = new Consumer({ ...settings, ...session, groupId: argument, deserializers: stringDeserializers });
-  const stream = await consumer.consume({ topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 });
-  stream.on("data", (message) => print(message.partition, message));
+  let stream;
+  async function consume() {
+    stream = await consumer.consume({ topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 });
+    stream.on("data", (message) => print(message.partition, message));
+    // If a dead node's partitions get different leaders, the library asks the dead node again and ends the stream.
+    stream.on("error", async (error) => {
+      if (!error.errors?.at(-1)?.message.startsWith("Cannot find broker")) {
+        throw error;
+      }
+      console.error(`consuming again after: ${error.errors.at(-1).message}`);
+      await consume();
+    });
+  }
+  await consume();
   await endOfInput();
   await stream.close();
   await consumer.close();
