@@ -96,7 +96,7 @@ pub struct Outcome {
     pub steps: u64,
     /// The maximum distance from the initial state. All states closer than this were visited.
     pub depth: usize,
-    /// The kinds of steps that led to a new state, in the order of discovery.
+    /// The kinds of steps that changed a state, in the order of discovery.
     pub kinds: Vec<String>,
     /// The number of states at each distance.
     pub by_depth: Vec<usize>,
@@ -201,10 +201,13 @@ impl<M: Model> Search<'_, M> {
         let mut steps = std::mem::take(&mut self.steps_buffer);
         self.model.steps(state, &mut steps);
         self.steps += steps.len() as u64;
+        let before = self.model.fingerprint(state);
         for (step, state) in steps.drain(..) {
             let fingerprint = self.model.fingerprint(&state);
-            if let Some(found) = self.visited.insert(fingerprint, Some(index)) {
+            if fingerprint != before {
                 self.record_kind(&step);
+            }
+            if let Some(found) = self.visited.insert(fingerprint, Some(index)) {
                 next.push(found, state);
             }
         }
