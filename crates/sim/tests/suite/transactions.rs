@@ -7,21 +7,35 @@ use crate::budget;
 use synod_consensus::Protocol;
 use synod_sim::{Counters, Scenario, run};
 
+/// Factor by which the faults last longer when a run is repeated because it committed too little.
+/// On three stores, the faults of one run in ten leave a majority little time.
+const LONGER: u64 = 4;
+
 fn no_promise_breaks(protocol: Protocol, stores: usize) {
     let seeds = budget(12, 50);
     // Runs that commit too little are not meaningful. Among few seeds, their share varies more.
     let invalid_percent_max = budget(25, 10);
     let (mut invalid, mut counters) = (0, Vec::new());
     for seed in 0..seeds {
-        let report = run(Scenario::transactional(seed, protocol, stores));
-        if let Some(violation) = report.violation {
+        let scenario = || Scenario::transactional(seed, protocol, stores);
+        let mut report = run(scenario());
+        if let Some(violation) = &report.violation {
             panic!(
                 "{violation}\nagain: synod sim --transactions --consensus {protocol} --stores {stores} --seed {seed}"
             );
         }
+        if !report.is_valid() {
+            report = run(Scenario { fault_phase: LONGER * scenario().fault_phase, ..scenario() });
+            if let Some(violation) = &report.violation {
+                panic!(
+                    "{violation}\nin the longer run of seed {seed}, which only this test repeats"
+                );
+            }
+        }
         invalid += u64::from(!report.is_valid());
         counters.push(report.counters);
     }
+    println!("{protocol} on {stores} stores: {invalid} of {seeds} runs committed too little");
     assert!(invalid * 100 <= seeds * invalid_percent_max, "{invalid} runs committed too little");
     everything_has_happened(&counters);
 }
