@@ -75,8 +75,8 @@ enum Task {
 /// A key space whose port is open.
 struct Open {
     name: String,
-    /// The members that store it, if this one does not.
-    hosts: BTreeSet<StoreId>,
+    /// The other members that store it, if this one does not serve it. There may be none.
+    hosts: Option<BTreeSet<StoreId>>,
     /// The port stays open when another task takes over.
     listeners: Listeners,
     /// Takes clients that other nodes pass on.
@@ -129,10 +129,10 @@ impl Task {
         }
     }
 
-    fn hosts(&self) -> BTreeSet<StoreId> {
+    fn hosts(&self) -> Option<BTreeSet<StoreId>> {
         match self {
-            Self::Serve(_) => BTreeSet::new(),
-            Self::Relay(relay) => relay.hosts().clone(),
+            Self::Serve(_) => None,
+            Self::Relay(relay) => Some(relay.hosts().clone()),
         }
     }
 }
@@ -215,6 +215,8 @@ impl Ports {
         let (relayed, clients) = mpsc::channel(RELAYED_WAITING_MAX);
         match task {
             Task::Serve(port) => self.serve(port, own, clients, &closing),
+            // The only host is this node, which has just started. Clients wait in the port's backlog until it serves.
+            Task::Relay(relay) if relay.hosts().is_empty() => {}
             Task::Relay(relay) => {
                 for (listener, tls) in own {
                     let port = ClientPort::new(listener, tls);

@@ -9,6 +9,7 @@ use crate::common::command::synod;
 use crate::common::{address, until_some};
 use serde_json::Value;
 use std::fs;
+use std::net::TcpStream;
 use std::process::Output;
 use synod_api::etcdserverpb::AuthUserAddRequest;
 use synod_api::etcdserverpb::auth_client::AuthClient;
@@ -84,9 +85,19 @@ fn the_flag_keeps_no_port_closed() {
     start_with_root(&mut cluster);
     let team = create_team(&cluster);
     assert_eq!(code(&team, &["put", "key", "value"]), 0);
-    cluster.nodes[0].kill();
-    start_with_root(&mut cluster);
-    assert_eq!(code(&team, &["get", "key"]), 0);
+    // After a crash, the node may learn of the key space only from its log. After a stop, it opens the port before it
+    // can serve the key space, and has no other member to pass clients on to.
+    for crashes in [true, false, false] {
+        if crashes {
+            cluster.nodes[0].kill();
+        } else {
+            drop(cluster.nodes[0].stop());
+        }
+        start_with_root(&mut cluster);
+        let address = team[0].trim_start_matches("http://");
+        drop(until_some("the port of the key space", || TcpStream::connect(address).ok()));
+        assert_eq!(code(&team, &["get", "key"]), 0);
+    }
 }
 
 #[test]
