@@ -10,8 +10,9 @@ static GIVEN: AtomicU16 = AtomicU16::new(0);
 /// Hosts that differ in the last byte only.
 const HOSTS: u16 = 254;
 
-/// Blocks of such hosts for one process: the tests of all nodes need some hundred hosts.
-const BLOCKS: u16 = 4;
+/// Blocks of such hosts for one process: a whole search needs over a thousand hosts. The last block
+/// ends at 127.255.
+const BLOCKS: u16 = 6;
 
 /// Locked while a free port is searched and while a process is started. Until a child runs its own
 /// program, it holds all sockets of this process, so the port would be taken for the node that it
@@ -39,7 +40,7 @@ fn own_host() -> Ipv4Addr {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let number = GIVEN.fetch_add(1, Ordering::Relaxed);
     let (block, host) = (number / HOSTS, number % HOSTS + 1);
-    assert!(block < BLOCKS, "a test process starts a few hundred nodes");
+    assert!(block < BLOCKS, "this process has used all of its {} hosts", BLOCKS * HOSTS);
     let [block, host] = [block, host].map(|part| u8::try_from(part).expect("both are small"));
     Ipv4Addr::new(127, 64 + 32 * block + high % 32, low, host)
 }
