@@ -86,7 +86,9 @@ def expect_files(cluster: FilesCluster, *outputs: str) -> None:
 @contextlib.contextmanager
 def client(cluster: FilesCluster, *words: str, stderr: int = subprocess.PIPE,
            **options: Any) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen(cluster.command(*words, **options), cwd=cluster.directory, stdin=subprocess.DEVNULL,
+    # Under `nohup`, or in the background of a script, the client would inherit that these signals are ignored.
+    command = ["env", "--default-signal=HUP,INT", *cluster.command(*words, **options)]
+    with subprocess.Popen(command, cwd=cluster.directory, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=stderr, text=True, env={**os.environ, "TERM": "xterm"}) as it:
         try:
             yield it
