@@ -50,8 +50,10 @@ impl Service {
 
 fn start(cluster: &mut Cluster, nodes: usize) {
     for node in 0..nodes {
-        let allowed = vec!["--saga-urls=http://127.0.0.1:*".to_owned()];
-        cluster.launch_with(node, &[cluster.arguments(node), allowed].concat());
+        // By default, the finished saga of the sample backup would be deleted: it is older than a day.
+        let flags = ["--saga-urls=http://127.0.0.1:*", "--saga-keep-finished=876000h"];
+        let flags = flags.map(str::to_owned).to_vec();
+        cluster.launch_with(node, &[cluster.arguments(node), flags].concat());
     }
     cluster.nodes[..nodes].iter_mut().for_each(|node| drop(node.process().wait_for("ready ")));
 }
