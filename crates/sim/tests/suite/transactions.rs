@@ -8,7 +8,7 @@ use synod_consensus::Protocol;
 use synod_sim::{Counters, Scenario, run};
 
 /// Factor by which the faults last longer when a run is repeated because it committed too little.
-/// On three stores, the faults of one run in ten leave a majority little time.
+/// On three stores, about one run in ten does.
 const LONGER: u64 = 4;
 
 fn no_promise_breaks(protocol: Protocol, stores: usize) {
