@@ -8,7 +8,7 @@ from scenarios import main
 from streams_basics import addresses, clients, dev, first_use, idle, transactions
 from streams_clients import CLIENTS
 from streams_commands import commands
-from streams_kills import groups, kills
+from streams_kills import groups, kills, lost_coordinator
 from streams_members import cooperative, static_members
 from streams_quirks import quirks
 from streams_refusals import arbitrary_bytes, bad_input, no_room
@@ -19,7 +19,7 @@ from streams_topics import add_partitions, delete_records, recreate, retention, 
 
 if __name__ == "__main__":
     main(__doc__, "streams", (
-        first_use, clients, kills, groups, dev, addresses, idle, static_members, cooperative, retention, topic_settings,
-        delete_records, recreate, add_partitions, seek, transactions, bad_input, arbitrary_bytes, no_room, quirks,
-        kafka_python, tools, other_tools, commands, spark,
+        first_use, clients, kills, groups, lost_coordinator, dev, addresses, idle, static_members, cooperative,
+        retention, topic_settings, delete_records, recreate, add_partitions, seek, transactions, bad_input,
+        arbitrary_bytes, no_room, quirks, kafka_python, tools, other_tools, commands, spark,
     ), list(CLIENTS))

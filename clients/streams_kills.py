@@ -13,7 +13,7 @@ from streams_audit import expect_exactly, in_log_order, numbered
 from streams_basics import chosen, for_each
 from streams_clients import CLIENTS, SESSION_SECONDS, Message, Program, Target, consumer, producer
 from streams_nodes import StreamsCluster, streams_cluster
-from streams_wire import Group, coordinator, create_topic, leaders
+from streams_wire import Connection, Group, coordinator, create_topic, leaders
 
 # Each producer gets so many messages at each step. A scale below 1 makes the steps longer.
 STEP_MESSAGES, STEP_SECONDS = 10, 0.05
@@ -181,3 +181,32 @@ def groups(run: Run) -> None:
 
     names = chosen(run)
     for_each((" ".join(names[at:at + CLIENTS_AT_ONCE]) for at in range(0, len(names), CLIENTS_AT_ONCE)), check)
+
+
+def lost_coordinator(run: Run) -> None:
+    """The coordinator of idle consumers never returns. It is listed for a while, and all of them go on."""
+    with streams_cluster(run) as cluster, contextlib.ExitStack() as stack:
+        target, count = Target(cluster.brokers(), run.directory), 10 * PARTITIONS
+        create_topic(target.brokers, "t", PARTITIONS)
+        consumers = {name: stack.enter_context(consumer(name, target, "t", name)) for name in chosen(run)}
+        for name in consumers:
+            stable(target.brokers, name, 1)
+        with coordinator(target.brokers, "any") as connection:
+            lost = connection.address
+        cluster.kill(cluster.name_of(lost))
+        others = [stack.enter_context(Connection(it)) for it in target.brokers.split(",") if it != lost]
+        # platformatic keeps its coordinator until a connection to it fails, and tries none to an unlisted broker.
+        with coordinator(target.brokers, "any"):
+            expect(all(lost in it.brokers() for it in others), "the former coordinator is not listed")
+        eventually(lambda: expect(all(lost not in it.brokers() for it in others), "a dead node is still listed"))
+        with producer("confluent-kafka", target, "t") as program:
+            program.send(numbered(0, count))
+            program.finish()
+
+        def check(name: str) -> None:
+            it = consumers[name]
+            stable(target.brokers, name, 1)
+            it.until(f"read {count} messages", lambda: len(read_by([it])) >= count)
+            expect_exactly(read_by([it]), count)
+
+        for_each(consumers, check)

@@ -189,6 +189,11 @@ class Connection:
         rows = it.array(lambda: (it.numbers("hii")[1:], it.array(lambda: it.take(4)), it.array(lambda: it.take(4))))
         return error, [brokers.get(leader, "") for (_, leader), _, _ in sorted(rows)]
 
+    def brokers(self) -> list[str]:
+        it = self.call(METADATA, 4, array([]) + pack("?", False))
+        it.take(4)
+        return [address for _, address, _ in it.array(lambda: (it.number("i"), it.address(), it.string()))]
+
     def create_topic(self, name: str, partitions: int = 1,
                      settings: Mapping[str, str] | None = None) -> tuple[int, str]:
         listed = array(string(setting) + string(value) for setting, value in (settings or {}).items())

@@ -58,6 +58,8 @@ impl Streams {
             if groups.service.is_some_and(|service| self.needs_substitute(service)) {
                 self.coordinator(false).await;
             }
+            // A node must know the coordinator before it fails, also if no client has asked this node.
+            self.members_to_list().await;
             let sweeps = swept.elapsed() >= PRODUCER_SWEEP_INTERVAL;
             for group in groups.data.iter().copied().filter(|group| self.leads(*group)) {
                 if let Err(failure) = self.clean(group, sweeps).await {

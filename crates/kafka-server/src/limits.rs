@@ -56,6 +56,10 @@ pub(crate) const PUBLISH_WAIT: Duration = Duration::from_secs(1);
 /// The pause after a failed attempt to publish them.
 pub(crate) const PUBLISH_RETRY_DELAY: Duration = Duration::from_millis(50);
 
+/// How long metadata still lists a coordinator that has failed; Kafka lists a dead broker for 9 s. Some clients look for
+/// a new coordinator only after a connection to the old one has failed, and try none if it is not listed.
+pub(crate) const FORMER_COORDINATOR_LISTED: Duration = Duration::from_secs(10);
+
 /// How often leaders apply retention. A pass reads one record for each partition.
 pub(crate) const RETENTION_INTERVAL: Duration = Duration::from_secs(2);
 

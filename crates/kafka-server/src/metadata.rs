@@ -31,7 +31,7 @@ const BROKERS: i8 = 1;
 type Found = Result<Arc<Topic>, (MetadataRequestTopic, ErrorCode)>;
 
 pub(crate) async fn metadata(call: &Call, request: MetadataRequest) -> MetadataResponse {
-    let (members, current) = tokio::join!(reachable_members(call), current_topics(call));
+    let (members, current) = tokio::join!(call.streams.members_to_list(), current_topics(call));
     let known = current.clone().or_else(|| call.streams.topics().ok()).unwrap_or_default();
     let mut found: Vec<Found> = Vec::new();
     match request.topics.filter(|asked| !asked.is_empty() || call.header.version > 0) {
@@ -90,14 +90,7 @@ async fn current_topics(call: &Call) -> Option<Arc<Topics>> {
     timeout(ELECTION_WAIT, call.streams.current_topics()).await.ok()?.ok()
 }
 
-async fn reachable_members(call: &Call) -> Vec<StoreId> {
-    let Some(service) = call.streams.stream_groups().ok().and_then(|it| it.service) else {
-        return Vec::new();
-    };
-    call.streams.0.meta.route(service).await.map(|route| route.reachable).unwrap_or_default()
-}
-
-/// The members that can be reached, and the leaders in any case.
+/// These members, and the leaders in any case.
 fn listed(
     call: &Call,
     brokers: &Brokers,
@@ -237,7 +230,7 @@ pub(crate) async fn describe_cluster(
         };
     }
     let brokers = call.streams.brokers().unwrap_or_default();
-    let listed = listed(call, &brokers, reachable_members(call).await, std::iter::empty());
+    let listed = listed(call, &brokers, call.streams.members_to_list().await, std::iter::empty());
     let listed = listed.map(|Broker { id, host, port }| DescribeClusterBroker {
         broker_id: id,
         host,

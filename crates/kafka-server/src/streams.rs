@@ -2,7 +2,9 @@
 
 use crate::groups::Mailbox;
 use crate::housekeeping::Growth;
-use crate::limits::{DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT};
+use crate::limits::{
+    DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, FORMER_COORDINATOR_LISTED, PUBLISH_WAIT,
+};
 use crate::lock;
 use crate::wakeups::Wakeups;
 use std::collections::HashMap;
@@ -32,6 +34,8 @@ pub(crate) struct Shared {
     leaderless: Mutex<HashMap<GroupId, Instant>>,
     /// Who coordinates while the leader of the service group has no port.
     substitute: Mutex<Option<StoreId>>,
+    /// When each recent coordinator was last seen in that role.
+    coordinators: Mutex<HashMap<StoreId, Instant>>,
     /// Changes of topics conflict with each other, so those of one node take turns.
     pub(crate) changing: tokio::sync::Mutex<()>,
     pub(crate) groups: Mailbox,
@@ -67,6 +71,7 @@ impl Streams {
             records: Mutex::default(),
             leaderless: Mutex::default(),
             substitute: Mutex::default(),
+            coordinators: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
@@ -223,6 +228,21 @@ impl Streams {
         let server = Self::server(&route, &brokers);
         *lock(&self.0.substitute) = server;
         brokers.broker(server?, is_encrypted)
+    }
+
+    /// Notes who coordinates, and returns the members that can be reached or have coordinated a moment ago.
+    pub(crate) async fn members_to_list(&self) -> Vec<StoreId> {
+        let Some(service) = self.stream_groups().ok().and_then(|it| it.service) else {
+            return Vec::new();
+        };
+        let route = self.0.meta.route(service).await.unwrap_or_default();
+        let server = self.brokers().ok().and_then(|brokers| Self::server(&route, &brokers));
+        let mut recent = lock(&self.0.coordinators);
+        recent.retain(|_, seen| seen.elapsed() < FORMER_COORDINATOR_LISTED);
+        if let Some(server) = server.filter(|it| route.reachable.contains(it)) {
+            recent.insert(server, Instant::now());
+        }
+        route.reachable.iter().chain(recent.keys()).copied().collect()
     }
 
     /// Runs a read that may wait for the disk.
