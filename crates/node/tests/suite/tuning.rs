@@ -11,6 +11,9 @@ use synod_storage::Compression;
 /// More than a flush of [`LEAST`].
 const VALUE_BYTES: usize = 200 << 10;
 
+/// Begins the value. No part of it repeats, so LZ4 stores it as it is.
+const MARKER: &str = "QZ7XJ3WK9";
+
 const LEAST: Tuning = Tuning {
     cache_bytes: 64 << 10,
     compression: Compression::Lz4,
@@ -19,14 +22,15 @@ const LEAST: Tuning = Tuning {
     flush_bytes: 64 << 10,
 };
 
-fn table_bytes(data: &Path) -> u64 {
+/// The content of all tables.
+fn tables(data: &Path) -> Vec<u8> {
     let tables = std::fs::read_dir(data.join("engine/tables")).unwrap();
-    tables.filter_map(|table| Some(table.ok()?.metadata().ok()?.len())).sum()
+    tables.filter_map(|table| std::fs::read(table.ok()?.path()).ok()).flatten().collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_are_compressed_from_version_3_on() {
-    let value = "v".repeat(VALUE_BYTES);
+    let value = MARKER.to_owned() + &"v".repeat(VALUE_BYTES);
     for (founding_version, is_compressed) in
         [(ClusterVersion::V2, false), (ClusterVersion::V3, true)]
     {
@@ -35,9 +39,10 @@ async fn tables_are_compressed_from_version_3_on() {
         let (data, flush_interval) = (env.data("only"), std::time::Duration::from_hours(1));
         let node = env.start_with(NodeConfig { flush_interval, ..config }).await.unwrap();
         put(&node, "key", &value).await;
-        until(|| table_bytes(&data) > 0).await;
+        // The records of group 0 can fill a table before the value does.
+        until(|| tables(&data).windows(MARKER.len()).any(|it| it == MARKER.as_bytes())).await;
         node.stop().await;
-        assert_eq!(table_bytes(&data) < VALUE_BYTES as u64, is_compressed);
+        assert_eq!(tables(&data).len() < VALUE_BYTES, is_compressed);
         let node = env.start("only").await.unwrap();
         assert_eq!(get(&node, "key").await.as_ref(), Some(&value));
         node.stop().await;
