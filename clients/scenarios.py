@@ -7,6 +7,7 @@ import pathlib
 import random
 import shutil
 import signal
+import sys
 import tempfile
 from collections.abc import Callable, Sequence
 
@@ -42,7 +43,8 @@ def parse(description: str, scenarios: dict[str, Scenario], tools: Sequence[str]
 
 def progress_directory(folder: str, arguments: argparse.Namespace) -> pathlib.Path:
     """Has a file for each scenario that has passed."""
-    digest = hashlib.sha256(repr(arguments).encode())
+    # Programs can share a folder, and the name of a scenario.
+    digest = hashlib.sha256(repr((pathlib.Path(sys.argv[0]).name, arguments)).encode())
     for path in [pathlib.Path(arguments.synod), *sorted(HERE.glob("*.py")), *sorted(HERE.glob(f"{folder}/*.*"))]:
         digest.update(path.read_bytes())
     return TARGET / "checks" / f"{folder}-progress-{digest.hexdigest()[:16]}"
