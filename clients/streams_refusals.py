@@ -1,16 +1,19 @@
 """Bad input, and nodes that have no room. `streams_rights.py` has wrong passwords and missing rights."""
 
 import contextlib
+import gzip
 import pathlib
 import random
 import re
 import socket
 import subprocess
+from typing import Any
 
 from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
+from files_cluster import Run, in_parallel
 from files_http import MIB
 from secure_cluster import KAFKA_PORT, eventually, expect
+from streams_installs import library
 from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
 from streams_topics import HOUR_MS, admin, only_result
 from streams_wire import (
@@ -34,9 +37,15 @@ from streams_wire import (
 )
 
 LARGEST_FRAME = 100 * MIB
-POLICY_VIOLATION = 44
+LARGEST_DECOMPRESSED = 128 * MIB
+GZIP, LZ4 = 1, 3
+MESSAGE_TOO_LARGE, POLICY_VIOLATION = 10, 44
 # What a node may use while 50 connections announce, and partly send, the largest frame.
 MOST_RESIDENT_BYTES = 700 * MIB
+
+
+def gzipped(values: list[bytes], **fields: Any) -> bytes:
+    return batch(values, attributes=GZIP, compress=gzip.compress, **fields)
 
 
 def bad_batches(brokers: str) -> None:
@@ -49,6 +58,11 @@ def bad_batches(brokers: str) -> None:
         "a wrong count": (batch([b"x", b"y"], count=3), 87),
         "two batches": (good + good, 87),
         "a control batch": (batch([b"x"], attributes=1 << 5), 87),
+        "not gzip": (batch([b"x"], attributes=GZIP), 87),
+        "gzip of no records": (batch([b"x"], attributes=GZIP, compress=lambda _: gzip.compress(b"text")), 87),
+        "linked lz4 blocks": (batch([bytes(200_000)], attributes=LZ4, compress=library("lz4.frame").compress), 87),
+        "ahead only inside gzip": (gzipped([b"x", b"y"], times=[now_ms(), now_ms() + 2 * HOUR_MS],
+                                           largest_time=now_ms() + 1000), 32),
     }
     with leader(brokers, "t") as connection:
         errors = {name: (connection.produce("t", records)[0], wanted) for name, (records, wanted) in cases.items()}
@@ -125,7 +139,7 @@ def noise(chance: random.Random, versions: list[tuple[int, ...]]) -> bytes:
 
 
 def arbitrary_bytes(run: Run) -> None:
-    """Random requests and huge frames cause no panic, take bounded memory, and stop no other connection."""
+    """Random requests, and huge frames and batches, cause no panic, take bounded memory, and stop no other client."""
     with streams_cluster(run, size=1) as cluster, contextlib.ExitStack() as stack:
         address = cluster.brokers()
         for topic in ("t", "steady"):
@@ -147,6 +161,14 @@ def arbitrary_bytes(run: Run) -> None:
                 connection.receive()
             if number % 100 == 0:
                 expect_served()
+        inflating = gzipped([bytes(LARGEST_DECOMPRESSED - MIB), bytes(MIB)])
+
+        def inflate(_: int) -> None:
+            with Connection(address) as connection:
+                expect(connection.produce("t", inflating)[0] == MESSAGE_TOO_LARGE, "a batch of 128 MiB is accepted")
+
+        in_parallel(inflate, range(20), 20)
+        run.say(f"at most {peak_bytes(cluster, 'n1') // MIB} MiB resident after batches that inflate")
         for _ in range(50):
             connection = stack.enter_context(Connection(address))
             connection.socket.settimeout(0.2)

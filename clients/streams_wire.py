@@ -57,13 +57,16 @@ def now_ms() -> int:
 
 
 def batch(values: Sequence[bytes], times: Sequence[int] = (), producer: tuple[int, int, int] = NOT_IDEMPOTENT,
-          attributes: int = 0, count: int | None = None, largest_time: int | None = None) -> bytes:
-    """`producer` is an id, an epoch and a sequence. `count` and `largest_time` replace the true ones in the header."""
+          attributes: int = 0, count: int | None = None, largest_time: int | None = None,
+          compress: Callable[[bytes], bytes] = bytes) -> bytes:
+    """`producer` is an id, an epoch and a sequence. `count` and `largest_time` replace the true ones in the header.
+    `attributes` names the codec of `compress`."""
     times = times or [now_ms()] * len(values)
     records = [b"\0" + varint(at - times[0]) + varint(place) + varint(-1) + varint(len(value)) + value + varint(0)
                for place, (value, at) in enumerate(zip(values, times, strict=True))]
     checked = pack("hiqqqhii", attributes, len(values) - 1, times[0], largest_time or max(times), *producer,
-                   len(values) if count is None else count) + b"".join(varint(len(it)) + it for it in records)
+                   len(values) if count is None else count)
+    checked += compress(b"".join(varint(len(it)) + it for it in records))
     return pack("q", 0) + sized(pack("ibI", -1, 2, library("crc32c").crc32c(checked)) + checked)
 
 

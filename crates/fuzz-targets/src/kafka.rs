@@ -104,7 +104,10 @@ fn without_length(parts: &[Bytes]) -> Bytes {
 }
 
 fn read_all(batch: &Bytes) -> Option<Vec<Record>> {
-    records::read(batch, 1 << 20).ok()?.collect::<Result<_, _>>().ok()
+    let read = records::read(batch, 1 << 20).and_then(Iterator::collect).ok();
+    let is_scanned = records::scan(batch, 1 << 20, |_, _| {}).is_ok();
+    assert_eq!(is_scanned, read.is_some(), "a node accepts exactly what consumers can read");
+    read
 }
 
 fn write_all(records: &[Record], codec: Codec) -> Bytes {

@@ -14,6 +14,7 @@
 mod admin;
 mod append_queue;
 mod audit;
+mod blocking;
 mod call;
 mod connection;
 mod deletions;

@@ -44,6 +44,9 @@ pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Reads that may go to the disk at a time, so that late consumers leave it to others.
 pub(crate) const DISK_READS_MAX: usize = 4;
 
+/// Batches that are decompressed at a time. Each takes a core, and up to 128 MiB for the window of zstd.
+pub(crate) const DECOMPRESSIONS_MAX: usize = 2;
+
 /// How long a request for metadata waits for an election. Naming the next leader at once spares the client a backoff.
 pub(crate) const ELECTION_WAIT: Duration = Duration::from_millis(1500);
 

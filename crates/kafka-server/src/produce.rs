@@ -3,6 +3,7 @@
 use crate::append_queue::{AppendQueues, Appended, Queued};
 use crate::errors::{fields, no_room};
 use crate::{Call, now_ms, random};
+use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
 use synod_kafka::topics::Topic;
@@ -14,6 +15,7 @@ use synod_kafka_wire::produce::{
     TopicProduceResponse,
 };
 use synod_port::Outcome;
+use synod_topics::Batch;
 use tokio::sync::oneshot;
 
 /// The first version whose clients may use zstd.
@@ -37,7 +39,7 @@ pub(crate) async fn begin(
         let mut begun = Vec::new();
         for partition in data.partition_data {
             let index = partition.index;
-            let queued = queue(call, &topic, partition, queues);
+            let queued = queue(call, &topic, partition, queues).await;
             if let (Err(_), Some((id, _))) =
                 (&queued, topic.as_ref().ok().and_then(|it| it.partition(index)))
             {
@@ -60,7 +62,16 @@ pub(crate) async fn begin(
     }
 }
 
-fn queue(
+async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Error> {
+    if !batches::is_compressed(&bytes) {
+        return batches::accept(bytes, &topic.settings, now_ms());
+    }
+    let topic = Arc::clone(topic);
+    let job = move || batches::accept(bytes, &topic.settings, now_ms());
+    call.streams.0.decompressions.run(job).await
+}
+
+async fn queue(
     call: &Call,
     topic: &Result<Arc<Topic>, Error>,
     data: PartitionProduceData,
@@ -68,7 +79,7 @@ fn queue(
 ) -> Begun {
     let (partition, group) = call.partition(topic, data.index)?;
     let topic = topic.clone()?;
-    let batch = batches::accept(data.records.unwrap_or_default(), &topic.settings, now_ms())?;
+    let batch = accept(call, &topic, data.records.unwrap_or_default()).await?;
     if batch.is_zstd() && call.header.version < ZSTD_FROM {
         return Err(Error::new(
             ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,

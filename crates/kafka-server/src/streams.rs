@@ -1,9 +1,11 @@
 //! What a node knows of streams: their groups, topics and brokers, and which node serves a group.
 
+use crate::blocking::BlockingWork;
 use crate::groups::Mailbox;
 use crate::housekeeping::Growth;
 use crate::limits::{
-    DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, FORMER_COORDINATOR_LISTED, PUBLISH_WAIT,
+    DECOMPRESSIONS_MAX, DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT,
+    FORMER_COORDINATOR_LISTED, PUBLISH_WAIT,
 };
 use crate::lock;
 use crate::wakeups::Wakeups;
@@ -15,7 +17,6 @@ use synod_consensus::{GroupId, StoreId};
 use synod_kafka::brokers::{Address, Broker, Brokers};
 use synod_kafka::topics::Topics;
 use synod_mvcc::{ReadError, Reader, Revision};
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 /// A node's part in streams. Clones share everything.
@@ -41,7 +42,8 @@ pub(crate) struct Shared {
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
     pub(crate) growth: Growth,
-    disk_reads: Semaphore,
+    disk_reads: BlockingWork,
+    pub(crate) decompressions: BlockingWork,
 }
 
 /// What was read from the service group.
@@ -76,7 +78,8 @@ impl Streams {
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
             growth: Growth::default(),
-            disk_reads: Semaphore::new(DISK_READS_MAX),
+            disk_reads: BlockingWork::new(DISK_READS_MAX),
+            decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
         }))
     }
 
@@ -250,13 +253,7 @@ impl Streams {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> T {
-        let _permit = self.0.disk_reads.acquire().await;
-        match tokio::task::spawn_blocking(read).await {
-            Ok(result) => result,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            // The runtime is shutting down.
-            Err(_) => std::future::pending().await,
-        }
+        self.0.disk_reads.run(read).await
     }
 }
 

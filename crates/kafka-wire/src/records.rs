@@ -1,10 +1,11 @@
-//! The records inside a batch: [`read`] decodes them, and a [`BatchBuilder`] writes a batch.
+//! The records inside a batch: [`read`] decodes them, [`scan`] checks them, and a [`BatchBuilder`] writes a batch.
 //!
 //! A batch (magic 2) has a header of [`HEADER_BYTES`], and then its records, compressed as a whole.
 
 mod builder;
 mod codec;
 mod reading;
+mod scanning;
 
 use std::fmt;
 
@@ -13,6 +14,7 @@ use bytes::Bytes;
 pub use builder::{BatchBuilder, Sequence, set_sequence};
 pub use codec::Codec;
 pub use reading::{Records, next_offset, read, split_batch};
+pub use scanning::scan;
 
 /// The length of a batch's header.
 pub const HEADER_BYTES: usize = 61;
@@ -72,6 +74,8 @@ pub enum BadBatch {
     UnknownCodec(u8),
     /// The codec refuses the records.
     Compression(Codec),
+    /// The blocks of an LZ4 frame refer to each other.
+    LinkedBlocks,
     /// The decompressed records have more bytes than this limit.
     TooLarge(usize),
     /// A record is invalid, or their number differs from the header's.
@@ -86,6 +90,10 @@ impl fmt::Display for BadBatch {
             Self::Checksum => f.write_str("the batch's checksum does not match"),
             Self::UnknownCodec(number) => write!(f, "the batch has the unknown codec {number}"),
             Self::Compression(codec) => write!(f, "the batch is not valid {}", codec.name()),
+            Self::LinkedBlocks => f.write_str(
+                "the batch has linked lz4 blocks, which Java's clients cannot read: make the codec \
+                 write independent blocks",
+            ),
             Self::TooLarge(limit) => write!(f, "the batch decompresses to more than {limit} bytes"),
             Self::Record => f.write_str("the batch's records are invalid"),
         }

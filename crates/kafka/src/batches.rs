@@ -4,7 +4,8 @@ use crate::Error;
 use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::settings::Settings;
 use bytes::Bytes;
-use synod_kafka_wire::{ErrorCode, records};
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::records::{self, BadBatch};
 use synod_mvcc::{Reader, StoredBatch};
 use synod_topics::{Batch, InvalidBatch, PartitionId};
 
@@ -13,6 +14,12 @@ const NO_TIMESTAMP: i64 = -1;
 
 /// How much a search for a timestamp reads at a time. Nearly always the first batch has it.
 const SEARCH_BYTES: usize = 64 << 10;
+
+/// Whether [`accept`] may have to decompress these bytes, which takes long.
+#[must_use]
+pub fn is_compressed(bytes: &Bytes) -> bool {
+    Batch::stored(bytes.clone()).is_ok_and(|batch| batch.is_compressed())
+}
 
 /// Checks a batch that has arrived at `now_ms`, and returns it as it is stored.
 ///
@@ -27,18 +34,12 @@ pub fn accept(bytes: Bytes, settings: &Settings, now_ms: i64) -> Result<Batch, E
         return Err(Error::new(ErrorCode::MESSAGE_TOO_LARGE, text));
     }
     let batch = Batch::verify(bytes).map_err(invalid)?;
-    // Compressed records are trusted, unless the header cannot be right: some clients leave out the largest timestamp.
-    let is_trusted =
-        batch.is_compressed() && batch.max_timestamp_ms() >= batch.first_timestamp_ms();
-    let (oldest, newest) = if is_trusted {
-        (batch.first_timestamp_ms(), batch.max_timestamp_ms())
-    } else {
-        check_records(&batch)?
-    };
+    let (oldest, newest) = check_records(&batch)?;
     if settings.has_append_time() {
         return Ok(batch.with_max_timestamp(now_ms, true));
     }
     check_timestamps((oldest, newest), settings, now_ms)?;
+    // Some clients leave out the largest timestamp.
     let is_right = batch.max_timestamp_ms() == newest && !batch.has_append_time();
     Ok(if is_right { batch } else { batch.with_max_timestamp(newest, false) })
 }
@@ -54,23 +55,35 @@ fn invalid(reason: InvalidBatch) -> Error {
     Error::new(code, reason.to_string())
 }
 
-fn unreadable(reason: impl std::fmt::Display) -> Error {
-    Error::new(
-        ErrorCode::INVALID_RECORD,
-        format!("the records of the batch cannot be read: {reason}"),
-    )
+fn unreadable(reason: BadBatch) -> Error {
+    match reason {
+        BadBatch::TooLarge(_) => {
+            Error::new(ErrorCode::MESSAGE_TOO_LARGE, format!("{reason}: send smaller batches"))
+        }
+        _ => Error::new(
+            ErrorCode::INVALID_RECORD,
+            format!("the records of the batch cannot be read: {reason}"),
+        ),
+    }
+}
+
+/// Calls `visit` with the offset delta and the timestamp of each record.
+fn scan(batch: &Batch, visit: impl FnMut(i32, i64)) -> Result<(), Error> {
+    records::scan(batch.bytes(), DECOMPRESSED_BYTES_MAX, visit).map_err(unreadable)
 }
 
 /// Returns the smallest and the largest timestamp. A record that consumers cannot read would stop all of them.
 fn check_records(batch: &Batch) -> Result<(i64, i64), Error> {
     let (mut oldest, mut newest) = (i64::MAX, NO_TIMESTAMP);
-    let records = records::read(batch.bytes(), DECOMPRESSED_BYTES_MAX).map_err(unreadable)?;
-    for (expected, record) in (0..).zip(records) {
-        let record = record.map_err(unreadable)?;
-        if record.offset_delta != expected {
-            return Err(unreadable("their offsets are not consecutive"));
-        }
-        (oldest, newest) = (oldest.min(record.timestamp), newest.max(record.timestamp));
+    let (mut expected, mut is_consecutive) = (0, true);
+    scan(batch, |offset_delta, timestamp| {
+        is_consecutive &= offset_delta == expected;
+        expected += 1;
+        (oldest, newest) = (oldest.min(timestamp), newest.max(timestamp));
+    })?;
+    if !is_consecutive {
+        let text = "the offsets of the batch's records are not consecutive";
+        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
     }
     Ok((oldest, newest))
 }
@@ -129,12 +142,12 @@ fn first_within(
     if stored.batch.has_append_time() {
         return Ok(Some((stored.first_offset.max(from), stored.batch.max_timestamp_ms())));
     }
-    for record in records::read(stored.batch.bytes(), DECOMPRESSED_BYTES_MAX).map_err(unreadable)? {
-        let record = record.map_err(unreadable)?;
-        let offset = stored.first_offset + i64::from(record.offset_delta);
-        if offset >= from && record.timestamp >= time_ms {
-            return Ok(Some((offset, record.timestamp)));
+    let mut first = None;
+    scan(&stored.batch, |offset_delta, timestamp| {
+        let offset = stored.first_offset + i64::from(offset_delta);
+        if offset >= from && timestamp >= time_ms {
+            first.get_or_insert((offset, timestamp));
         }
-    }
-    Ok(None)
+    })?;
+    Ok(first)
 }

@@ -10,7 +10,7 @@ pub const PARTITIONS_MAX: usize = 30_000;
 /// The largest batch: with the fields around it, it must fit into one log entry of 2 MiB.
 pub const BATCH_BYTES_MAX: usize = 2_000_000;
 
-/// A batch is decompressed only to find a timestamp. Real ones shrink to a twentieth at best.
+/// The records of a compressed batch: checking them takes CPU time. Real ones shrink to a twentieth at best.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 
 /// No setting has a longer value that makes sense.

@@ -225,3 +225,32 @@ fn batches_that_would_harm_consumers_are_refused() {
         BatchRecipe { records: 2, timestamp_ms: 1, sequence: None, body: b"nonsense" }.batch();
     assert_eq!(code(nonsense.bytes().clone(), &[]), Some(ErrorCode::INVALID_RECORD));
 }
+
+/// Changes a batch, and gives it the length and the checksum that fit.
+fn changed(batch: &Bytes, change: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+    let mut bytes = batch.to_vec();
+    change(&mut bytes);
+    let length = u32::try_from(bytes.len() - 12).unwrap();
+    bytes[8..12].copy_from_slice(&length.to_be_bytes());
+    let batch = Batch::stored(bytes.into()).unwrap();
+    batch.with_max_timestamp(batch.max_timestamp_ms(), false).bytes().clone()
+}
+
+#[test]
+fn the_records_of_compressed_batches_are_checked() {
+    let code = |bytes| batches::accept(bytes, &Settings::default(), 1000).err().map(|it| it.code);
+    for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        let good = built(&[1, 2, 3], codec);
+        assert!(batches::is_compressed(&good));
+        assert_eq!(code(changed(&good, |_| {})), None, "{codec:?}");
+        let cut = changed(&good, |bytes| bytes.truncate(bytes.len() - 9));
+        assert_eq!(code(cut), Some(ErrorCode::INVALID_RECORD), "{codec:?}");
+        // The low bytes of the last offset's delta and of the count.
+        let miscounted = changed(&good, |bytes| (bytes[26], bytes[60]) = (1, 2));
+        assert_eq!(code(miscounted), Some(ErrorCode::INVALID_RECORD), "{codec:?}");
+        let ahead = Batch::verify(built(&[1, 3_601_001], codec)).unwrap();
+        let hidden = ahead.with_max_timestamp(1, false).bytes().clone();
+        assert_eq!(code(hidden), Some(ErrorCode::INVALID_TIMESTAMP), "{codec:?}");
+    }
+    assert!(!batches::is_compressed(&built(&[1], Codec::None)));
+}

@@ -19,7 +19,6 @@ mod at {
     pub(super) const CHECKSUM: usize = 17;
     pub(super) const ATTRIBUTES: usize = 21;
     pub(super) const LAST_OFFSET_DELTA: usize = 23;
-    pub(super) const FIRST_TIMESTAMP: usize = 27;
     pub(super) const MAX_TIMESTAMP: usize = 35;
     pub(super) const PRODUCER_ID: usize = 43;
     pub(super) const PRODUCER_EPOCH: usize = 51;
@@ -148,12 +147,6 @@ impl Batch {
     #[must_use]
     pub fn is_zstd(&self) -> bool {
         self.attributes() & CODEC == ZSTD
-    }
-
-    /// The timestamp from which those of the records count, in milliseconds since 1970.
-    #[must_use]
-    pub fn first_timestamp_ms(&self) -> i64 {
-        i64::from_be_bytes(self.field(at::FIRST_TIMESTAMP))
     }
 
     /// The largest timestamp of its records; -1 if they have none.

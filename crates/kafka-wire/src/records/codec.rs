@@ -14,6 +14,12 @@ const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 /// Snappy's best case is a copy of 64 bytes in 3. A block that announces more is invalid.
 const MAX_SNAPPY_RATIO: usize = 22;
 
+/// The magic of an LZ4 frame. Its flags follow.
+const LZ4_MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
+
+/// The flag of a frame whose blocks do not refer to each other.
+const LZ4_INDEPENDENT_BLOCKS: u8 = 1 << 5;
+
 /// A compression format. Its value is its number in a batch's attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Codec {
@@ -64,22 +70,54 @@ impl Codec {
         }
     }
 
+    /// Snappy has no streams: it is decompressed at once, to at most `max_bytes`.
+    pub(super) fn decoder(
+        self,
+        packed: &[u8],
+        max_bytes: usize,
+    ) -> Result<Box<dyn Read + '_>, BadBatch> {
+        Ok(match self {
+            Self::None => Box::new(packed),
+            Self::Snappy => Box::new(io::Cursor::new(snappy(packed, max_bytes)?)),
+            Self::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(packed)),
+            Self::Lz4 => Box::new(lz4(packed)?),
+            Self::Zstd => Box::new(
+                zstd::Decoder::with_buffer(packed).map_err(|_| BadBatch::Compression(self))?,
+            ),
+        })
+    }
+
     pub(super) fn decompress(self, packed: Bytes, max_bytes: usize) -> Result<Bytes, BadBatch> {
-        let invalid = |_| BadBatch::Compression(self);
-        let decoder: Box<dyn Read> = match self {
+        let decoder = match self {
             Self::None => return Ok(packed),
             Self::Snappy => return snappy(&packed, max_bytes).map(Bytes::from),
-            Self::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(&packed[..])),
-            Self::Lz4 => Box::new(FrameDecoder::new(&packed[..])),
-            Self::Zstd => Box::new(zstd::Decoder::with_buffer(&packed[..]).map_err(invalid)?),
+            Self::Gzip | Self::Lz4 | Self::Zstd => self.decoder(&packed, max_bytes)?,
         };
         let mut plain = Vec::new();
         let enough = (max_bytes as u64).saturating_add(1);
-        decoder.take(enough).read_to_end(&mut plain).map_err(invalid)?;
+        decoder.take(enough).read_to_end(&mut plain).map_err(|_| BadBatch::Compression(self))?;
         if plain.len() > max_bytes {
             return Err(BadBatch::TooLarge(max_bytes));
         }
         Ok(plain.into())
+    }
+}
+
+/// Accepts only what Java's clients can read: a frame with independent blocks and an end mark.
+fn lz4(packed: &[u8]) -> Result<impl Read, BadBatch> {
+    let flags = packed.strip_prefix(&LZ4_MAGIC).and_then(<[u8]>::first);
+    if flags.ok_or(BadBatch::Compression(Codec::Lz4))? & LZ4_INDEPENDENT_BLOCKS == 0 {
+        return Err(BadBatch::LinkedBlocks);
+    }
+    Ok(FrameDecoder::new(packed.chain(BeyondEnd)))
+}
+
+/// Fails every read: the decoder would take the end of its input for an end mark.
+struct BeyondEnd;
+
+impl Read for BeyondEnd {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        Err(io::ErrorKind::InvalidData.into())
     }
 }
 

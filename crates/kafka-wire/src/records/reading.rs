@@ -46,23 +46,49 @@ pub fn next_offset(batch: &[u8]) -> Result<i64, BadBatch> {
 /// # Errors
 /// If the header, the checksum or the compression is invalid. The iterator reports invalid records.
 pub fn read(batch: &Bytes, max_bytes: usize) -> Result<Records, BadBatch> {
-    let next_offset = next_offset(batch)?;
-    let at = |position: usize| &batch[position..];
-    if at(CHECKSUM_AT).get_u32() != crc32c::crc32c(at(ATTRIBUTES_AT)) {
-        return Err(BadBatch::Checksum);
-    }
-    let attributes = batch[ATTRIBUTES_AT + 1];
-    let number = attributes & CODEC_BITS;
-    let codec = *Codec::ALL.get(usize::from(number)).ok_or(BadBatch::UnknownCodec(number))?;
+    let fields = Fields::verified(batch)?;
     Ok(Records {
-        base_offset: at(0).get_i64(),
-        next_offset,
-        is_control: attributes & CONTROL != 0,
-        first_timestamp: at(FIRST_TIMESTAMP_AT).get_i64(),
-        append_time: (attributes & LOG_APPEND_TIME != 0).then(|| at(MAX_TIMESTAMP_AT).get_i64()),
-        left: at(COUNT_AT).get_u32(),
-        rest: codec.decompress(batch.slice(HEADER_BYTES..), max_bytes)?,
+        base_offset: (&batch[..]).get_i64(),
+        next_offset: next_offset(batch)?,
+        is_control: batch[ATTRIBUTES_AT + 1] & CONTROL != 0,
+        fields,
+        left: fields.count,
+        rest: fields.codec.decompress(batch.slice(HEADER_BYTES..), max_bytes)?,
     })
+}
+
+/// What a batch's header says about its records.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Fields {
+    pub(super) codec: Codec,
+    pub(super) count: u32,
+    first_timestamp: i64,
+    /// The broker's time, which replaces the timestamps of all records.
+    append_time: Option<i64>,
+}
+
+impl Fields {
+    /// Checks the format, the length and the checksum.
+    pub(super) fn verified(batch: &[u8]) -> Result<Self, BadBatch> {
+        next_offset(batch)?;
+        let at = |position: usize| &batch[position..];
+        if at(CHECKSUM_AT).get_u32() != crc32c::crc32c(at(ATTRIBUTES_AT)) {
+            return Err(BadBatch::Checksum);
+        }
+        let attributes = batch[ATTRIBUTES_AT + 1];
+        let number = attributes & CODEC_BITS;
+        Ok(Self {
+            codec: *Codec::ALL.get(usize::from(number)).ok_or(BadBatch::UnknownCodec(number))?,
+            count: at(COUNT_AT).get_u32(),
+            first_timestamp: at(FIRST_TIMESTAMP_AT).get_i64(),
+            append_time: (attributes & LOG_APPEND_TIME != 0)
+                .then(|| at(MAX_TIMESTAMP_AT).get_i64()),
+        })
+    }
+
+    pub(super) fn timestamp(&self, delta: i64) -> i64 {
+        self.append_time.unwrap_or(self.first_timestamp.wrapping_add(delta))
+    }
 }
 
 /// The records of a batch. The iterator ends after its first error.
@@ -74,9 +100,7 @@ pub struct Records {
     pub next_offset: i64,
     /// Whether the batch ends a transaction. Applications never see such records.
     pub is_control: bool,
-    first_timestamp: i64,
-    /// The broker's time, which replaces the timestamps of all records.
-    append_time: Option<i64>,
+    fields: Fields,
     left: u32,
     rest: Bytes,
 }
@@ -86,16 +110,15 @@ impl Records {
         self.left = self.left.checked_sub(1)?;
         let mut body = nullable(&mut self.rest).ok()??;
         let _attributes = body.try_get_u8().ok()?;
-        let created = self.first_timestamp.wrapping_add(varint(&mut body)?);
-        let offset_delta = i32::try_from(varint(&mut body)?).ok()?;
+        let timestamp = self.fields.timestamp(take_varint(&mut body)?);
+        let offset_delta = i32::try_from(take_varint(&mut body)?).ok()?;
         let (key, value) = (nullable(&mut body).ok()?, nullable(&mut body).ok()?);
-        let count = usize::try_from(varint(&mut body)?).ok().filter(|&n| n <= MAX_HEADERS)?;
+        let count = usize::try_from(take_varint(&mut body)?).ok().filter(|&n| n <= MAX_HEADERS)?;
         let mut headers = Vec::new();
         for _ in 0..count {
             let key = nullable(&mut body).ok()??;
             headers.push(Header { key, value: nullable(&mut body).ok()? });
         }
-        let timestamp = self.append_time.unwrap_or(created);
         body.is_empty().then_some(Record { offset_delta, timestamp, key, value, headers })
     }
 }
@@ -116,20 +139,24 @@ impl Iterator for Records {
 }
 
 /// A signed number in zigzag encoding.
-fn varint(bytes: &mut Bytes) -> Option<i64> {
+pub(super) fn varint(mut next: impl FnMut() -> Result<u8, BadBatch>) -> Result<i64, BadBatch> {
     let mut zigzag = 0_u64;
     for shift in (0..64).step_by(7) {
-        let byte = bytes.try_get_u8().ok()?;
+        let byte = next()?;
         zigzag |= u64::from(byte & 0x7f) << shift;
         if byte < 0x80 {
-            return Some((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed());
+            return Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed());
         }
     }
-    None
+    Err(BadBatch::Record)
+}
+
+fn take_varint(bytes: &mut Bytes) -> Option<i64> {
+    varint(|| bytes.try_get_u8().map_err(|_| BadBatch::Record)).ok()
 }
 
 fn nullable(bytes: &mut Bytes) -> Result<Option<Bytes>, BadBatch> {
-    match usize::try_from(varint(bytes).ok_or(BadBatch::Record)?) {
+    match usize::try_from(take_varint(bytes).ok_or(BadBatch::Record)?) {
         Err(_) => Ok(None),
         Ok(length) if length <= bytes.len() => Ok(Some(bytes.split_to(length))),
         Ok(_) => Err(BadBatch::Record),

@@ -1,12 +1,15 @@
 //! Batches of every codec, through our code and the oracle's.
 
+use std::io::Write;
+
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::records::{RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
+use lz4_flex::frame::{BlockMode, FrameEncoder, FrameInfo};
 use synod_random::SplitMix64 as Random;
 
 use super::sample::Sample;
 use crate::records::{
-    BadBatch, BatchBuilder, Codec, Header, MAX_HEADERS, Record, Sequence, read, set_sequence,
+    BadBatch, BatchBuilder, Codec, Header, MAX_HEADERS, Record, Sequence, read, scan, set_sequence,
     split_batch,
 };
 
@@ -36,8 +39,44 @@ fn batch(records: &[Record], codec: Codec) -> Bytes {
     builder.finish(codec, SEQUENCE)
 }
 
-fn all(batch: &Bytes, max_bytes: usize) -> Result<Vec<Record>, BadBatch> {
+fn positions(records: &[Record]) -> Vec<(i32, i64)> {
+    records.iter().map(|it| (it.offset_delta, it.timestamp)).collect()
+}
+
+fn scanned(batch: &Bytes, max_bytes: usize) -> Result<Vec<(i32, i64)>, BadBatch> {
+    let mut found = Vec::new();
+    scan(batch, max_bytes, |offset_delta, timestamp| found.push((offset_delta, timestamp)))?;
+    Ok(found)
+}
+
+fn decoded(batch: &Bytes, max_bytes: usize) -> Result<Vec<Record>, BadBatch> {
     read(batch, max_bytes)?.collect()
+}
+
+/// Also requires the same result of a scan.
+fn all(batch: &Bytes, max_bytes: usize) -> Result<Vec<Record>, BadBatch> {
+    let records = decoded(batch, max_bytes);
+    assert_eq!(scanned(batch, max_bytes), records.clone().map(|it| positions(&it)));
+    records
+}
+
+#[test]
+fn a_scan_accepts_exactly_what_can_be_read() {
+    let (mut random, mut accepted) = (Random::new(1), 0);
+    for codec in Codec::ALL.into_iter().cycle().take(5000) {
+        let small = |record: Record| Record { key: None, value: Some("value".into()), ..record };
+        let records: Vec<_> = samples(&mut random, 3).into_iter().map(small).collect();
+        let mut changed = batch(&records, codec).to_vec();
+        // From the low byte of the count on.
+        let at = 60 + usize::try_from(random.below(changed.len() as u64 - 60)).unwrap();
+        changed[at] = u8::try_from(random.below(256)).unwrap();
+        set_sequence(&mut changed, SEQUENCE);
+        let changed = Bytes::from(changed);
+        let expected = decoded(&changed, 1 << 20).ok().map(|it| positions(&it));
+        assert_eq!(scanned(&changed, 1 << 20).ok(), expected, "{changed:?}");
+        accepted += usize::from(expected.is_some());
+    }
+    assert!((100..4900).contains(&accepted), "{accepted}");
 }
 
 #[test]
@@ -72,6 +111,26 @@ fn decompression_stops_at_the_limit() {
         assert_eq!(all(&batch, length).unwrap(), zeros);
         assert_eq!(all(&batch, length - 1), Err(BadBatch::TooLarge(length - 1)));
     }
+}
+
+#[test]
+fn lz4_that_java_cannot_read_is_refused() {
+    let plain = batch(&samples(&mut Random::new(1), 2), Codec::None);
+    let with_frame = |mode, cut: usize| {
+        let mut encoder =
+            FrameEncoder::with_frame_info(FrameInfo::new().block_mode(mode), plain[..61].to_vec());
+        encoder.write_all(&plain[61..]).unwrap();
+        let mut batch = encoder.finish().unwrap();
+        batch.truncate(batch.len() - cut);
+        let length = u32::try_from(batch.len() - 12).unwrap();
+        batch[8..12].copy_from_slice(&length.to_be_bytes());
+        batch[22] = Codec::Lz4 as u8;
+        set_sequence(&mut batch, SEQUENCE);
+        all(&batch.into(), usize::MAX).err()
+    };
+    assert_eq!(with_frame(BlockMode::Independent, 0), None);
+    assert_eq!(with_frame(BlockMode::Linked, 0), Some(BadBatch::LinkedBlocks));
+    assert_eq!(with_frame(BlockMode::Independent, 4), Some(BadBatch::Compression(Codec::Lz4)));
 }
 
 #[test]
