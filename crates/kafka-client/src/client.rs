@@ -160,7 +160,7 @@ impl Client {
             let connection = self.connection(&asked).await?;
             connection.call(request).await.map_err(|error| match error {
                 Error::Unavailable(text) if self.options.login.is_none() => Error::Unavailable(
-                    format!("{text}; if authentication is enabled, this needs a user"),
+                    format!("{text}; if authentication is enabled, give a user and password: the port may not accept certificates as users"),
                 ),
                 error => error,
             })

@@ -56,8 +56,12 @@ impl Error {
 
 fn meaning(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED => "the user lacks the right to this topic",
-        ErrorCode::GROUP_AUTHORIZATION_FAILED => "the user lacks the right to this consumer group",
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
+            "the user lacks the right to this topic: consumers need `read`, and producers `write`"
+        }
+        ErrorCode::GROUP_AUTHORIZATION_FAILED => {
+            "the user lacks the right to this consumer group: a consumer needs `write`"
+        }
         ErrorCode::LEADER_NOT_AVAILABLE => {
             "the topic is not available: it may be in creation or deletion, or lack a majority"
         }

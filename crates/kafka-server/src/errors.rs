@@ -38,7 +38,8 @@ fn unknown(failure: &Failure) -> Error {
 }
 
 fn denied() -> Error {
-    let text = "the user lacks the right to this topic: ask an administrator";
+    let text = "the user lacks the right to this topic: consumers need `read`, producers `write`, and changes \
+                of the topic `manage`";
     Error::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, text)
 }
 

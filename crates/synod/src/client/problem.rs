@@ -38,6 +38,8 @@ fn explain(message: &str) -> String {
     let text =
         message.strip_prefix("rpc error: code = ").and_then(|rest| rest.split_once(" desc = "));
     let text = text.map_or(message, |(_, text)| text);
+    // The command prints its own name.
+    let text = text.strip_prefix("synod: ").unwrap_or(text);
     let known = text.strip_prefix("etcdserver: ");
     let advice = known.and_then(|known| ADVICE.iter().find(|(error, _)| *error == known));
     advice.map_or(text, |(_, advice)| advice).to_owned()
