@@ -183,9 +183,12 @@ fn saved(manifest: &Manifest) -> Vec<&str> {
     manifest.parts.iter().filter_map(Part::name).collect()
 }
 
-/// The names of those that it lacks.
+/// The short form of [`lacks`]: the names of key spaces, and other kinds of data in parentheses.
 fn missing(manifest: &Manifest) -> Vec<&str> {
-    manifest.missing.iter().map(|missing| missing.key_space.as_str()).collect()
+    let key_spaces = manifest.missing.iter().map(|missing| missing.key_space.as_str());
+    let messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
+    let files = manifest.is_restore_pending || manifest.files.iter().any(|files| files.lost > 0);
+    key_spaces.chain(messages.then_some("(messages)")).chain(files.then_some("(files)")).collect()
 }
 
 /// One sentence for each key space that a backup lacks, and then those about its messages and files.

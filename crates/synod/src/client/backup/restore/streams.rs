@@ -50,4 +50,10 @@ pub(super) fn describe(manifest: &Manifest) {
             "WARNING: the partitions in group {group} begin empty, because the backup lacks them: {reason}"
         );
     }
+    if !streams.missing.is_empty() {
+        eprintln!(
+            "Messages cannot be added later. If `synod backup list` shows an older backup that has them, you can \
+             restore that one instead, with --backup NAME and an empty data directory"
+        );
+    }
 }
