@@ -151,11 +151,17 @@ def lost_replicas(run: Run) -> None:
     """A data group loses two of its replicas in a cluster of five, and is continued from the third."""
     with streams_cluster(run, size=5) as cluster:
         write_and_read(run, cluster, 1000)
+        create_topic(cluster.brokers(), "wide", PARTITIONS)
         last, *lost = data_groups(cluster)[0]["replicas"]
         cluster.kill(*lost)
         eventually(lambda: expect("messages-unavailable" in findings(cluster), "there is no finding"))
         ended = cluster.attempt("backup", "create", "partial")
         expect(ended.returncode == INCOMPLETE and "lacks the messages" in ended.stderr, f"a backup: {ended.stderr}")
+        expect(cluster.read("backup", "list", "partial")[0]["missing"] == ["(messages)"], "it is listed as complete")
+        expect("sums leave out" in cluster.attempt("topic", "describe", "wide").stderr, "the sums seem complete")
+        # Each draws a partition.
+        for _ in range(20):
+            cluster.run("produce", "wide", "without a key")
         cluster.stop(last)
         recover = ("recover", "--messages", "--confirm")
         expect(cluster.attempt(*recover, f"--data-dir={last}").returncode == CANNOT_START, "the others are members")

@@ -61,6 +61,15 @@ def in_scripts(cluster: StreamsCluster, blob: bytes) -> None:
     piped(cluster, "consume", "missing", code=1)
     piped(cluster, "produce", "blobs", "--delimiter=none", data=bytes(2 << 20), code=5)
     piped(cluster, "produce", "keyed", "--key-separator==", data=b"a=b\nc\n", code=4)
+    refusal = cluster.attempt("topic", "create", "a b").stderr
+    expect(refusal.count("synod: ") == 1, f"the refusal of a name: {refusal}")
+
+
+def below_the_limit(cluster: StreamsCluster) -> None:
+    """Batches of short messages fit a topic with a low limit."""
+    cluster.run("topic", "create", "low", "--config=max.message.bytes=10000")
+    piped(cluster, "produce", "low", data=lines(0, 50_000))
+    expect(piped(cluster, "consume", "low", "--to-end") == lines(0, 50_000), "other messages")
 
 
 def through_recreation(cluster: StreamsCluster) -> None:
@@ -133,6 +142,7 @@ def commands(run: Run) -> None:
     with streams_cluster(run) as cluster:
         with_kcat(cluster)
         in_scripts(cluster, run.chance.randbytes(100_000))
+        below_the_limit(cluster)
         benchmark(cluster)
         through_recreation(cluster)
         through_failovers(cluster)

@@ -1,4 +1,4 @@
-//! Finds brokers and the leaders of partitions, and creates and deletes topics.
+//! Finds brokers and the leaders of partitions, and creates, describes and deletes topics.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -7,6 +7,9 @@ use std::time::Duration;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use synod_kafka_wire::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
+use synod_kafka_wire::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
+};
 use synod_kafka_wire::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic,
 };
@@ -18,6 +21,9 @@ use crate::{Error, Login};
 
 /// The pause before a retry: a small part of a failover.
 pub(crate) const BACKOFF: Duration = Duration::from_millis(25);
+
+/// The `resource_type` of a topic.
+const TOPIC_RESOURCE: i8 = 2;
 
 /// How to reach a cluster.
 #[derive(Clone, Debug)]
@@ -249,6 +255,37 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// Returns the partitions of an existing topic that have a leader, in order.
+    ///
+    /// # Errors
+    /// If the user may not see the topic, or no broker describes it.
+    pub async fn available_partitions(&self, topic: &str) -> Result<Vec<i32>, Error> {
+        let Leaders(leaders) = retrying!(self, self.leaders_again(topic).await)?;
+        Ok((0..).zip(leaders).filter_map(|(index, leader)| leader.map(|_| index)).collect())
+    }
+
+    /// Returns the size of the largest batch that a topic accepts.
+    ///
+    /// # Errors
+    /// If the broker refuses, or none responds.
+    pub async fn max_message_bytes(&self, topic: &str) -> Result<usize, Error> {
+        let value = retrying!(self, self.try_setting(topic, "max.message.bytes").await)?;
+        value.and_then(|value| value.parse().ok()).ok_or_else(Error::incomplete)
+    }
+
+    async fn try_setting(&self, topic: &str, name: &str) -> Result<Option<String>, Error> {
+        let resources = vec![DescribeConfigsResource {
+            resource_type: TOPIC_RESOURCE,
+            resource_name: topic.into(),
+            configuration_keys: Some(vec![name.into()]),
+        }];
+        let request = DescribeConfigsRequest { resources, ..Default::default() };
+        let response: DescribeConfigsResponse = self.any_broker().await?.call(request).await?;
+        let result = response.results.into_iter().next().ok_or_else(Error::incomplete)?;
+        Error::check(result.error_code, result.error_message.as_deref())?;
+        Ok(result.configs.into_iter().find(|it| it.name == name).and_then(|it| it.value))
     }
 
     /// Creates a topic with the cluster's default number of replicas, unless it exists.

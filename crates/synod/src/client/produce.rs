@@ -14,7 +14,7 @@ use clap::builder::NonEmptyStringValueParser;
 use input::Input;
 use jiff::Timestamp;
 use std::collections::BTreeMap;
-use synod_kafka_client::{IfMissing, Producer, Receipt, partition_of};
+use synod_kafka_client::{Client, IfMissing, Producer, Receipt, partition_of};
 use synod_kafka_wire::records::{BatchBuilder, Codec, Header, Record};
 use tokio::sync::{Notify, mpsc};
 use written::Written;
@@ -35,7 +35,7 @@ retries through a failover without writing a message twice, and ends when all ar
 Exit code 4: some messages were written, or may have been.";
 
 /// The most bytes of a batch with several messages: well below the usual limit of 1 MiB.
-const BATCH_BYTES: usize = 256 << 10;
+const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// Flags of `synod produce`.
 #[derive(Args, Clone, Debug)]
@@ -75,6 +75,20 @@ fn header(text: &str) -> Result<Header, String> {
     Ok(Header { key: name.to_owned().into(), value: Some(value.to_owned().into()) })
 }
 
+/// Chooses the partition of messages without a key: one with a leader, if there is any.
+async fn usual_partition(client: &Client, topic: &str, partitions: i32) -> Result<i32, Problem> {
+    let drawn = partition_of(&Timestamp::now().as_nanosecond().to_le_bytes(), partitions);
+    let available = client.available_partitions(topic).await?;
+    Ok(available.iter().find(|it| **it >= drawn).or(available.first()).map_or(drawn, |it| *it))
+}
+
+/// The size of full batches. Compression can enlarge one, so it is at most half of the topic's limit.
+async fn batch_bytes(client: &Client, topic: &str) -> usize {
+    // On Kafka, a producer may lack the right to read settings.
+    let limit = client.max_message_bytes(topic).await;
+    limit.map_or(BATCH_BYTES_MAX, |limit| BATCH_BYTES_MAX.min(limit / 2))
+}
+
 /// Turns messages into batches.
 struct Sender<'a> {
     flags: &'a Produce,
@@ -82,6 +96,7 @@ struct Sender<'a> {
     partitions: i32,
     /// The partition of messages without a key.
     usual_partition: i32,
+    batch_bytes: usize,
     producer: Producer,
     /// The partition, the number of messages and the receipt of each batch. The producer's buffer
     /// limits them.
@@ -103,10 +118,8 @@ impl Produce {
             flags: &self,
             key,
             partitions,
-            usual_partition: partition_of(
-                &Timestamp::now().as_nanosecond().to_le_bytes(),
-                partitions,
-            ),
+            usual_partition: usual_partition(&client, &self.topic, partitions).await?,
+            batch_bytes: batch_bytes(&client, &self.topic).await,
             producer: Producer::start(&client, &self.topic, self.compression),
             sent,
             messages_read: 0,
@@ -160,7 +173,7 @@ impl Sender<'_> {
             let of_key = || record.key.as_ref().map(|key| partition_of(key, self.partitions));
             let partition = self.flags.partition.or_else(of_key).unwrap_or(self.usual_partition);
             let batch = batches.entry(partition).or_default();
-            if batch.count() > 0 && batch.bytes_with(&record) > BATCH_BYTES {
+            if batch.count() > 0 && batch.bytes_with(&record) > self.batch_bytes {
                 self.submit(partition, std::mem::take(batch)).await;
             }
             batch.push(&record);

@@ -142,6 +142,7 @@ fn summary(topic: &pb::Topic) -> Value {
 }
 
 fn described(topic: &pb::Topic) -> Report {
+    warn_of_unavailable(topic.unavailable_partitions);
     let row = |it: &pb::Partition| {
         let replica = |name: &String| match it.unreachable_replicas.contains(name) {
             true => format!("{name}(unreachable)"),
