@@ -16,6 +16,7 @@ Messages have 1 KiB, and producers are idempotent with acks=all. Each system get
 and memory are those of all three nodes. Bytes written are `write_bytes` of /proc/PID/io, per node and byte of a value.
 Synod's engine writes new data late, so a run of less than about 500 MB understates them.
 Prints every run, then the median, the lowest and the highest. Needs Java, and a few GiB of disk.
+As root, `beside` sends its puts at real-time priority; otherwise the nodes delay their generator, and runs are invalid.
 """
 
 import argparse
@@ -32,7 +33,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -115,9 +116,9 @@ class System:
                 break
         return now
 
-    def bench(self, endpoints: str, *flags: str, seconds: float | None = None) -> Any:
+    def bench(self, endpoints: str, *flags: str, seconds: float | None = None, wrapper: Sequence[str] = ()) -> Any:
         """Returns the result of `synod bench`, with its failures among the `doubts`."""
-        command = (self.options.synod, "bench", "--output=json", f"--endpoints={endpoints}",
+        command = (*wrapper, self.options.synod, "bench", "--output=json", f"--endpoints={endpoints}",
                    f"--timeout={TIMEOUT_SECONDS}", f"--seconds={seconds or self.options.seconds}",
                    f"--pids={','.join(map(str, self.pids()))}", *flags)
         ended = subprocess.run(command, capture_output=True, text=True)
@@ -132,9 +133,10 @@ class System:
         return self.bench(self.nodes.brokers(), "--protocol=kafka", f"--topic={topic}", f"--consumers={consumers}",
                           *flags, seconds=seconds)
 
-    def puts(self, *flags: str) -> Any:
+    def puts(self, *flags: str, wrapper: Sequence[str] = ()) -> Any:
         assert isinstance(self.nodes, StreamsCluster), "only Synod has etcd's API"
-        return self.bench(",".join(f"{self.nodes.host(it)}:{CLIENT_PORT}" for it in self.nodes.members), *flags)
+        endpoints = ",".join(f"{self.nodes.host(it)}:{CLIENT_PORT}" for it in self.nodes.members)
+        return self.bench(endpoints, *flags, wrapper=wrapper)
 
     def read_all(self, topic: str) -> None:
         command = (self.options.synod, "consume", topic, "--to-end", f"--bootstrap-server={self.nodes.brokers()}",
@@ -233,14 +235,20 @@ def consumers(system: System) -> None:
     system.add(f"200 batches per second, {CONSUMERS} consumers", row, alone, read)
 
 
+def real_time() -> Sequence[str]:
+    """The wrapper that runs a program before all others, if this user may do that."""
+    wrapper = ("chrt", "--fifo", "1")
+    return wrapper if subprocess.run((*wrapper, "true"), capture_output=True).returncode == 0 else ()
+
+
 def beside(system: System) -> None:
     def puts() -> Any:
-        return system.puts("--workload=inserts", "--reuse-keys", "--keep-keys", "--rate=1000")
+        return system.puts("--workload=inserts", "--reuse-keys", "--keep-keys", "--rate=1000", wrapper=real_time())
 
-    def add(title: str, result: Any, *others: Any) -> None:
+    def add(title: str, result: Any) -> None:
         times = result["from_intended_time_micros"]
         ratio = times["p99"] / alone["from_intended_time_micros"]["p99"]
-        system.add(f"1,000 puts per second, {title}", percentiles(times) | {"p99 / p99 alone": ratio}, result, *others)
+        system.add(f"1,000 puts per second, {title}", percentiles(times) | {"p99 / p99 alone": ratio}, result)
 
     with system.topic() as topic, concurrent.futures.ThreadPoolExecutor() as pool:
         alone = puts()
@@ -248,7 +256,10 @@ def beside(system: System) -> None:
         half = system.produce(topic, *BATCHES, "--clients=64")["per_second"] / 2
         system.settled_usage()
         producing = pool.submit(system.produce, topic, *BATCHES, f"--rate={half}", seconds=system.options.seconds + 1)
-        add("beside half the maximum of messages", puts(), producing.result())
+        add("beside half the maximum of messages", puts())
+        produced = producing.result()
+        row = {"MB/s asked for": half * BATCH_MB, "MB/s": produced["per_second"] * BATCH_MB}
+        system.add("the producer beside the puts", row | percentiles(produced["from_intended_time_micros"]), produced)
         system.settled_usage()
         putting = pool.submit(puts)
         while not putting.done():
