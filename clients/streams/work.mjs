@@ -95,11 +95,13 @@ async function platformatic() {
     stream = await consumer.consume({ topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 });
     stream.on("data", (message) => print(message.partition, message));
     // If a dead node's partitions get different leaders, the library asks the dead node again and ends the stream.
+    // The last error depends on whether that node is still listed.
     stream.on("error", async (error) => {
-      if (!error.errors?.at(-1)?.message.startsWith("Cannot find broker")) {
+      const last = error.message.startsWith("fetch failed") ? error.errors.at(-1) : undefined;
+      if (!last?.message.startsWith("Cannot find broker") && last?.cause?.code !== "ECONNREFUSED") {
         throw error;
       }
-      console.error(`consuming again after: ${error.errors.at(-1).message}`);
+      console.error(`consuming again after: ${last.message}`);
       await consume();
     });
   }
