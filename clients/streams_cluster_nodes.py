@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import dataclasses
 import json
 import os
 import shutil
@@ -225,6 +226,14 @@ def retention_under_load(run: Run) -> None:
 
 def full_disk(run: Run) -> None:
     """A producer at full speed is refused in time also if only a follower's disk fills up, and nothing else is."""
+    # How soon the leader hears of it depends on the phases of the nodes' timers.
+    for number in range(run.scaled(8)):
+        directory = run.directory / str(number)
+        directory.mkdir()
+        fill_a_follower(dataclasses.replace(run, directory=directory))
+
+
+def fill_a_follower(run: Run) -> None:
     # The default for a disk of this size.
     with streams_nodes(run, f"--streams-reserve-bytes={DISK_BYTES // 4}") as cluster:
         cluster.start_on_small_disks()

@@ -142,6 +142,8 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
                 if let Err(error) = handled {
                     debug!(%from, %group, "dropped a packet: {error}");
                 }
+                // New facts cause no event, and a lack of room must stop appends at once.
+                has_news = group == GOSSIP;
             }
             Some(message) = outgoing.recv() => message.send(&mut broadcast, begun.elapsed()),
             () = sleep_until(begun + next) => {
