@@ -25,12 +25,6 @@ class ExternalService:
 
 SpawnedService = None
 """
-# A consumer that subscribes while its first request for metadata is in flight learns of its topic only at the next
-# refresh, also from Kafka. By default that takes five minutes.
-PLUGIN = """
-import kafka
-kafka.KafkaConsumer.DEFAULT_CONFIG["metadata_max_age_ms"] = 5000
-"""
 
 
 def unpack(place: pathlib.Path) -> None:
@@ -47,13 +41,12 @@ def unpack(place: pathlib.Path) -> None:
 def kafka_python(run: Run) -> None:
     """The integration tests of kafka-python that `streams/kafka-python-passing.txt` lists still pass."""
     source = built("kafka-python", [SOURCES / "requirements.txt"], unpack) / "source"
-    (source / "early_refresh.py").write_text(PLUGIN)
     # They expect one broker.
     with streams_cluster(run, size=1) as cluster:
         variables = {"KAFKA_URI": f"kafka://{cluster.brokers()}", "KAFKA_VERSION": KAFKA_VERSION}
         ended = subprocess.run([python(), "-m", "pytest", "test/integration", "-k", "not sasl and not ssl", "-rpfE",
                                 "--tb=line", "--timeout=60", "--timeout-method=signal", "--log-level=WARNING",
-                                "-p", "no:cacheprovider", "-p", "early_refresh"], cwd=source,
+                                "-p", "no:cacheprovider"], cwd=source,
                                env=clean_environment(run.directory) | variables | {"COLUMNS": "300"},
                                capture_output=True, text=True)
     passed, listed = set(re.findall(r"^PASSED \S+::(.*)", ended.stdout, re.M)), set(PASSING.read_text().splitlines())

@@ -94,6 +94,8 @@ def kafka_python() -> None:
         producer.close()
         return
     consumer, ended = KafkaConsumer(TOPIC, **python_settings()), end_of_input()
+    # Spares a second join, whose assignment the library drops if `poll` times out: see docs/streams.md.
+    consumer.partitions_for_topic(TOPIC)
     while not ended.is_set():
         print_records(consumer.poll(100))
     consumer.close()
