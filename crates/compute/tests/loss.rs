@@ -17,6 +17,10 @@ use tonic::{Code, Status};
 /// Files, and so partitions, of the long query's input.
 const FILES: u64 = 24;
 
+/// Rows in each file. The query must last for many times `limits::PROGRESS_INTERVAL`, or no report
+/// falls into its middle. Optimized code needs more rows for that.
+const ROWS: u64 = if cfg!(debug_assertions) { 80 } else { 400 };
+
 /// The maximum number of jobs that Ballista recovers until an answer is wrong. About one answer
 /// in five was right. Even if it were one in two, all would be right by chance in only one of
 /// 10^9 runs of the test.
@@ -25,7 +29,7 @@ const RECOVERIES_MAX: usize = 30;
 /// A cluster with data for [`long_query`].
 fn cluster() -> Cluster {
     let cluster = Cluster::start(3);
-    data::sales_directory(&cluster.path("sales"), FILES, 80, 50);
+    data::sales_directory(&cluster.path("sales"), FILES, ROWS, 50);
     cluster
 }
 
@@ -109,7 +113,7 @@ fn is_right_when_recovered() -> bool {
         injected_fault_recover_jobs: true,
         ..config
     });
-    data::sales_directory(&cluster.path("sales"), FILES, 80, 50);
+    data::sales_directory(&cluster.path("sales"), FILES, ROWS, 50);
     let query = long_query(&cluster);
     let expected = cluster.expected(&query);
     let running = Running::start(&cluster, 2, query);
