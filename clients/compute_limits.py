@@ -72,6 +72,8 @@ def engines(run: Run) -> None:
 
     def without_engine(cluster: FilesCluster, node: str) -> None:
         cluster.stop(node)
+        # If it was the leader, the others elect one of themselves. Started at once, it could win again.
+        eventually(lambda: cluster.run("member", "list"))
         cluster.launch(node, plain)
         cluster.await_ready(node)
 
