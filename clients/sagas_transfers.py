@@ -154,8 +154,11 @@ def faults(run: Run) -> None:
     """the audit of the transfers fails without the barrier, and if a step without a result is not undone"""
     for fault, (kind, operations) in itertools.product((sagas_bank.NO_BARRIER, sagas_bank.NO_COMPENSATION),
                                                        OPERATIONS.items()):
+        # A bank that restarts slowly uses up the one retry of a silent step. That step then never runs, and leaves
+        # nothing to undo.
+        victim = "sqlite" if fault == sagas_bank.NO_BARRIER else "follower"
         with world(run, fault) as it:
-            it.batch(kind, 2 * len(MODES), "sqlite", f"sqlite-{operations[0]}-after")
+            it.batch(kind, 2 * len(MODES), victim, f"sqlite-{operations[0]}-after")
             try:
                 it.audit()
             except Wrong as found:
