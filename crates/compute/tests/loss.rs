@@ -18,8 +18,8 @@ use tonic::{Code, Status};
 const FILES: u64 = 24;
 
 /// Rows in each file. The query must last for many times `limits::PROGRESS_INTERVAL`, or no report
-/// falls into its middle. Optimized code needs more rows for that.
-const ROWS: u64 = if cfg!(debug_assertions) { 80 } else { 400 };
+/// falls into its middle.
+const ROWS: u64 = 400;
 
 /// The maximum number of jobs that Ballista recovers until an answer is wrong. About one answer
 /// in five was right. Even if it were one in two, all would be right by chance in only one of

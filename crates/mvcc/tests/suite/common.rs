@@ -12,17 +12,11 @@ pub mod watcher;
 
 use proptest::test_runner::Config;
 
-/// The number of random cases. A build without optimization is ten times as slow, and tries fewer, so
-/// that a change can be tested in a minute.
-pub fn cases(optimized: u32) -> u32 {
-    if cfg!(debug_assertions) { optimized / 8 } else { optimized }
-}
-
 /// Cases enough for an ordinary run (`PROPTEST_CASES` asks for more); failures are printed in full
 /// and not kept in files.
-pub fn config(optimized: u32) -> Config {
+pub fn config(ordinary: u32) -> Config {
     let more = Config::default().cases;
     let asks = std::env::var_os("PROPTEST_CASES").is_some();
-    let cases = if asks { more } else { cases(optimized) };
+    let cases = if asks { more } else { ordinary };
     Config { cases, failure_persistence: None, ..Config::default() }
 }

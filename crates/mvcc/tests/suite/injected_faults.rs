@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+use crate::common::generate::command;
 use crate::common::rig::{Rig, Step, Verdict, same, step_with_rights};
 use crate::common::watcher::{Act, Client, request};
-use crate::common::{self, generate::command};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -42,8 +42,7 @@ fn run(fault: Option<KeySpaceFault>, steps: &[Step], requests: &[Act]) -> Verdic
 
 /// Whether the random runs find something wrong.
 fn finds(fault: Option<KeySpaceFault>) -> bool {
-    let cases = if fault.is_some() { RUNS } else { common::cases(RUNS) };
-    let config = Config { cases, failure_persistence: None, ..Config::default() };
+    let config = Config { cases: RUNS, failure_persistence: None, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut runner = TestRunner::new_with_rng(Config { max_shrink_iters: 0, ..config }, rng);
     let steps =

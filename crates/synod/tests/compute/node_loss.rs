@@ -9,8 +9,8 @@ use std::time::Duration;
 use synod_compute::wire::{MapReduceRequest, Progress};
 
 /// Pairs of so many rows make a query that takes seconds, so that a report of its progress falls
-/// into its middle. Optimized code needs more rows for that.
-pub const HEAVY_ROWS: i64 = if cfg!(debug_assertions) { 2400 } else { 9600 };
+/// into its middle.
+pub const HEAVY_ROWS: i64 = 9600;
 
 /// So that some tasks have ended, and others have not begun, when the kill comes.
 pub const HEAVY_FILES: usize = 24;

@@ -389,13 +389,8 @@ fn runs(setup: Setup, seeds: u64) -> Result<Tally, String> {
     Ok(total)
 }
 
-/// A build without optimization is ten times as slow.
 fn seeds() -> u64 {
-    match (crate::searches_whole(), cfg!(debug_assertions)) {
-        (true, _) => 20_000,
-        (false, false) => 600,
-        (false, true) => 100,
-    }
+    if crate::searches_whole() { 20_000 } else { 600 }
 }
 
 /// Asserts that no run fails, and that each case has its minimum count per 100 runs.
