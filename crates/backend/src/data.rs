@@ -1,8 +1,8 @@
 //! The calls that every client port serves: replicated data, with its leases, users, alarms and status.
 
 use crate::{
-    Administration, AlarmChange, BackupSource, ClusterVersions, Context, Failure, Identity,
-    Leadership, Member, NodeMetrics, SharedAccounts, SharedAlarms, Status,
+    Administration, AlarmChange, BackupSource, ClusterVersions, Context, Environment, Failure,
+    Identity, Leadership, Member, NodeMetrics, SharedAccounts, SharedAlarms, Status,
 };
 use std::future::Future;
 use std::pin::Pin;
@@ -108,6 +108,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The cluster and the node that answer. Constant while the process runs.
     fn identity(&self) -> Identity;
+
+    /// The cluster time, this node's problems, and how the cluster began.
+    fn environment(&self) -> &Environment;
 
     /// The calls that concern the whole cluster.
     ///

@@ -27,6 +27,7 @@ mod broadcasts;
 mod confirmations;
 mod context;
 mod data;
+mod environment;
 mod events;
 mod failure;
 mod jwt;
@@ -39,6 +40,7 @@ mod memory;
 mod overview;
 mod peers;
 mod placement;
+mod problems;
 mod proxies;
 mod status;
 mod tokens;
@@ -60,6 +62,7 @@ pub use backups::{
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use context::Context;
 pub use data::{Answer, Backend, SharedBackend};
+pub use environment::{ClusterKind, Environment};
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
 pub use jwt::{JwtKey, JwtKeyError};
@@ -75,6 +78,7 @@ pub use overview::{
 };
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
+pub use problems::{MemberProblem, MemberProblems};
 pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,

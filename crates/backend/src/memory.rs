@@ -8,9 +8,9 @@ mod transactions;
 use crate::access::denied;
 use crate::{
     Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
-    ClusterVersions, Context, Failure, Identity, KeySpaceChange, KeySpaceExport, KeySpaceRestore,
-    Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics, NodeView,
-    PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
+    ClusterVersions, Context, Environment, Failure, Identity, KeySpaceChange, KeySpaceExport,
+    KeySpaceRestore, Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics,
+    NodeView, PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
 };
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -57,6 +57,7 @@ struct Shared {
     changed: watch::Sender<u64>,
     started: tokio::time::Instant,
     intent_waits: AtomicUsize,
+    environment: Environment,
     accounts: SharedAccounts,
     alarms: SharedAlarms,
     broadcasts: broadcast::Sender<BroadcastMessage>,
@@ -97,6 +98,7 @@ impl MemoryBackend {
         };
         let shared = Shared {
             state: Mutex::new(state),
+            environment: Environment::default(),
             changed: watch::Sender::new(0),
             started: tokio::time::Instant::now(),
             intent_waits: AtomicUsize::new(0),
@@ -397,6 +399,10 @@ impl Backend for MemoryBackend {
 
     fn metrics(&self, _context: &Context) -> NodeMetrics {
         NodeMetrics::default()
+    }
+
+    fn environment(&self) -> &Environment {
+        &self.shared.environment
     }
 
     fn identity(&self) -> Identity {

@@ -123,6 +123,7 @@ fn waiting(name: &str, store: u64) -> Bootstrap {
         may_bootstrap: true,
         cluster_draw: ClusterId(7),
         founding_version: ClusterVersion::NEWEST,
+        founding_kind: Default::default(),
         cluster_version: ClusterVersion::NEWEST,
     };
     Bootstrap::new(config, None).unwrap()

@@ -9,11 +9,11 @@ use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_backend::{
     Administration, AlarmChange, Answer, Backend, BackupRecord, BackupSource, BroadcastMessage,
-    ClusterEvent, ClusterVersions, Context, Failure, GroupRoute, Identity, InboundStream, KeySpace,
-    KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore, Leadership, LocalGroup,
-    Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers, PinnedCluster,
-    PinnedStreams, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
-    Transactions,
+    ClusterEvent, ClusterVersions, Context, Environment, Failure, GroupRoute, Identity,
+    InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore,
+    Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
+    PinnedCluster, PinnedStreams, PlacementPlan, Refused, Route, Service, SharedAccounts,
+    SharedAlarms, Status, Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -204,6 +204,10 @@ impl Backend for NodeHandle {
         let others = others.filter(|store| *store != self.store());
         let peers = others.map(|store| self.shared.transport.link_to(store)).collect();
         NodeMetrics { peers, ..self.host().metrics(context.group()) }
+    }
+
+    fn environment(&self) -> &Environment {
+        &self.shared.environment
     }
 
     fn identity(&self) -> Identity {

@@ -46,11 +46,14 @@ pub enum ClusterVersion {
     /// - The groups of streams (`groups/streams.rs`), and their commands and records.
     /// - Engines with blob files, and compressed tables.
     V3 = 3,
+    /// - Peers must speak version 4 of the peer protocol, which keeps older releases out.
+    /// - Bootstrap records that say how the cluster began (`ClusterKind`).
+    V4 = 4,
 }
 
 impl ClusterVersion {
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V3;
+    pub const NEWEST: Self = Self::V4;
 
     /// The version's number, as it is stored and shown.
     #[must_use]
@@ -65,6 +68,7 @@ impl ClusterVersion {
             1 => Some(Self::V1),
             2 => Some(Self::V2),
             3 => Some(Self::V3),
+            4 => Some(Self::V4),
             _ => None,
         }
     }
@@ -74,7 +78,8 @@ impl ClusterVersion {
         match protocol {
             0 | 1 => Self::V1,
             2 => Self::V2,
-            _ => Self::V3,
+            3 => Self::V3,
+            _ => Self::V4,
         }
     }
 
@@ -84,6 +89,7 @@ impl ClusterVersion {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V4 => 4,
         }
     }
 }
@@ -104,7 +110,7 @@ mod tests {
 
     #[test]
     fn this_release_speaks_the_protocol_of_every_version() {
-        for version in [ClusterVersion::V1, ClusterVersion::V2, ClusterVersion::V3] {
+        for version in (1..).map_while(ClusterVersion::of_number) {
             let spoken = PROTOCOL_VERSION_MIN..=PROTOCOL_VERSION;
             assert!(spoken.contains(&version.oldest_protocol()), "{version:?}");
             assert_eq!(ClusterVersion::of_protocol(version.oldest_protocol()), version);

@@ -6,6 +6,7 @@ use crate::room::StreamLimits;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+use synod_backend::ClusterKind;
 use synod_balance::Policy;
 use synod_catalog::PlaceSettings;
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
@@ -27,6 +28,8 @@ pub struct NodeConfig {
     pub initial_cluster: BTreeMap<String, String>,
     /// The highest version that a new cluster begins with.
     pub founding_version: ClusterVersion,
+    /// The kind of a cluster that this node bootstraps. An existing cluster keeps its own.
+    pub founding_kind: ClusterKind,
     /// Raise the cluster's version as soon as every member supports a newer one.
     pub auto_upgrade: bool,
     /// Whether this node may bootstrap the cluster. Otherwise it waits until a peer names one, and
@@ -111,6 +114,7 @@ impl NodeConfig {
             consensus: Protocol::Raft,
             initial_cluster: BTreeMap::new(),
             founding_version: ClusterVersion::NEWEST,
+            founding_kind: ClusterKind::New,
             auto_upgrade: false,
             may_bootstrap: true,
             force_new_cluster: false,

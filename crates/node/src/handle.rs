@@ -10,7 +10,7 @@ use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_backend::LackOfRoom;
+use synod_backend::{Environment, LackOfRoom};
 use synod_balance::Policy;
 use synod_consensus::StoreId;
 use synod_host::{HostHandle, StopReason, Transactions};
@@ -29,6 +29,7 @@ pub(crate) struct HandleShared {
     pub(crate) transactions: Transactions,
     pub(crate) name: String,
     pub(crate) data_directory: PathBuf,
+    pub(crate) environment: Environment,
     pub(crate) bootstrap: BootstrapRecord,
     pub(crate) transport: Transport<PeerAdmission>,
     pub(crate) realms: Realms,

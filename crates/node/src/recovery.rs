@@ -27,6 +27,7 @@ use crate::roster::{Roster, host_port};
 use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;
+use synod_backend::ClusterKind;
 use synod_catalog::{LeftGroup, Service, StreamGroups};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_host::random;
@@ -221,6 +222,12 @@ pub fn continue_alone(
         continues: survivor.cluster,
         absent: Vec::new(),
         restored_from: None,
+        kind: data
+            .identity
+            .identity()
+            .bootstrap
+            .as_ref()
+            .map_or(ClusterKind::Upgraded, |it| it.kind),
     };
     data.identity.save_continued(record).map_err(StartErrorCause::Identity)?;
     info!(old = %survivor.cluster, new = %cluster, "this node continues its cluster alone");

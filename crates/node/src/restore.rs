@@ -34,6 +34,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_auth::{Accounts, Realm};
+use synod_backend::ClusterKind;
 use synod_catalog::set_restore_pending;
 use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId};
 use synod_host::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
@@ -185,6 +186,8 @@ impl FirstMember {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: Some(self.restored_from),
+            // The backup may have what only the defaults of older releases keep.
+            kind: ClusterKind::Upgraded,
         };
         // What cannot be decoded must not be written.
         BootstrapRecord::decode(record.encode()).map_err(RestoreError::Member)

@@ -197,6 +197,7 @@ mod tests {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: None,
+            kind: synod_backend::ClusterKind::Upgraded,
         }
     }
 

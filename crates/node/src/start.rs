@@ -29,6 +29,7 @@ use crate::recovery;
 use crate::restore::check_not_restoring;
 use std::net::TcpListener;
 use std::sync::Arc;
+use synod_backend::Environment;
 use synod_consensus::Protocol;
 use synod_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
 use synod_transport::Transport;
@@ -144,6 +145,7 @@ fn run(
         transactions: host.transactions().clone(),
         name: config.name.clone(),
         data_directory: config.data_directory.clone(),
+        environment: Environment { kind: bootstrap.kind, ..Environment::default() },
         bootstrap,
         transport,
         realms,

@@ -5,8 +5,8 @@ use super::{Access, denied};
 #[cfg(doc)]
 use crate::Backend;
 use crate::{
-    BackupSource, ClusterVersions, Failure, Identity, Leadership, Member, NodeMetrics, Refused,
-    Status,
+    BackupSource, ClusterVersions, Environment, Failure, Identity, Leadership, Member, NodeMetrics,
+    Refused, Status,
 };
 use std::sync::Arc;
 use synod_auth::{Accounts, Caller, Change, Denied, Need};
@@ -299,5 +299,11 @@ impl Access {
     #[must_use]
     pub fn identity(&self) -> Identity {
         self.backend().identity()
+    }
+
+    /// See [`Backend::environment`].
+    #[must_use]
+    pub fn environment(&self) -> &Environment {
+        self.backend().environment()
     }
 }

@@ -7,8 +7,9 @@ use crate::failures::{everything, watch};
 use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure,
-    Identity, Leadership, Member, MemoryBackend, NodeMetrics, SharedAccounts, SharedAlarms, Status,
+    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context,
+    Environment, Failure, Identity, Leadership, Member, MemoryBackend, NodeMetrics, SharedAccounts,
+    SharedAlarms, Status,
 };
 use synod_consensus::StoreId;
 use synod_etcd::Limits;
@@ -93,6 +94,10 @@ impl Backend for Panicking {
 
     fn metrics(&self, context: &Context) -> NodeMetrics {
         self.0.metrics(context)
+    }
+
+    fn environment(&self) -> &Environment {
+        self.0.environment()
     }
 
     fn identity(&self) -> Identity {

@@ -12,6 +12,7 @@ use crate::cluster_version::ClusterVersion;
 use crate::roster::Roster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use synod_backend::ClusterKind;
 use synod_consensus::{MEMBERS_MAX, Protocol, StoreId};
 use synod_transport::{ClusterId, Hello, PROTOCOL_VERSION, Refusal, RefusalCode};
 
@@ -40,6 +41,8 @@ pub struct BootstrapConfig {
     pub cluster_draw: ClusterId,
     /// The highest version that the cluster begins with if this node bootstraps it.
     pub founding_version: ClusterVersion,
+    /// The kind of the cluster if this node bootstraps it.
+    pub founding_kind: ClusterKind,
     /// The cluster's version, as far as the node has adopted it.
     pub cluster_version: ClusterVersion,
 }
@@ -559,17 +562,21 @@ impl Bootstrap {
             store: seen.store,
             peer_url: self.config.list[name].clone(),
         };
+        let supported = present.clone().map(|(_, seen)| seen.supports);
+        let cluster_version = supported.min().expect("the node has seen itself");
         BootstrapRecord {
             cluster: self.config.cluster_draw,
             consensus: self.config.consensus,
-            members: present.clone().map(member).collect(),
-            cluster_version: present
-                .map(|(_, seen)| seen.supports)
-                .min()
-                .expect("the node has seen itself"),
+            members: present.map(member).collect(),
+            cluster_version,
             continues: ClusterId::NONE,
             absent: absent.iter().cloned().collect(),
             restored_from: None,
+            kind: if cluster_version < ClusterVersion::V4 {
+                ClusterKind::Upgraded
+            } else {
+                self.config.founding_kind
+            },
         }
     }
 }

@@ -16,6 +16,7 @@ fn config(name: &str, store: u64, names: &[&str]) -> BootstrapConfig {
         cluster_draw: ClusterId(1000 + store),
         peer_urls: vec![format!("http://{name}:1")],
         founding_version: ClusterVersion::NEWEST,
+        founding_kind: Default::default(),
         cluster_version: ClusterVersion::V1,
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::cluster_version::ClusterVersion;
 use bytes::Bytes;
+use synod_backend::ClusterKind;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{MEMBERS_MAX, Membership, Protocol, StoreId};
 use synod_transport::ClusterId;
@@ -18,7 +19,10 @@ const FIRST_RECORD_VERSION: u8 = 1;
 const SECOND_RECORD_VERSION: u8 = 2;
 
 /// The format version with [`BootstrapRecord::restored_from`].
-const RECORD_VERSION: u8 = 3;
+const THIRD_RECORD_VERSION: u8 = 3;
+
+/// The format version with [`BootstrapRecord::kind`].
+const RECORD_VERSION: u8 = 4;
 
 /// The backup that a cluster was restored from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,8 +60,10 @@ pub struct BootstrapRecord {
     pub continues: ClusterId,
     /// The configured nodes that the cluster was created without, sorted by name.
     pub absent: Vec<String>,
-    /// The backup that the cluster began with. Only clusters that began with version 3 record it.
+    /// The backup that the cluster began with. Only clusters that began with version 3 or later record it.
     pub restored_from: Option<RestoredFrom>,
+    /// Which defaults the cluster has. Clusters that began before version 4 are [`ClusterKind::Upgraded`].
+    pub kind: ClusterKind,
 }
 
 impl BootstrapRecord {
@@ -113,7 +119,8 @@ impl BootstrapRecord {
         let version = match self.cluster_version {
             ClusterVersion::V1 => FIRST_RECORD_VERSION,
             ClusterVersion::V2 => SECOND_RECORD_VERSION,
-            ClusterVersion::V3 => RECORD_VERSION,
+            ClusterVersion::V3 => THIRD_RECORD_VERSION,
+            ClusterVersion::V4 => RECORD_VERSION,
         };
         out.u8(version).u64(self.cluster.0);
         out.u8(consensus_tag(self.consensus)).varint(self.members.len() as u64);
@@ -132,6 +139,13 @@ impl BootstrapRecord {
             if let Some(RestoredFrom { backup, cluster }) = self.restored_from {
                 out.u64(backup).u64(cluster.0);
             }
+        }
+        if version > THIRD_RECORD_VERSION {
+            out.u8(match self.kind {
+                ClusterKind::Upgraded => 0,
+                ClusterKind::New => 1,
+                ClusterKind::Test => 2,
+            });
         }
         out.into_bytes()
     }
@@ -158,6 +172,7 @@ impl BootstrapRecord {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: None,
+            kind: ClusterKind::Upgraded,
         };
         if version > FIRST_RECORD_VERSION {
             record.read_later_fields(&mut reader)?;
@@ -165,6 +180,14 @@ impl BootstrapRecord {
         if version > SECOND_RECORD_VERSION && reader.bool()? {
             let (backup, cluster) = (reader.u64()?, ClusterId(reader.u64()?));
             record.restored_from = Some(RestoredFrom { backup, cluster });
+        }
+        if version > THIRD_RECORD_VERSION {
+            record.kind = match reader.u8()? {
+                0 => ClusterKind::Upgraded,
+                1 => ClusterKind::New,
+                2 => ClusterKind::Test,
+                other => return Err(DecodeError::UnknownTag("kind of cluster", u64::from(other))),
+            };
         }
         reader.finish()?;
         record.check()?;
@@ -260,6 +283,7 @@ mod tests {
                 members: names.into_iter().map(member).collect(),
                 cluster_version: ClusterVersion::of_number(version).unwrap(),
                 continues: ClusterId(if version > 1 { cluster / 2 } else { 0 }),
+                kind: if version > 3 { ClusterKind::Test } else { ClusterKind::Upgraded },
                 absent: if version > 1 { absent } else { Vec::new() },
                 restored_from: (version > 2 && paxos)
                     .then_some(RestoredFrom { backup: first, cluster: ClusterId(cluster / 3) }),
@@ -307,6 +331,7 @@ mod tests {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: None,
+            kind: ClusterKind::Upgraded,
         };
         assert!(BootstrapRecord::decode(record.encode()).is_err());
     }

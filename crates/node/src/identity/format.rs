@@ -102,7 +102,7 @@ impl Identity {
     fn format_version(&self) -> u32 {
         match self.cluster_version {
             ClusterVersion::V1 => FIRST_FORMAT_VERSION,
-            ClusterVersion::V2 | ClusterVersion::V3 => IDENTITY_FORMAT_VERSION,
+            ClusterVersion::V2 | ClusterVersion::V3 | ClusterVersion::V4 => IDENTITY_FORMAT_VERSION,
         }
     }
 
@@ -203,6 +203,7 @@ mod tests {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: None,
+            kind: synod_backend::ClusterKind::Upgraded,
         };
         Identity {
             store: StoreId(7),
@@ -257,6 +258,14 @@ mod tests {
                             15687474703a2f2f3132372e302e302e313a3233383003000000000000000000000000\
                             01b0000000000000000200000000000000";
         assert_eq!(hexadecimal(&restored.encode()), third_record);
+        let for_tests = BootstrapRecord {
+            cluster_version: ClusterVersion::V4,
+            kind: synod_backend::ClusterKind::Test,
+            ..example(true).bootstrap.unwrap()
+        };
+        let fourth_record = "040300000000000000010101610700000000000000\
+                             15687474703a2f2f3132372e302e302e313a32333830040000000000000000000000000002";
+        assert_eq!(hexadecimal(&for_tests.encode()), fourth_record);
     }
 
     #[test]

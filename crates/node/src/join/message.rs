@@ -112,6 +112,7 @@ mod tests {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: None,
+            kind: synod_backend::ClusterKind::Upgraded,
         };
         for answer in [
             JoinAnswer::Joined { store: StoreId(9), version, record },

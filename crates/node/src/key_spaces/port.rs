@@ -9,8 +9,9 @@ use crate::handle::NodeHandle;
 use std::sync::Arc;
 use synod_auth::{Caller, Change};
 use synod_backend::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context, Failure,
-    Identity, Leadership, Member, NodeMetrics, Refused, SharedAccounts, SharedAlarms, Status,
+    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context,
+    Environment, Failure, Identity, Leadership, Member, NodeMetrics, Refused, SharedAccounts,
+    SharedAlarms, Status,
 };
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Applied, Command, LeaseId, LeaseTime, Reader, Renewals, TransactionId};
@@ -176,6 +177,10 @@ impl Backend for KeySpacePort {
     }
 
     /// The key space counts as a cluster of its own: its revisions say nothing about those of others.
+    fn environment(&self) -> &Environment {
+        self.node.environment()
+    }
+
     fn identity(&self) -> Identity {
         let Identity { cluster_id, member_id } = self.node.identity();
         Identity { cluster_id: (cluster_id ^ (self.group.0 << 32)).max(1), member_id }

@@ -39,6 +39,7 @@ pub(super) fn initial_bootstrap(
         peer_urls: config.peer_urls.iter().take(ANNOUNCED_URLS_MAX).cloned().collect(),
         may_bootstrap: config.may_bootstrap,
         founding_version: config.founding_version,
+        founding_kind: config.founding_kind,
         cluster_version: identity.cluster_version,
         cluster_draw,
     };

@@ -26,6 +26,7 @@ fn record() -> BootstrapRecord {
         continues: ClusterId::NONE,
         absent: Vec::new(),
         restored_from: None,
+        kind: synod_backend::ClusterKind::Upgraded,
     }
 }
 

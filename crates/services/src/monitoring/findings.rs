@@ -15,17 +15,19 @@ mod space;
 mod tests;
 
 use super::observation::Observation;
+use std::borrow::Cow;
 use synod_api::synod::monitoring::v1 as pb;
 
 /// How many names a sentence has. A failed member can concern hundreds of key spaces.
 const NAMES_MAX: usize = 5;
 
 /// Causes come before their consequences. Among findings of equal severity, this order stays.
-const CHECKS: [fn(&Observation) -> Vec<Finding>; 14] = [
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 15] = [
     groups::without_majority,
     members::down,
     groups::without_leader,
     groups::alarms,
+    members::problems,
     space::quotas,
     space::messages,
     space::disks,
@@ -41,13 +43,13 @@ const CHECKS: [fn(&Observation) -> Vec<Finding>; 14] = [
 /// Something that is wrong. See [`pb::Finding`] for the fields.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Finding {
-    kind: &'static str,
+    kind: Cow<'static, str>,
     /// Tells findings of one kind apart, while their texts change.
     subject: String,
     is_critical: bool,
     text: String,
     since_milliseconds: Option<u64>,
-    remedy: &'static str,
+    remedy: Cow<'static, str>,
     command: Vec<String>,
     member: String,
     evidence: String,
@@ -58,7 +60,7 @@ pub(super) struct Finding {
 impl Finding {
     /// A warning without a remedy yet.
     fn new(kind: &'static str, subject: impl Into<String>, text: String) -> Self {
-        Self { kind, subject: subject.into(), text, ..Self::default() }
+        Self { kind: kind.into(), subject: subject.into(), text, ..Self::default() }
     }
 
     fn on(self, member: String) -> Self {
@@ -78,21 +80,25 @@ impl Finding {
     }
 
     fn remedy(self, remedy: &'static str, command: &[&str]) -> Self {
-        Self { remedy, command: command.iter().map(|&word| word.to_owned()).collect(), ..self }
+        Self {
+            remedy: remedy.into(),
+            command: command.iter().map(|&word| word.to_owned()).collect(),
+            ..self
+        }
     }
 
     /// Whether it tells what only administrators may list.
     pub(super) fn is_for_root(&self) -> bool {
-        [backups::KIND, sagas::KIND].contains(&self.kind)
+        [backups::KIND, sagas::KIND].contains(&&*self.kind)
     }
 
     pub(super) fn message(&self) -> pb::Finding {
         pb::Finding {
-            kind: self.kind.to_owned(),
+            kind: self.kind.to_string(),
             is_critical: self.is_critical,
             text: self.text.clone(),
             since_milliseconds: self.since_milliseconds.unwrap_or(0),
-            remedy: self.remedy.to_owned(),
+            remedy: self.remedy.to_string(),
             command: self.command.clone(),
             member: self.member.clone(),
             evidence: self.evidence.clone(),
@@ -113,7 +119,8 @@ pub(super) fn find(cluster: &Observation) -> Vec<Finding> {
 /// begun. One that it has keeps its beginning, even an unknown one.
 pub(super) fn add_beginnings(findings: &mut [Finding], previous: &[Finding], now: u64) {
     for finding in findings {
-        let is_same = |old: &&Finding| (old.kind, &old.subject) == (finding.kind, &finding.subject);
+        let is_same =
+            |old: &&Finding| (&old.kind, &old.subject) == (&finding.kind, &finding.subject);
         let noticed = previous.iter().find(is_same).map_or(Some(now), |old| old.since_milliseconds);
         finding.since_milliseconds = finding.since_milliseconds.into_iter().chain(noticed).min();
     }

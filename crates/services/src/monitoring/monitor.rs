@@ -172,6 +172,14 @@ impl Shared {
                 is_full: store.condition == Condition::Full,
             },
             sagas: self.pages.frontend.extensions.get().map(Sagas::health).and_then(SagaReport::of),
+            problems: self
+                .node
+                .environment()
+                .problems
+                .current()
+                .into_iter()
+                .map(Into::into)
+                .collect(),
             machine: pb::MemberReport {
                 uptime_seconds: self.started.elapsed().as_secs(),
                 disk_size_bytes,

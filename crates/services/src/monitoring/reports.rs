@@ -6,7 +6,7 @@ use crate::time::now_milliseconds;
 use prost::Message;
 use std::io;
 use synod_api::synod::monitoring::v1 as pb;
-use synod_backend::{LocalGroup, LocalReplica};
+use synod_backend::{LocalGroup, LocalReplica, MemberProblem};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// A response, and the question that asks for it.
@@ -29,6 +29,29 @@ pub(super) struct State {
     /// Only from the leader of the sagas, and only if some are stuck.
     #[prost(message, optional, tag = 5)]
     pub(super) sagas: Option<SagaReport>,
+    #[prost(message, repeated, tag = 6)]
+    pub(super) problems: Vec<ProblemReport>,
+}
+
+/// See [`MemberProblem`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ProblemReport {
+    #[prost(string, tag = 1)]
+    pub(super) kind: String,
+    #[prost(string, tag = 2)]
+    pub(super) subject: String,
+    #[prost(bool, tag = 3)]
+    pub(super) is_critical: bool,
+    #[prost(string, tag = 4)]
+    pub(super) text: String,
+    #[prost(string, tag = 5)]
+    pub(super) remedy: String,
+}
+
+impl From<MemberProblem> for ProblemReport {
+    fn from(MemberProblem { kind, subject, is_critical, text, remedy }: MemberProblem) -> Self {
+        Self { kind: kind.to_owned(), subject, is_critical, text, remedy: remedy.to_owned() }
+    }
 }
 
 /// See [`synod_saga_server::Health`].

@@ -58,7 +58,7 @@ impl<'a> Measured<'a> {
 /// Everything that is wrong, the worst first.
 pub(in super::super) fn diagnose(measured: Measured<'_>) -> Vec<Finding> {
     let (absences, others): (Vec<_>, Vec<_>) =
-        find(measured.cluster).into_iter().partition(|it| ABSENCES.contains(&it.kind));
+        find(measured.cluster).into_iter().partition(|it| ABSENCES.contains(&&*it.kind));
     let (expired, expiring): (Vec<_>, Vec<_>) =
         machines::certificates(measured).into_iter().partition(|it| it.is_critical);
     let (restarted, paused) = (machines::restarted(measured), machines::paused(measured));
@@ -79,7 +79,7 @@ pub(in super::super) fn diagnose(measured: Measured<'_>) -> Vec<Finding> {
     let mut findings =
         [expired, one_way, absences, restarted, paused, starving_reads, starved, syncs, links]
             .concat();
-    if others.iter().any(|it| OUTAGES.contains(&it.kind)) {
+    if others.iter().any(|it| OUTAGES.contains(&&*it.kind)) {
         findings.iter_mut().for_each(|cause| cause.is_critical = true);
     }
     for mut history in key_spaces::histories(measured) {

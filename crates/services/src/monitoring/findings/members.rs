@@ -1,4 +1,4 @@
-//! Members that are down, connections that fail, and clocks that differ.
+//! Members that are down or report a problem, connections that fail, and clocks that differ.
 
 use super::super::observation::{Observation, ObservedMember};
 use super::{Finding, list};
@@ -31,6 +31,23 @@ pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
         finding.on(name)
     };
     cluster.members.iter().filter(|member| !cluster.is_up(member.id())).map(finding).collect()
+}
+
+/// What the members have found themselves.
+pub(super) fn problems(cluster: &Observation) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (member, state) in cluster.reports() {
+        findings.extend(state.problems.iter().map(|problem| Finding {
+            kind: problem.kind.clone().into(),
+            subject: format!("{} {}", member.name(), problem.subject),
+            is_critical: problem.is_critical,
+            text: format!("Member {}: {}", member.name(), problem.text),
+            remedy: problem.remedy.clone().into(),
+            member: member.name(),
+            ..Finding::default()
+        }));
+    }
+    findings
 }
 
 pub(super) fn unreachable(cluster: &Observation) -> Vec<Finding> {

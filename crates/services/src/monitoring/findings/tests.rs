@@ -111,7 +111,7 @@ impl Observation {
     }
 
     fn kinds(&self) -> Vec<(&'static str, Option<u64>)> {
-        find(self).iter().map(|it| (it.kind, it.since_milliseconds)).collect()
+        find(self).iter().map(|it| (&*it.kind.to_string().leak(), it.since_milliseconds)).collect()
     }
 }
 

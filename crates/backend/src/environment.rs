@@ -1,0 +1,27 @@
+//! What every service of a node shares, whichever group it uses.
+
+use crate::MemberProblems;
+use synod_clock::ClusterClock;
+
+/// How a cluster began. It never changes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum ClusterKind {
+    /// It began before cluster version 4, or with a backup. Its clients may rely on what older releases kept and accepted.
+    Upgraded,
+    /// It began empty with version 4 or later, so it has the defaults that delete or refuse more than older releases did.
+    #[default]
+    New,
+    /// A new cluster that was created for tests. Only its cluster time can be stepped.
+    Test,
+}
+
+/// What every service of a node shares. Clones refer to the same clock and problems.
+#[derive(Clone, Debug, Default)]
+pub struct Environment {
+    /// How the cluster began.
+    pub kind: ClusterKind,
+    /// The cluster time.
+    pub clock: ClusterClock,
+    /// What is wrong with this member.
+    pub problems: MemberProblems,
+}
