@@ -6,7 +6,7 @@ default:
 
 # Starts a cluster of three nodes on this machine
 dev *arguments:
-    cargo run --release -- dev {{ arguments }}
+    cargo run -- dev {{ arguments }}
 
 # Runs the tests of one crate, and its lints
 check crate:
@@ -15,7 +15,7 @@ check crate:
 
 # Runs all tests
 test *arguments:
-    cargo test --release {{ arguments }}
+    cargo test {{ arguments }}
 
 # Runs everything that must pass before a change lands
 ci:

@@ -28,7 +28,7 @@ ip link set lo up
 unset "${!AWS_@}"
 export AWS_CONFIG_FILE=/dev/null AWS_EC2_METADATA_DISABLED=true PYTHONDONTWRITEBYTECODE=1
 await() { until grep -q "$1" dev.log; do kill -0 $dev || exit 1; sleep 0.1; done; }
-target/release/synod dev >dev.log 2>&1 & dev=$!
+target/debug/synod dev >dev.log 2>&1 & dev=$!
 await 'Synod runs: 3 nodes'
 """
 # What the reader does with Ctrl-C in the first terminal, before the command that starts the cluster again.
@@ -57,8 +57,8 @@ def commands() -> list[tuple[str, list[str]]]:
 def script(tour: list[tuple[str, list[str]]]) -> str:
     lines = [BEFORE, f"aws() {{ {shlex.quote(str(python_programs('awscli') / 'aws'))} \"$@\"; }}"]
     for command, _ in tour:
-        if command.startswith("cargo run --release -- dev"):
-            command = RESTART.format(command=shlex.join(["target/release/synod", *shlex.split(command, True)[4:]]))
+        if command.startswith("cargo run -- dev"):
+            command = RESTART.format(command=shlex.join(["target/debug/synod", *shlex.split(command, True)[3:]]))
         lines.append(f"{command}\nprintf '{MARK}%s\\n' $?")
     return "\n".join(lines)
 
@@ -73,16 +73,16 @@ def run_isolated(text: str, directory: pathlib.Path) -> str:
 
 
 def binary() -> pathlib.Path:
-    """The binary that the command line names, or that of the release build."""
-    return pathlib.Path(sys.argv[1] if sys.argv[1:] else TARGET / "release" / "synod").resolve()
+    """The binary that the command line names, or that of `cargo build`."""
+    return pathlib.Path(sys.argv[1] if sys.argv[1:] else TARGET / "debug" / "synod").resolve()
 
 
 def main() -> None:
     tour = commands()
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
-        (directory / "target" / "release").mkdir(parents=True)
-        (directory / "target" / "release" / "synod").symlink_to(binary())
+        (directory / "target" / "debug").mkdir(parents=True)
+        (directory / "target" / "debug" / "synod").symlink_to(binary())
         (directory / "docs").symlink_to(ROOT / "docs")
         printed = run_isolated(script(tour), directory)
         results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
