@@ -15,14 +15,14 @@ pub struct Partition {
     pub appended_bytes: u64,
     /// When the first batch arrived, in milliseconds since 1970. Without a meaning if it is empty.
     pub oldest_arrival_ms: i64,
-    /// When the last batch arrived. It never goes back, although the nodes' clocks differ.
+    /// When the last batch arrived. It goes back only if it was in the future.
     pub newest_arrival_ms: i64,
     /// The largest timestamp since it was last empty; -1 if there is none.
     pub max_timestamp_ms: i64,
 }
 
 /// Where a batch lies. No field but `records` decreases from one batch to the next, so a binary search finds an offset, a
-/// size or a time.
+/// size or a time. The exception is a time of arrival that a wrong clock has put into the future.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Place {
     /// The offset of its last record.

@@ -2,7 +2,7 @@
 
 use super::layout::{
     decode_producer, dropped_topic_record, first_place, missing_batch, partition_record,
-    producer_record, read_partition, split_partition,
+    producer_record, read_partition, split_partition, split_producer,
 };
 use super::{Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
 use crate::Fatal;
@@ -41,6 +41,10 @@ impl PartitionChanges {
             PartitionCommand::Trim(starts) => {
                 let each = starts.iter().map(|(id, start)| self.trim(draft, *id, *start));
                 PartitionReply::Trimmed(each.collect::<Result<_, _>>()?)
+            }
+            PartitionCommand::RewindArrivals(times) => {
+                times.iter().try_for_each(|(id, time_ms)| self.rewind(draft, *id, *time_ms))?;
+                PartitionReply::Done
             }
             PartitionCommand::DropTopic(topic) => self.drop_topic(draft, *topic)?,
             PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
@@ -133,6 +137,28 @@ impl PartitionChanges {
             self.garbage.push(layout.batches(id, before..start));
         }
         Ok(start)
+    }
+
+    fn rewind(
+        &mut self,
+        draft: &mut Draft<'_>,
+        id: PartitionId,
+        time_ms: i64,
+    ) -> Result<(), Fatal> {
+        let time_ms = time_ms.max(0);
+        let ahead = self.partition(draft, id)?.filter(|it| it.newest_arrival_ms > time_ms);
+        let Some(partition) = ahead else { return Ok(()) };
+        self.partitions.insert(id, Partition { newest_arrival_ms: time_ms, ..partition });
+        let producers = draft.layout().producers(id);
+        for found in draft.view().scan(producers) {
+            let (key, record) = found?;
+            let producer = decode_producer(record)?;
+            if producer.arrival_ms > time_ms {
+                self.producers
+                    .insert(split_producer(&key)?, Producer { arrival_ms: time_ms, ..producer });
+            }
+        }
+        Ok(())
     }
 
     fn drop_topic(

@@ -11,6 +11,7 @@ mod tag {
     pub(super) const TRIM: u8 = 2;
     pub(super) const DROP_TOPIC: u8 = 3;
     pub(super) const FORGET_PRODUCERS: u8 = 4;
+    pub(super) const REWIND_ARRIVALS: u8 = 9;
 }
 
 pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
@@ -21,6 +22,9 @@ pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
             });
         }
         PartitionCommand::Trim(starts) => write_all(out.u8(tag::TRIM), starts, write_number),
+        PartitionCommand::RewindArrivals(times) => {
+            write_all(out.u8(tag::REWIND_ARRIVALS), times, write_number)
+        }
         PartitionCommand::DropTopic(topic) => _ = out.u8(tag::DROP_TOPIC).raw(&topic.0),
         PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
             write_all(
@@ -39,6 +43,9 @@ pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, Decod
             batches: read_all(input, "batches", read_batch)?,
         }),
         tag::TRIM => PartitionCommand::Trim(read_all(input, "starts", read_number)?),
+        tag::REWIND_ARRIVALS => {
+            PartitionCommand::RewindArrivals(read_all(input, "times", read_number)?)
+        }
         tag::DROP_TOPIC => PartitionCommand::DropTopic(read_topic(input)?),
         tag::FORGET_PRODUCERS => PartitionCommand::ForgetProducers {
             idle_since_ms: input.signed()?,

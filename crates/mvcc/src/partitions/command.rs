@@ -19,6 +19,9 @@ pub enum PartitionCommand {
         /// Each with its id.
         producers: Vec<(PartitionId, i64)>,
     },
+    /// Lower the newest time of arrival of each partition, and those of its producers, to this time: a wrong clock has put them
+    /// into the future. Stored batches keep theirs. Needs cluster version 4.
+    RewindArrivals(Vec<(PartitionId, i64)>),
 }
 
 /// Batches to append in this order. Each is appended or refused on its own.

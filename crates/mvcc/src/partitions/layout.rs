@@ -41,6 +41,14 @@ impl Layout {
         key.into()
     }
 
+    /// All producers of a partition. The id -1 has the highest bytes.
+    pub(super) fn producers(&self, partition: PartitionId) -> KeyBounds {
+        (
+            Bound::Included(self.producer(partition, 0)),
+            Bound::Included(self.producer(partition, -1)),
+        )
+    }
+
     pub(super) fn dropped_topic(&self, topic: TopicId) -> Bytes {
         [&self.start(Kind::DroppedTopic, 0)[..], &topic.0].concat().into()
     }

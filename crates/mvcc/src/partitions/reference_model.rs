@@ -100,6 +100,13 @@ impl PartitionModel {
                 };
                 return PartitionReply::Trimmed(starts.iter().map(trim).collect());
             }
+            PartitionCommand::RewindArrivals(times) => {
+                for (id, time_ms) in times {
+                    let entries =
+                        self.logs.get_mut(id).into_iter().flat_map(|log| &mut log.entries);
+                    entries.for_each(|entry| entry.time_ms = entry.time_ms.min(*time_ms));
+                }
+            }
             PartitionCommand::DropTopic(topic) => {
                 self.logs.retain(|id, _| id.topic != *topic);
                 self.dropped.insert(*topic);

@@ -46,6 +46,7 @@ fn command() -> impl Strategy<Value = PartitionCommand> {
         6 => numbers(12).prop_map(PartitionCommand::Trim),
         3 => (0..12_i64, numbers(2))
             .prop_map(|(idle_since_ms, producers)| PartitionCommand::ForgetProducers { idle_since_ms, producers }),
+        2 => numbers(9).prop_map(PartitionCommand::RewindArrivals),
         1 => partition().prop_map(|it| PartitionCommand::DropTopic(it.topic)),
     ]
 }
