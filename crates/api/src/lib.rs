@@ -77,6 +77,15 @@ pub mod synod {
         }
     }
 
+    /// The cluster time.
+    pub mod clock {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.clock.v1.rs");
+        }
+    }
+
     /// The version of a cluster.
     pub mod cluster {
         /// Version 1.

@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_auth::{Caller, Denied, HashCost, Scram, Settings};
 use synod_consensus::GroupId;
 use tokio::time::{Instant, timeout};
@@ -136,7 +135,7 @@ impl AccessControl {
             Credentials { token: Some(token), .. } => {
                 let session = {
                     let accounts = self.0.accounts.read();
-                    self.0.tokens.find(token, accounts.settings(), unix_seconds())
+                    self.0.tokens.find(token, accounts.settings(), self.unix_seconds())
                 };
                 match session {
                     Some((user, version)) => Caller::User(user, Some(version)),
@@ -165,7 +164,7 @@ impl AccessControl {
             return Err(denied(Denied::NotEnabled));
         }
         let settings = self.verify(name, password, from).await?;
-        let token = self.0.tokens.issue(name, &settings, unix_seconds(), draw()?);
+        let token = self.0.tokens.issue(name, &settings, self.unix_seconds(), draw()?);
         token.ok_or_else(|| denied(Denied::VerifiesOnly))
     }
 
@@ -264,6 +263,10 @@ impl AccessControl {
         known.entry(group).or_insert_with(new).clone()
     }
 
+    fn unix_seconds(&self) -> u64 {
+        self.0.backend.environment().clock.now_ms() / 1000
+    }
+
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
@@ -285,8 +288,4 @@ pub fn draw<const N: usize>() -> Result<[u8; N], Failure> {
     let mut random = [0; N];
     getrandom::fill(&mut random).map_err(|error| Failure::Fatal(error.to_string()))?;
     Ok(random)
-}
-
-fn unix_seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }

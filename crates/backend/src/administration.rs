@@ -4,7 +4,7 @@ use crate::{
     Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
     GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
     MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
-    Transactions,
+    TimeChange, TimeRefusal, Transactions,
 };
 use std::time::Duration;
 use synod_catalog::Service;
@@ -25,6 +25,9 @@ pub trait Administration: Send + Sync + 'static {
     /// Raises the cluster's version to the newest one that this node supports, unless a member is
     /// not ready for it, and returns the versions afterwards. Can be repeated.
     fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions>;
+
+    /// Accepts or steps the cluster time.
+    fn change_time(&self, change: TimeChange) -> Answer<Result<(), TimeRefusal>>;
 
     /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
     /// replicas.

@@ -43,6 +43,7 @@ mod placement;
 mod problems;
 mod proxies;
 mod status;
+mod time;
 mod tokens;
 mod transactions;
 mod tree;
@@ -85,8 +86,10 @@ pub use status::{
     StateMetrics, Status,
 };
 pub use synod_catalog::BackupRecord;
+pub use synod_clock::ClusterClock;
 pub use synod_metrics::Histogram;
 pub use synod_transport::{InboundStream, LinkMetrics, Service, Stream};
+pub use time::{TimeChange, TimeRefusal};
 pub use tokens::TokenKind;
 pub use transactions::Transactions;
 pub use tree::NoTree;

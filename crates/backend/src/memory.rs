@@ -430,6 +430,10 @@ impl Administration for MemoryBackend {
         answer(Err(Failure::Refused(Refused::Members(refusal))))
     }
 
+    fn change_time(&self, _change: crate::TimeChange) -> Answer<Result<(), crate::TimeRefusal>> {
+        answer(Err(NO_CLUSTER))
+    }
+
     fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
         let mut state = self.shared.lock();
         let checked = state.check();

@@ -1,32 +1,41 @@
-//! The cluster time, and the only read of the machine's wall clock.
+//! The cluster time: the wall clock time that a majority of the members confirms.
+//!
+//! Whatever is stamped, expired or deleted by age reads a [`ClusterClock`]. It runs on the node's monotonic clock, and
+//! [`Tracker`] decides its offset from samples of the members' wall clocks. `synod-node` takes the samples.
+//!
+//! # Invariants
+//! - The wall clocks of a minority never move the cluster time by more than [`AGREEMENT`].
+//! - After a jump of more than [`JUMP_MAX`], or a restore, no time is confirmed until an operator accepts it.
+//! - While the time is in doubt, stamps take the later candidate: a late stamp only delays a deletion.
+//! - [`machine_time`] is the only read of the wall clock. `clippy.toml` forbids others.
+//!
+//! # Tests
+//! `tracker/tests.rs` has the rules; `clients/lifecycle.py` sets the clocks of real nodes wrong.
+
+mod cluster_clock;
+mod tracker;
+
+pub use cluster_clock::ClusterClock;
+pub use tracker::{AGREEMENT, JUMP_MAX, Reading, Recorded, Samples, Standing, Tracker};
 
 use std::time::{Duration, SystemTime};
 
-/// The wall clock of this machine, since 1970. It may be wrong, so nothing is stamped or deleted by it.
+/// The wall clock of this machine, since 1970. It may be wrong, so the cluster stamps and deletes nothing by it. It is for
+/// comparisons with other machines (certificates, signatures, reports), and for what is only shown.
 #[must_use]
+#[expect(clippy::disallowed_methods, reason = "the one read of the wall clock")]
 pub fn machine_time() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
-/// A node's view of the cluster time. Clones share it.
-#[derive(Clone, Debug, Default)]
-pub struct ClusterClock;
+/// [`machine_time`] in milliseconds.
+#[must_use]
+pub fn machine_time_ms() -> u64 {
+    u64::try_from(machine_time().as_millis()).unwrap_or(u64::MAX)
+}
 
-impl ClusterClock {
-    /// The time to stamp data with, in milliseconds since 1970.
-    #[must_use]
-    pub fn now_ms(&self) -> u64 {
-        machine_time().as_millis() as u64
-    }
-
-    /// The time to delete data by, in milliseconds since 1970. `None` while deletion by age must wait.
-    #[must_use]
-    pub fn confirmed_ms(&self) -> Option<u64> {
-        Some(self.now_ms())
-    }
-
-    /// Waits for `duration`, or until a test has stepped the cluster time.
-    pub async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
-    }
+/// [`machine_time`] as the standard library's type.
+#[must_use]
+pub fn machine_system_time() -> SystemTime {
+    SystemTime::UNIX_EPOCH + machine_time()
 }

@@ -81,8 +81,11 @@ pub(crate) async fn answer<R: JobRequest>(
     if !jobs.are_recorded() {
         request.make_transient();
     }
-    let job =
-        Job { user: caller.user.clone(), submitted_ms: store::now_ms(), ..request.describe() };
+    let job = Job {
+        user: caller.user.clone(),
+        submitted_ms: jobs.store.clock().now_ms(),
+        ..request.describe()
+    };
     let record = Record { job, caller: caller.clone(), ..Record::default() };
     if !record.job.durable {
         return transient::run(inner, leader_term, record, request, replies).await;

@@ -130,7 +130,7 @@ pub(crate) fn time_of_day(milliseconds: u64) -> String {
 
 /// This machine's clock, in milliseconds since 1970.
 pub(crate) fn now() -> u64 {
-    Timestamp::now().as_millisecond().try_into().unwrap_or(0)
+    synod_clock::machine_time_ms()
 }
 
 #[cfg(test)]

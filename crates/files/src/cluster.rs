@@ -4,11 +4,11 @@ use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use synod_backend::{Access, AccessControl, Context};
+use synod_backend::{Access, AccessControl, ClusterClock, Context, draw};
 use synod_catalog::{GroupRecords, GroupState, Service, SlotTable};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Reader, Revision};
-use synod_objects::{Placement, State};
+use synod_objects::{Blob, Now, Placement, State};
 use tokio::time::{Instant, sleep};
 
 /// The cluster version that brings files.
@@ -33,6 +33,18 @@ impl Cluster {
     pub(crate) fn new(own: StoreId, access_control: &AccessControl) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
         Self { own, meta, files: OnceLock::new(), placement: Mutex::default() }
+    }
+
+    pub(crate) fn clock(&self) -> &ClusterClock {
+        &self.meta.environment().clock
+    }
+
+    pub(crate) async fn now(&self) -> Result<Now, Error> {
+        Ok(Now { time_ms: self.clock().stamp_ms().await, write_id: u64::from_le_bytes(draw()?) })
+    }
+
+    pub(crate) fn new_blob(&self) -> Result<Blob, Error> {
+        Ok(Blob::new(self.clock().now_ms(), draw()?))
     }
 
     /// The node's own access to the group of files.

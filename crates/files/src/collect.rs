@@ -2,12 +2,11 @@
 
 use crate::Error;
 use crate::limits::{COLLECT_PAUSE, KEEP_DELETED_WHEN_FULL, TICK};
-use crate::shared::{Shared, blocking, time_ms};
+use crate::shared::{Shared, blocking};
 use crate::status::Condition;
 use crate::stores;
 use std::sync::Arc;
 use synod_objects::Leased;
-use tokio::time::sleep;
 use tracing::{debug, warn};
 
 /// Runs until it is dropped.
@@ -17,7 +16,7 @@ pub(crate) async fn collect(shared: Arc<Shared>) {
             debug!("cannot delete pieces yet: {error}");
             false
         });
-        sleep(if has_deleted { COLLECT_PAUSE } else { 2 * TICK }).await;
+        shared.cluster.clock().sleep(if has_deleted { COLLECT_PAUSE } else { 2 * TICK }).await;
     }
 }
 
@@ -28,7 +27,10 @@ async fn step(shared: &Arc<Shared>) -> Result<bool, Error> {
         return Ok(false);
     }
     let state = shared.cluster.state()?;
-    if let Some(command) = state.collect_receipts(time_ms())? {
+    let confirmed_ms = shared.cluster.clock().confirmed_ms();
+    if let Some(now_ms) = confirmed_ms
+        && let Some(command) = state.collect_receipts(now_ms)?
+    {
         node.propose(&command).await?;
         return Ok(true);
     }
@@ -40,7 +42,11 @@ async fn step(shared: &Arc<Shared>) -> Result<bool, Error> {
     let is_full = conditions.values().any(|it| *it == Condition::Full);
     let keep = shared.options.keep_deleted;
     let keep = if is_full { keep.min(KEEP_DELETED_WHEN_FULL) } else { keep };
-    let before_ms = time_ms().saturating_sub(u64::try_from(keep.as_millis()).unwrap_or(u64::MAX));
+    // These files were deleted, and wait only for downloads. A full disk matters more than a time in doubt.
+    let Some(now_ms) = confirmed_ms.or(is_full.then(|| shared.cluster.clock().now_ms())) else {
+        return Ok(false);
+    };
+    let before_ms = now_ms.saturating_sub(u64::try_from(keep.as_millis()).unwrap_or(u64::MAX));
     if counts.holds > 0 && !is_full {
         return Ok(false);
     }

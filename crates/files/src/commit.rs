@@ -8,7 +8,6 @@ use crate::Error;
 use crate::cluster::{Cluster, confirm};
 use crate::error::{CONTENDED, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
-use crate::shared::now;
 use synod_auth::{FileNeed, Need};
 use synod_backend::{Access, Failure, Refused};
 use synod_mvcc::{Applied, Refusal};
@@ -92,7 +91,7 @@ impl<'a> Request<'a> {
         &self,
         decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_objects::Error>,
     ) -> Result<T, Error> {
-        let decision = decide(&self.state().await?, now()?);
+        let decision = decide(&self.state().await?, self.cluster.now().await?);
         if let Ok(Decision::Propose(entry, result)) = decision
             && self.propose_one(entry).await?
         {
@@ -109,7 +108,7 @@ impl<'a> Request<'a> {
         let deadline = Instant::now() + WAIT_TIMEOUT;
         self.confirm().await?;
         loop {
-            let decision = decide(&self.state().await?, now()?)?;
+            let decision = decide(&self.state().await?, self.cluster.now().await?)?;
             match decision {
                 Decision::Done(result) => return Ok(result),
                 Decision::Propose(entry, result) => {

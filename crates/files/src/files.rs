@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::commit::Request;
 use crate::limits::ENTRY_KEYS_MAX;
-use crate::shared::{Shared, blocking, new_blob, now, time_ms};
+use crate::shared::{Shared, blocking};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -186,7 +186,7 @@ impl Files {
         chosen.retain(|(_, (name, _))| access.allows(&writing(name)) && named.insert(name));
         let needs: Vec<Need> = chosen.iter().map(|(_, (name, _))| writing(name)).collect();
         let request = self.request(access, &needs)?;
-        let (state, now) = (request.confirmed_state().await?, now()?);
+        let (state, now) = (request.confirmed_state().await?, self.shared.cluster.now().await?);
         let (mut known, mut places, mut entries) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (at, (name, conditions)) in chosen {
             match state.delete(name, conditions, now) {
@@ -243,7 +243,10 @@ impl Files {
         headers: Headers,
         checksum: Option<(Algorithm, ChecksumType)>,
     ) -> Result<Blob, Error> {
-        let (blob, upload) = (new_blob()?, Upload { created_ms: time_ms(), checksum, headers });
+        let (blob, upload) = (
+            self.shared.cluster.new_blob()?,
+            Upload { created_ms: self.shared.cluster.clock().now_ms(), checksum, headers },
+        );
         let needs = [writing(name)];
         self.request(access, &needs)?
             .write(|state, _| state.create_upload(name, blob, &upload))

@@ -8,7 +8,7 @@ use crate::files::writing;
 use crate::limits::{INLINE_BYTES_MAX, PIECE_BYTES_MAX};
 use crate::memory::Share;
 use crate::send::{ChunkSender, check_space, choose_slot};
-use crate::shared::{blocking, new_blob, time_ms};
+use crate::shared::blocking;
 use crate::writers::LeasedKey;
 use crate::{Error, Files};
 use bytes::Bytes;
@@ -81,7 +81,8 @@ impl Files {
         options: PutOptions,
         mut body: Body,
     ) -> Result<Put<ObjectTarget>, Error> {
-        let common = self.common(access, name, PieceId { blob: new_blob()?, part: 1 });
+        let common =
+            self.common(access, name, PieceId { blob: self.shared.cluster.new_blob()?, part: 1 });
         self.request(access, &common.needs)?
             .check(|state| state.check_put(&common.name, &options))
             .await?;
@@ -207,7 +208,8 @@ impl<T> Put<T> {
                 _writer: None,
             });
         };
-        let (piece, writer) = sender.finish(digests, time_ms()).await?;
+        let (piece, writer) =
+            sender.finish(digests, common.files.shared.cluster.clock().now_ms()).await?;
         Ok(Written { common, target, content: Content::Piece(piece), _writer: Some(writer) })
     }
 

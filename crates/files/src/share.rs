@@ -1,7 +1,6 @@
 //! The share of files in a commit over several groups.
 
 use crate::files::{reading, writing};
-use crate::shared::now;
 use crate::{Error, Files};
 use synod_auth::Need;
 use synod_backend::{Access, Share};
@@ -36,7 +35,7 @@ impl Files {
         needs: &[Need],
         change: &FileChange,
     ) -> Result<Part, Error> {
-        let now = now()?;
+        let now = self.shared.cluster.now().await?;
         self.request(access, needs)?.check(|state| state.part(change, now)).await
     }
 

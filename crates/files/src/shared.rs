@@ -10,8 +10,6 @@ use crate::stores::Stores;
 use crate::writers::Writers;
 use crate::{Error, FilesOptions};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
-use synod_objects::{Blob, Now};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -67,19 +65,6 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(crate) fn time_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
-
 pub(crate) fn random() -> Result<u64, Error> {
     Ok(u64::from_le_bytes(synod_backend::draw()?))
-}
-
-pub(crate) fn now() -> Result<Now, Error> {
-    Ok(Now { time_ms: time_ms(), write_id: random()? })
-}
-
-pub(crate) fn new_blob() -> Result<Blob, Error> {
-    Ok(Blob::new(time_ms(), synod_backend::draw()?))
 }

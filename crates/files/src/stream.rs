@@ -7,7 +7,6 @@
 use crate::files::writing;
 use crate::limits::{INLINE_BYTES_MAX, PARTS_MAX};
 use crate::put::{Put, Written};
-use crate::shared::{new_blob, now};
 use crate::tree::{needs_of, reach};
 use crate::{Error, Files};
 use bytes::Bytes;
@@ -40,13 +39,15 @@ impl Files {
         access: &Access,
         mut file: NewFile,
     ) -> Result<FileStream, Error> {
-        let (blob, needs) = (new_blob()?, needs(&file));
+        let (blob, needs) = (self.shared.cluster.new_blob()?, needs(&file));
         let state = self.request(access, &needs)?.confirmed_state().await?;
         if file.within.is_none() {
             file.within = state.explicit_parent(&file.path)?;
         }
         let empty = [Content::Inline(Bytes::new(), Hasher::new([]).finish())];
-        if let Decision::Propose(entry, _) = state.create_file(&file, (blob, &empty), now()?)? {
+        if let Decision::Propose(entry, _) =
+            state.create_file(&file, (blob, &empty), self.shared.cluster.now().await?)?
+        {
             self.request(access, &needs_of(&entry, &needs))?.require_rights().await?;
         }
         let (files, access) = (self.clone(), access.clone());

@@ -6,7 +6,7 @@
 use crate::error::CONTENDED;
 use crate::files::reading;
 use crate::limits::{SLOW_TIMEOUT, WAIT_TIMEOUT};
-use crate::shared::{blocking, now, time_ms};
+use crate::shared::blocking;
 use crate::stores::{self, Request};
 use crate::{Error, Files};
 use std::sync::Arc;
@@ -234,7 +234,12 @@ impl Files {
     /// Whether a member that no longer responds has just carried out the same request, so that its response may be lost. While
     /// that member lives, the same request is that of another client, and only one of them may succeed.
     async fn was_unanswered(&self, receipt: Receipt) -> Result<bool, Error> {
-        let Some(gateway) = self.shared.cluster.state()?.gateway_of(receipt, time_ms())? else {
+        let Some(gateway) = self
+            .shared
+            .cluster
+            .state()?
+            .gateway_of(receipt, self.shared.cluster.clock().now_ms())?
+        else {
             return Ok(false);
         };
         let asked = stores::ask(&self.shared, StoreId(gateway), Request::Status);
@@ -254,7 +259,7 @@ impl Files {
         let (decide, deadline) = (Arc::new(decide), Instant::now() + WAIT_TIMEOUT);
         while Instant::now() <= deadline {
             let state = self.request(access, needs)?.confirmed_state().await?;
-            let (decide, now) = (Arc::clone(&decide), now()?);
+            let (decide, now) = (Arc::clone(&decide), self.shared.cluster.now().await?);
             let (entry, result) = match blocking(move || decide(&state, now)).await? {
                 Decision::Propose(entry, result) => (entry, result),
                 Decision::Done(result) => return Ok(result),

@@ -5,7 +5,6 @@
 
 use crate::errors::of_partition;
 use crate::limits::{APPEND_BYTES_MAX, APPEND_OVERHEAD_BYTES, FAILED_PARTITIONS_MAX};
-use crate::now_ms;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use synod_auth::{Need, TopicUse};
@@ -111,8 +110,9 @@ async fn append(items: &[Item]) -> Result<Vec<AppendOutcome>, Failure> {
         names.into_iter().map(|name| Need::topic(name, TopicUse::Write)).collect();
     let batches =
         items.iter().map(|(queued, _)| (queued.partition, queued.batch.clone())).collect();
-    let command = PartitionCommand::Append(Append { time_ms: now_ms(), batches }).into();
     let first = &items[0].0;
+    let time_ms = first.access.environment().clock.stamp_ms().await.cast_signed();
+    let command = PartitionCommand::Append(Append { time_ms, batches }).into();
     let access = first.access.about(format!("topic={}", first.topic.name));
     match access.propose_needing(&needs, &command).await?.result {
         Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => Ok(outcomes),

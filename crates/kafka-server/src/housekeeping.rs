@@ -1,19 +1,22 @@
 //! What every member does once streams exist: it publishes its addresses, and applies retention to the groups that it leads.
 
+use crate::Streams;
 use crate::limits::{
     FORGOTTEN_PRODUCERS_MAX, PRODUCER_IDLE_MS, PRODUCER_SWEEP_INTERVAL, PUBLISH_RETRY_DELAY,
     RETENTION_INTERVAL, RETENTION_STEP_BYTES,
 };
 use crate::streams::unreadable;
-use crate::{Streams, now_ms};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use synod_backend::{Access, Failure, Refused};
+use synod_backend::{Access, ClusterClock, Failure, Refused};
 use synod_consensus::GroupId;
 use synod_kafka::retention;
 use synod_mvcc::{PartitionCommand, Reader};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
+
+/// The cluster version that brings [`PartitionCommand::RewindArrivals`].
+const REWIND_CLUSTER_VERSION: u32 = 4;
 
 /// What this node has accepted for topics with a limit of size.
 #[derive(Default)]
@@ -43,8 +46,13 @@ impl Streams {
         tokio::join!(self.keep_house(), self.finish_deletions(), crate::groups::coordinate(&self));
     }
 
+    pub(crate) fn clock(&self) -> &ClusterClock {
+        &self.0.meta.environment().clock
+    }
+
     async fn keep_house(&self) {
-        let (mut published_in, mut swept) = (None, Instant::now());
+        let now = || Instant::now() + self.clock().stepped();
+        let (mut published_in, mut swept) = (None, now());
         loop {
             let groups = self.stream_groups().unwrap_or_default();
             if groups.service.is_some() && published_in != groups.service {
@@ -60,14 +68,17 @@ impl Streams {
             }
             // A node must know the coordinator before it fails, also if no client has asked this node.
             self.members_to_list().await;
-            let sweeps = swept.elapsed() >= PRODUCER_SWEEP_INTERVAL;
+            let sweeps = now() - swept >= PRODUCER_SWEEP_INTERVAL;
             for group in groups.data.iter().copied().filter(|group| self.leads(*group)) {
                 if let Err(failure) = self.clean(group, sweeps).await {
                     debug!(%group, "cannot apply retention now: {failure}");
                 }
             }
-            swept = if sweeps { Instant::now() } else { swept };
-            _ = timeout(RETENTION_INTERVAL, self.0.growth.is_large.notified()).await;
+            swept = if sweeps { now() } else { swept };
+            tokio::select! {
+                () = self.clock().sleep(RETENTION_INTERVAL) => {}
+                () = self.0.growth.is_large.notified() => {}
+            }
         }
     }
 
@@ -97,18 +108,29 @@ impl Streams {
                 node.propose(&command.into()).await?;
             }
         }
+        if let Some(now_ms) = self.clock().confirmed_ms()
+            && node.status().cluster_version >= REWIND_CLUSTER_VERSION
+        {
+            let rewind = self.on_disk(move || retention::rewind(&state, now_ms.cast_signed()));
+            if let Some(command) = rewind.await.map_err(unreadable)? {
+                info!(%group, "messages have times of arrival in the future: their retention counts from now");
+                node.propose(&command.into()).await?;
+            }
+        }
         while sweeps_producers && self.forget_producers(&node).await? {}
         Ok(())
     }
 
     async fn due(&self, state: &Reader) -> Result<Vec<PartitionCommand>, Failure> {
         let (state, topics) = (state.clone(), self.topics()?);
-        self.on_disk(move || retention::due(&state, &topics, now_ms())).await.map_err(unreadable)
+        let now_ms = self.clock().confirmed_ms().map(u64::cast_signed);
+        self.on_disk(move || retention::due(&state, &topics, now_ms)).await.map_err(unreadable)
     }
 
     /// Returns whether there were any.
     async fn forget_producers(&self, node: &Access) -> Result<bool, Failure> {
-        let (state, idle_since_ms) = (node.reader_now()?, now_ms() - PRODUCER_IDLE_MS);
+        let Some(now_ms) = self.clock().confirmed_ms() else { return Ok(false) };
+        let (state, idle_since_ms) = (node.reader_now()?, now_ms.cast_signed() - PRODUCER_IDLE_MS);
         let idle =
             self.on_disk(move || state.idle_producers(idle_since_ms, FORGOTTEN_PRODUCERS_MAX));
         let producers = idle.await.map_err(unreadable)?;

@@ -40,13 +40,6 @@ pub use streams::Streams;
 
 use call::Call;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
-
-/// The time in milliseconds since 1970.
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| since.as_millis().try_into().unwrap_or(i64::MAX))
-}
 
 fn random<const N: usize>() -> [u8; N] {
     synod_backend::draw().expect("the node has drawn random numbers since its start")

@@ -2,7 +2,7 @@
 
 use crate::append_queue::{AppendQueues, Appended, Queued};
 use crate::errors::{fields, no_room};
-use crate::{Call, now_ms, random};
+use crate::{Call, random};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
@@ -63,11 +63,12 @@ pub(crate) async fn begin(
 }
 
 async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Error> {
+    let now_ms = call.streams.clock().stamp_ms().await.cast_signed();
     if !batches::is_compressed(&bytes) {
-        return batches::accept(bytes, &topic.settings, now_ms());
+        return batches::accept(bytes, &topic.settings, now_ms);
     }
     let topic = Arc::clone(topic);
-    let job = move || batches::accept(bytes, &topic.settings, now_ms());
+    let job = move || batches::accept(bytes, &topic.settings, now_ms);
     call.streams.0.decompressions.run(job).await
 }
 

@@ -172,7 +172,7 @@ fn retention_trims_by_arrival_and_size_and_drops_what_has_no_topic() {
     let due = |settings: &[(&str, &str)], now_ms| {
         let mut service = Space::new();
         service.create("t", 1, 1, settings);
-        retention::due(&data.0.reader(), &service.topics(), now_ms).unwrap()
+        retention::due(&data.0.reader(), &service.topics(), Some(now_ms)).unwrap()
     };
     let trim = |start| vec![PartitionCommand::Trim(vec![(FIRST, start)])];
     assert_eq!(due(&[("retention.ms", "100")], 200), []);
@@ -182,8 +182,37 @@ fn retention_trims_by_arrival_and_size_and_drops_what_has_no_topic() {
     assert_eq!(due(&[("retention.bytes", "301")], 0), []);
     assert_eq!(due(&[("retention.bytes", "200")], 0), trim(20));
     assert_eq!(due(&[("retention.bytes", "0")], 0), trim(30));
-    let dropped = retention::due(&data.0.reader(), &Topics::default(), 0).unwrap();
+    let dropped = retention::due(&data.0.reader(), &Topics::default(), None).unwrap();
     assert_eq!(dropped, [PartitionCommand::DropTopic(FIRST.topic)]);
+}
+
+#[test]
+fn retention_waits_for_a_confirmed_time_and_resumes_after_times_in_the_future() {
+    const HOUR: i64 = 3_600_000;
+    let (mut data, mut service) = (Space::new(), Space::new());
+    service.create("t", 1, 1, &[("retention.ms", &(10 * HOUR).to_string())]);
+    let batch = || BatchRecipe { records: 1, timestamp_ms: 1, sequence: None, body: &[] }.batch();
+    let start_at = |data: &mut Space, hour: i64| {
+        let (state, now_ms) = (data.0.reader(), hour * HOUR);
+        assert_eq!(retention::due(&state, &service.topics(), None).unwrap(), []);
+        let due = retention::due(&state, &service.topics(), Some(now_ms)).unwrap();
+        for command in due.into_iter().chain(retention::rewind(&state, now_ms).unwrap()) {
+            data.apply(&command.into());
+        }
+        data.0.reader().partition(FIRST).unwrap().start
+    };
+    for hour in [1, 1000, 2, 3, 3, 3] {
+        data.append(hour * HOUR, batch());
+    }
+    assert_eq!(start_at(&mut data, 4), 0);
+    assert_eq!(retention::rewind(&data.0.reader(), 4 * HOUR), Ok(None));
+    for hour in [5, 9] {
+        data.append(hour * HOUR, batch());
+    }
+    assert_eq!([10, 12, 14, 16, 20].map(|hour| start_at(&mut data, hour)), [0, 1, 1, 7, 8]);
+    // Without any later batch, they count from the rewind.
+    data.append(1000 * HOUR, batch());
+    assert_eq!([21, 31, 32].map(|hour| start_at(&mut data, hour)), [8, 8, 9]);
 }
 
 #[test]

@@ -76,6 +76,7 @@ mod options;
 mod partitions;
 mod queue;
 mod read;
+mod record_counts;
 pub mod reference_model;
 mod reply;
 mod rights;

@@ -13,7 +13,7 @@ use synod_backend::{
     InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore,
     Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
     PinnedCluster, PinnedStreams, PlacementPlan, Refused, Route, Service, SharedAccounts,
-    SharedAlarms, Status, Transactions,
+    SharedAlarms, Status, TimeChange, TimeRefusal, Transactions,
 };
 use synod_catalog::REPLICAS;
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
@@ -222,6 +222,10 @@ impl Backend for NodeHandle {
 impl Administration for NodeHandle {
     fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
         self.host().explained(in_task(self.clone().carry_out_on_members(change)))
+    }
+
+    fn change_time(&self, change: TimeChange) -> Answer<Result<(), TimeRefusal>> {
+        self.host().explained(self.clone().carry_out_on_time(change))
     }
 
     fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {

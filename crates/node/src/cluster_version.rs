@@ -48,6 +48,7 @@ pub enum ClusterVersion {
     V3 = 3,
     /// - Peers must speak version 4 of the peer protocol, which keeps older releases out.
     /// - Bootstrap records that say how the cluster began (`ClusterKind`).
+    /// - The record of the cluster time in group 0 (`time.rs`), and the command that rewinds times of arrival.
     V4 = 4,
 }
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_backend::{ClusterEvent, GroupContent, Peers, Service};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{GroupId, StoreId};
@@ -80,7 +80,7 @@ pub(crate) fn decode(bytes: Bytes) -> Result<Vec<ClusterEvent>, DecodeError> {
 impl NodeHandle {
     /// Takes note of an event. `subject` is the name of the member that it is about, if there is one.
     pub(crate) fn note(&self, kind: &str, subject: &str, text: String) {
-        let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let time = synod_clock::machine_time();
         let (node, kind, subject) = (self.shared.name.clone(), kind.to_owned(), subject.to_owned());
         self.shared.events.add(ClusterEvent { time, node, kind, subject, text });
     }

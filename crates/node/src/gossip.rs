@@ -85,7 +85,7 @@ impl Neighbours {
     /// Takes the other members, and whether each is connected.
     fn note_connections(&self, members: impl Iterator<Item = (StoreId, bool)>) {
         let mut last = self.last_connected.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = SystemTime::now();
+        let now = synod_clock::machine_system_time();
         let time = |(store, is_connected)| {
             Some((store, if is_connected { now } else { *last.get(&store)? }))
         };

@@ -49,6 +49,7 @@ mod roster;
 mod services;
 mod start;
 mod streams;
+mod time;
 mod transactions;
 mod upgrade;
 

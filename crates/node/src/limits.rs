@@ -24,6 +24,21 @@ pub const MEMBERS_STEP_INTERVAL: Duration = Duration::from_millis(50);
 /// one is likely to fail.
 pub const REPAIR_AFTER_DEFAULT: Duration = Duration::from_secs(600);
 
+/// How often a node compares the members' clocks. The cluster time runs on the monotonic clock in between.
+pub const CLOCK_SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The same while it reaches no majority. After a start, writes wait for the first samples.
+pub const CLOCK_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The longest round trip of a sample. Its error is at most half of this, well below what counts as agreement.
+pub const CLOCK_SAMPLE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The report in which an older release tells its clock: a few dozen bytes for each group.
+pub const CLOCK_REPORT_BYTES_MAX: u64 = 1 << 20;
+
+/// The sum of all steps of the cluster time: a century, so that no date overflows.
+pub const CLOCK_STEPS_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+
 /// How long a member goes on leading a group that another one should lead. An operator who moved the leadership may be about to
 /// stop the other one.
 pub const LEADER_RETURN_DELAY: Duration = Duration::from_secs(300);

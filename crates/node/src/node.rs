@@ -12,6 +12,7 @@ use crate::key_spaces::host_key;
 use crate::members::{follow_members, watch_members};
 use crate::room::watch_room;
 use crate::roster::NodeRecord;
+use crate::time::keep_time;
 use crate::upgrade::{adopt_raised_version, publish_later, upgrade_automatically};
 use std::sync::Arc;
 use synod_backend::{Peers, Service};
@@ -78,6 +79,8 @@ impl Node {
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
             tasks.spawn("room", watch_room(handle.clone(), config.streams)),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
+            tasks.spawn("time", keep_time(handle.clone())),
+            tasks.spawn("clock", handle.clone().tell_clock()),
             tasks.spawn("events", handle.clone().tell_events()),
         ];
         if let Some(host) = &config.key_space_host {

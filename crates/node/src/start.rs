@@ -29,7 +29,7 @@ use crate::recovery;
 use crate::restore::check_not_restoring;
 use std::net::TcpListener;
 use std::sync::Arc;
-use synod_backend::Environment;
+use synod_backend::{ClusterClock, Environment, MemberProblems};
 use synod_consensus::Protocol;
 use synod_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
 use synod_transport::Transport;
@@ -145,7 +145,11 @@ fn run(
         transactions: host.transactions().clone(),
         name: config.name.clone(),
         data_directory: config.data_directory.clone(),
-        environment: Environment { kind: bootstrap.kind, ..Environment::default() },
+        environment: Environment {
+            kind: bootstrap.kind,
+            clock: ClusterClock::unconfirmed(),
+            problems: MemberProblems::default(),
+        },
         bootstrap,
         transport,
         realms,

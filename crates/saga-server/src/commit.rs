@@ -1,8 +1,8 @@
 //! Changes one transaction by compare-and-swap, until the change has one outcome.
 
+use crate::Error;
 use crate::limits::{LEADER_TIMEOUT, RETRY_DELAY};
 use crate::metrics::Counters;
-use crate::{Error, now_ms};
 use std::sync::atomic::{AtomicBool, Ordering};
 use synod_auth::Need;
 use synod_backend::{Access, Failure};
@@ -49,7 +49,8 @@ impl Change<'_> {
                 }
                 let before = store::read(&self.access.as_node().reader_now()?, self.gid)?;
                 self.access.require_all(self.needs).await?;
-                let after = decide(before.as_ref().map(|it| &it.transaction), now_ms());
+                let now_ms = self.access.environment().clock.stamp_ms().await;
+                let after = decide(before.as_ref().map(|it| &it.transaction), now_ms);
                 let command =
                     after.as_ref().ok().and_then(|it| store::write(self.gid, before.as_ref(), it));
                 match command {

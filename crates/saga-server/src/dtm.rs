@@ -5,7 +5,7 @@ mod reply;
 
 use crate::limits::{BODY_TIMEOUT, REQUEST_BYTES_MAX, REQUEST_BYTES_MIN, REQUESTS_BYTES_MAX};
 use crate::token::Token;
-use crate::{AllowList, Error, Sagas, now_ms};
+use crate::{AllowList, Error, Sagas};
 use body::{Operation, Parsed};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, ORIGIN};
@@ -147,8 +147,9 @@ impl Api {
                     return Err(Error::Disabled);
                 }
                 let (began, (body, _memory)) = (Instant::now(), self.receive(body).await?);
+                let now_ms = access.environment().clock.stamp_ms().await;
                 let Parsed { gid, mut request, waits } =
-                    body::parse(operation, &body, &self.sagas.0.options.allowed, now_ms())?;
+                    body::parse(operation, &body, &self.sagas.0.options.allowed, now_ms)?;
                 if let synod_saga::Request::Prepare(it) | synod_saga::Request::Submit(it) =
                     &mut request
                 {

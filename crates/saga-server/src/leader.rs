@@ -1,11 +1,11 @@
 //! One term of the group's leader: calls services, times transactions out, and deletes old ones. It begins with nothing but the keys.
 
+use crate::Error;
 use crate::calls::Prepared;
 use crate::changes::Changes;
 use crate::commit::Change;
 use crate::limits::{BATCH_MAX, EXPIRY_INTERVAL_MAX, FAILURE_DELAY, SUMMARY_INTERVAL};
 use crate::sagas::Shared;
-use crate::{Error, now_ms};
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
@@ -48,6 +48,10 @@ impl Term<'_> {
         self.shared.counters.set_summary(Some(summary));
     }
 
+    fn now_ms(&self) -> u64 {
+        self.node.environment().clock.now_ms()
+    }
+
     async fn run(mut self) -> Result<Infallible, Error> {
         let (mut changes, _) = Changes::follow(self.node)?;
         let (mut unread, mut counted) = (Some(KeyRange::all()), Instant::now());
@@ -55,13 +59,13 @@ impl Term<'_> {
             unread = unread.map(|gids| self.read_open(gids)).transpose()?.flatten();
             let is_busy = self.start_due()? || unread.is_some();
             if counted.elapsed() >= SUMMARY_INTERVAL {
-                self.publish(self.schedule.summary(now_ms()));
+                self.publish(self.schedule.summary(self.now_ms()));
                 counted = Instant::now();
             }
             let timer = self
                 .schedule
                 .next_timer_ms()
-                .map(|it| Duration::from_millis(it.saturating_sub(now_ms())));
+                .map(|it| Duration::from_millis(it.saturating_sub(self.now_ms())));
             let pause = timer.unwrap_or(SUMMARY_INTERVAL).min(SUMMARY_INTERVAL);
             tokio::select! {
                 Some(ended) = self.tasks.join_next() => {
@@ -75,7 +79,7 @@ impl Term<'_> {
                     events?.iter().try_for_each(|event| self.update(&store::gid_of(event.key())))?;
                 }
                 () = yield_now(), if is_busy => {}
-                () = sleep(pause) => {}
+                () = self.node.environment().clock.sleep(pause) => {}
             }
             tokio::task::consume_budget().await;
         }
@@ -91,7 +95,7 @@ impl Term<'_> {
     /// Returns whether more may be due.
     fn start_due(&mut self) -> Result<bool, Error> {
         for _ in 0..BATCH_MAX {
-            let Some(gid) = self.schedule.pop(now_ms()) else { return Ok(false) };
+            let Some(gid) = self.schedule.pop(self.now_ms()) else { return Ok(false) };
             self.update(&gid)?;
         }
         Ok(true)
@@ -103,8 +107,12 @@ impl Term<'_> {
             .inspect_err(|error| warn!(gid, %error, "skipping a transaction"))
             .unwrap_or_default();
         let transaction = stored.as_ref().map(|it| &it.transaction);
-        for (due, transaction) in
-            self.schedule.update(gid, transaction, now_ms()).iter().zip(transaction.iter().cycle())
+        self.schedule.pause_timeouts(self.node.environment().clock.confirmed_ms().is_none());
+        for (due, transaction) in self
+            .schedule
+            .update(gid, transaction, self.now_ms())
+            .iter()
+            .zip(transaction.iter().cycle())
         {
             let allowed = &self.shared.options.allowed;
             let call = transaction
@@ -158,14 +166,16 @@ async fn run_task(
 
 async fn expire(node: &Access, keep: Duration) -> Result<Infallible, Error> {
     let keep_ms = u64::try_from(keep.as_millis()).unwrap_or(u64::MAX);
+    let clock = &node.environment().clock;
     loop {
-        let mut expiry = Expiry::before(now_ms().saturating_sub(keep_ms));
+        clock.confirmation().await;
+        let mut expiry = Expiry::before(clock.confirmed_ms().unwrap_or(0).saturating_sub(keep_ms));
         while let Some(command) = expiry.next(&node.reader_now()?, BATCH_MAX)? {
             // The next run tries again.
             if node.propose(&command).await.is_err() {
                 break;
             }
         }
-        sleep(keep.clamp(SUMMARY_INTERVAL, EXPIRY_INTERVAL_MAX)).await;
+        clock.sleep(keep.clamp(SUMMARY_INTERVAL, EXPIRY_INTERVAL_MAX)).await;
     }
 }

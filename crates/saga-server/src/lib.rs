@@ -35,8 +35,3 @@ pub use dtm::{before, parses};
 pub use error::Error;
 pub use sagas::{Health, Sagas, SagasOptions};
 pub use token::password_of;
-
-/// The time of this node's clock, in milliseconds since 1970.
-fn now_ms() -> u64 {
-    std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64)
-}

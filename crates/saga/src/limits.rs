@@ -38,3 +38,6 @@ pub const SERVICE_CALLS_MAX: usize = 128;
 
 /// A call that has had no result for this long counts as stuck. Restarts and deployments of services take less.
 pub const STUCK_MILLISECONDS: u64 = 60_000;
+
+/// How often the leader looks again at a timeout that is due while the time is in doubt.
+pub(crate) const PAUSED_TIMEOUT_MILLISECONDS: u64 = 5000;

@@ -3,7 +3,7 @@
 //! It keeps a timer and a place in a queue for each, but no payloads. Each service has a queue of its own, so one that hangs
 //! delays only the transactions that call it.
 
-use crate::limits::{SERVICE_CALLS_MAX, STUCK_MILLISECONDS};
+use crate::limits::{PAUSED_TIMEOUT_MILLISECONDS, SERVICE_CALLS_MAX, STUCK_MILLISECONDS};
 use crate::{Due, Task, Transaction};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -34,6 +34,7 @@ pub struct Schedule {
     /// Those with a running call or a queue.
     services: BTreeMap<Arc<str>, Service>,
     running: BTreeMap<(Arc<str>, Task), Arc<str>>,
+    are_timeouts_paused: bool,
 }
 
 #[derive(Debug, Default)]
@@ -52,6 +53,11 @@ struct Service {
 }
 
 impl Schedule {
+    /// While the time is in doubt, no transaction times out. Calls and their retries go on.
+    pub fn pause_timeouts(&mut self, are_paused: bool) {
+        self.are_timeouts_paused = are_paused;
+    }
+
     /// Takes the current state of a transaction, `None` if there is none, and returns the tasks to start now. Each of them must
     /// [`end`](Self::end) once its result is committed or lost.
     pub fn update<'a>(
@@ -74,6 +80,12 @@ impl Schedule {
             .filter(|it| !it.url.is_empty() && it.attempts.is_none_or(|it| !it.is_ongoing));
         entry.waiting =
             calls.min_by_key(|it| it.since_ms).map(|it| (it.since_ms, service_of(it.url).into()));
+        if self.are_timeouts_paused {
+            for due in agenda.iter_mut().filter(|it| matches!(it.task, Task::TimeOut | Task::Query))
+            {
+                due.due_ms = due.due_ms.max(now_ms + PAUSED_TIMEOUT_MILLISECONDS);
+            }
+        }
         // No further step begins once the saga has timed out.
         if agenda[0].task == Task::TimeOut && agenda[0].due_ms <= now_ms {
             agenda.truncate(1);

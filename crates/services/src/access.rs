@@ -2,7 +2,6 @@
 
 use crate::errors::secret_needs_authentication;
 use bytes::Bytes;
-use std::time::UNIX_EPOCH;
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
@@ -23,7 +22,7 @@ impl pb::access_server::Access for Access {
     ) -> Result<Response<pb::CreateKeyResponse>, Status> {
         let (call, pb::CreateKeyRequest { user }) = self.0.admit(request)?;
         let id = AccessKey::new_id(draw().map_err(failure)?);
-        let created_at = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
+        let created_at = call.access.environment().clock.now_ms() / 1000;
         let header = change(&call, Change::AddKey { user, id: id.clone(), created_at }).await?;
         // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.
         let accounts = call.access.known_accounts();

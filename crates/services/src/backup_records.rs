@@ -2,7 +2,6 @@
 
 use crate::errors::{bad_backup_record, no_backup_records};
 use crate::limits::{BACKUP_DIRECTORY_BYTES_MAX, BACKUP_NAME_BYTES_MAX, LIST_CATCH_UP_TIMEOUT};
-use crate::time::now_milliseconds;
 use synod_api::synod::monitoring::v1 as pb;
 use synod_backend::BackupRecord;
 use synod_etcd::errors::failure;
@@ -21,7 +20,8 @@ impl pb::backup_records_server::BackupRecords for BackupRecords {
     ) -> Result<Response<pb::AddBackupResponse>, Status> {
         let (call, pb::AddBackupRequest { backup }) = self.0.admit(request)?;
         call.require_root().await?;
-        let record = record(backup.unwrap_or_default()).ok_or_else(bad_backup_record)?;
+        let record = record(backup.unwrap_or_default(), call.access.environment().clock.now_ms())
+            .ok_or_else(bad_backup_record)?;
         if !call.access.add_backup_record(record).await.map_err(failure)? {
             return Err(no_backup_records());
         }
@@ -43,9 +43,8 @@ impl pb::backup_records_server::BackupRecords for BackupRecords {
 }
 
 /// `None` if the backup is not valid.
-fn record(backup: pb::BackupRecord) -> Option<BackupRecord> {
+fn record(backup: pb::BackupRecord, time_milliseconds: u64) -> Option<BackupRecord> {
     let pb::BackupRecord { name, origin, bytes, directory, time_milliseconds: _ } = backup;
-    let time_milliseconds = now_milliseconds();
     let record = BackupRecord { name, origin, time_milliseconds, bytes, directory };
     let is_name = |name: &str| (1..=BACKUP_NAME_BYTES_MAX).contains(&name.len());
     let has_origin =
@@ -65,12 +64,15 @@ mod tests {
 
     fn checked(name: &str, origin: &str, directory: &str) -> Option<BackupRecord> {
         let [name, origin, directory] = [name, origin, directory].map(str::to_owned);
-        record(pb::BackupRecord { name, origin, directory, time_milliseconds: u64::MAX, bytes: 1 })
+        record(
+            pb::BackupRecord { name, origin, directory, time_milliseconds: u64::MAX, bytes: 1 },
+            7,
+        )
     }
 
     #[test]
-    fn a_record_is_bounded_and_has_the_time_of_the_member() {
-        assert!(checked("b", "cluster", "/b").unwrap().time_milliseconds <= now_milliseconds());
+    fn a_record_is_bounded_and_has_the_time_of_the_cluster() {
+        assert_eq!(checked("b", "cluster", "/b").unwrap().time_milliseconds, 7);
         assert!(checked("b", "key space orders", "/b").is_some());
         let long = "x".repeat(BACKUP_DIRECTORY_BYTES_MAX + 1);
         let long_origin = format!("key space {long}");

@@ -1,6 +1,7 @@
 //! The errors that only Synod's own services return. They share the others with etcd's API.
 
 use crate::limits::{BACKUP_DIRECTORY_BYTES_MAX, BACKUP_NAME_BYTES_MAX};
+use synod_backend::TimeRefusal;
 use synod_mvcc::SequencerError;
 use synod_port::grpc::status;
 use tonic::{Code, Status};
@@ -41,6 +42,28 @@ pub(crate) fn bad_sequencer(error: &SequencerError) -> Status {
 pub(crate) fn not_upgradable(newest: u32, obstacles: &str) -> Status {
     let text = format!("synod: the cluster cannot be upgraded to version {newest}: {obstacles}");
     status(Code::FailedPrecondition, &text, true)
+}
+
+/// A request about the cluster time is refused.
+pub(crate) fn time_unchanged(refusal: TimeRefusal) -> Status {
+    let text = match refusal {
+        TimeRefusal::OldCluster => {
+            "synod: before cluster version 4, the cluster does not wait for an operator to accept its time; \
+             `synod cluster upgrade` raises the version"
+        }
+        TimeRefusal::NoAgreement => {
+            "synod: no majority of the members responds with clocks that agree; `synod cluster health` \
+             shows which members are down, and their clocks"
+        }
+        TimeRefusal::NotForTests => {
+            "synod: only a cluster that was created with --test-cluster allows this, and no other \
+             cluster can become one"
+        }
+        TimeRefusal::TooFar => {
+            "synod: all steps of the cluster time may add up to 100 years at most"
+        }
+    };
+    status(Code::FailedPrecondition, text, true)
 }
 
 /// The client reads its backup so slowly that the engine would keep too much history.

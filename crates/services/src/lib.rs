@@ -1,4 +1,4 @@
-//! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's version and placement,
+//! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's time, version and placement,
 //! files, key spaces, locks, monitoring, sagas, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
@@ -16,6 +16,7 @@ mod access;
 mod backup;
 mod backup_records;
 mod broadcasts;
+mod clock;
 mod cluster;
 mod errors;
 mod files;

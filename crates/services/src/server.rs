@@ -4,6 +4,7 @@ use crate::access::Access;
 use crate::backup::{Backup, FileBackup};
 use crate::backup_records::BackupRecords;
 use crate::broadcasts::Broadcasts;
+use crate::clock::Clock;
 use crate::cluster::{Cluster, ProtocolPorts};
 use crate::files::Files;
 use crate::key_spaces::KeySpaces;
@@ -19,6 +20,7 @@ use synod_api::synod::access::v1::access_server::AccessServer;
 use synod_api::synod::backup::v1::backup_server::BackupServer;
 use synod_api::synod::backup::v1::file_backup_server::FileBackupServer;
 use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
+use synod_api::synod::clock::v1::clock_server::ClockServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
 use synod_api::synod::files::v1::files_server::FilesServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
@@ -64,6 +66,7 @@ fn add_services(
         .add_service(service!(BackupServer, Backup(base.clone(), files.clone())))
         .add_service(service!(BackupRecordsServer, BackupRecords(base.clone())))
         .add_service(service!(BroadcastsServer, Broadcasts(base.clone())))
+        .add_service(service!(ClockServer, Clock(base.clone())))
         .add_service(service!(ClusterServer, Cluster(base.clone(), ports)))
         .add_service(service!(FileBackupServer, FileBackup(base.clone(), files.clone())))
         .add_service(service!(FilesServer, Files { base: base.clone(), files }))

@@ -8,6 +8,7 @@ pub(crate) fn milliseconds(time: SystemTime) -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// By this machine's clock, which reports compare with those of the others.
 pub(crate) fn now_milliseconds() -> u64 {
-    milliseconds(SystemTime::now())
+    synod_clock::machine_time_ms()
 }

@@ -2,7 +2,6 @@
 
 use crate::errors::invalid_znode;
 use bytes::Bytes;
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_api::synod::tree::v1 as pb;
 use synod_etcd::errors::failure;
 use synod_etcd::extension::{ServiceBase, header};
@@ -21,8 +20,7 @@ impl pb::tree_server::Tree for Tree {
     ) -> Result<Response<pb::ImportResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
         call.require_root().await?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let time_ms = i64::try_from(now.as_millis()).unwrap_or(i64::MAX);
+        let time_ms = call.access.environment().clock.now_ms().cast_signed();
         let founded = call.access.found_tree(time_ms).await.map_err(failure)?;
         founded.map_err(|reason| invalid_znode(&reason.to_string()))?;
         let paths: Vec<String> = request.znodes.iter().map(|znode| znode.path.clone()).collect();

@@ -252,8 +252,7 @@ impl Plan {
 }
 
 fn fresh_seed() -> u64 {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    now.map_or(0, |since| since.as_secs()) << 20
+    synod_clock::machine_time().as_secs() << 20
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ impl Dates {
 
 /// Returns the current time in seconds since 1970.
 pub(crate) fn now() -> i64 {
-    Timestamp::now().as_second()
+    synod_clock::machine_time().as_secs().cast_signed()
 }
 
 /// Formats a time as `year-month-day`, UTC. `jiff` ends a day before the last one of X.509.

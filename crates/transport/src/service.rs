@@ -28,6 +28,8 @@ impl Service {
     pub const REPORTS: Self = Self(8);
     /// The offsets and sizes of partitions that the other node hosts.
     pub const PARTITIONS: Self = Self(9);
+    /// The other node's wall clock.
+    pub const CLOCK: Self = Self(10);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -61,6 +63,7 @@ impl fmt::Display for Service {
             Self::CHUNKS => write!(f, "service {} (chunks)", self.0),
             Self::REPORTS => write!(f, "service {} (reports)", self.0),
             Self::PARTITIONS => write!(f, "service {} (partitions)", self.0),
+            Self::CLOCK => write!(f, "service {} (clock)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

@@ -3,7 +3,7 @@
 use crate::history::ADVICE;
 use crate::line::Line;
 use crate::meter::Wait;
-use crate::node::{Node, go_on_after, pause_after, unix_ms, unreadable};
+use crate::node::{Node, go_on_after, pause_after, unreadable};
 use crate::server::{FIRST_FRAME_TIMEOUT, Shared};
 use crate::user::Login;
 use bytes::{Bytes, BytesMut};
@@ -109,7 +109,7 @@ pub(crate) async fn serve(
 /// Makes sure that there is a tree.
 async fn found_tree(node: &Node) -> Result<(), Failure> {
     loop {
-        match node.access.found_tree(unix_ms()).await {
+        match node.access.found_tree(node.unix_ms()).await {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(reason)) => {
                 warn!("a client of ZooKeeper is refused: {reason}");

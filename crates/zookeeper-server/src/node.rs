@@ -3,7 +3,7 @@
 use crate::line::Line;
 use crate::meter::Counters;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_backend::{Access, AccessControl, Context, Failure, Refused, Unknown};
 use synod_consensus::Instant;
 use synod_mvcc::{ReadError, Reader};
@@ -85,7 +85,12 @@ impl Node {
     }
 
     pub(crate) fn moment(&self) -> Moment {
-        Moment { now: self.now(), unix_ms: unix_ms() }
+        Moment { now: self.now(), unix_ms: self.unix_ms() }
+    }
+
+    /// The cluster time, for the times of znodes.
+    pub(crate) fn unix_ms(&self) -> i64 {
+        self.access.environment().clock.now_ms().cast_signed()
     }
 
     /// Takes the newest state for a connection, which gets no event until its requests are answered.
@@ -152,9 +157,4 @@ pub(crate) async fn go_on_after(failure: Failure) -> Result<(), Failure> {
     debug!("a task waits: {failure}");
     tokio::time::sleep(RETRY_DELAY).await;
     Ok(())
-}
-
-pub(crate) fn unix_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

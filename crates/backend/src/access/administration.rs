@@ -5,6 +5,7 @@ use crate::{
     Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
     Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
     MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
+    TimeChange, TimeRefusal,
 };
 use std::time::Duration;
 #[cfg(doc)]
@@ -37,6 +38,18 @@ impl Access {
     pub async fn upgrade_cluster(&self) -> Result<ClusterVersions, Failure> {
         self.require_root().await?;
         self.administration()?.upgrade_cluster(&self.context).await
+    }
+
+    /// See [`Administration::change_time`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn change_time(
+        &self,
+        change: TimeChange,
+    ) -> Result<Result<(), TimeRefusal>, Failure> {
+        self.require_root().await?;
+        self.administration()?.change_time(change).await
     }
 
     /// See [`Administration::key_spaces`].

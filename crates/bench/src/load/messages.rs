@@ -9,7 +9,7 @@ use crate::wire::{Failure, KafkaChannel};
 use bytes::{Buf, Bytes};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_kafka_client::{Consumer, Edge, Fetched, Offsets};
 use synod_kafka_wire::records::{BatchBuilder, Header, Record};
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 const SENT: &[u8] = b"sent";
 
 fn now_micros() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as u64
+    synod_clock::machine_time().as_micros() as u64
 }
 
 /// Produces the batch with this number. Partitions take turns.

@@ -11,7 +11,6 @@ use md5::{Digest, Md5};
 use quick_xml::escape::escape;
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_workload::{KEY_PREFIX, Kind, Operation, Sizes, Workload, key_name};
 
 /// The most names that a page of a listing has.
@@ -32,7 +31,7 @@ pub(super) struct Objects {
 impl Objects {
     pub(super) fn new(workload: &Workload) -> Self {
         content::prepare();
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = synod_clock::machine_time();
         let Workload { keys, key_bytes, value_bytes: sizes, .. } = *workload;
         Self { keys, key_bytes, sizes, next_write: AtomicU64::new(now.as_nanos() as u64) }
     }

@@ -9,7 +9,7 @@ use crate::record::{Measurement, Record, Sample, check_validity};
 use crate::wire::{Connection, Failure};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use synod_workload::{Operation, Operations};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
@@ -138,7 +138,8 @@ pub(crate) async fn run(
     let watchers = Watchers::start(pool, settings.workload.watchers).await?;
     let (_stop, running) = tracker.begin();
     let run = Arc::new(Run::new(pool.to_vec(), settings.clone(), insert_offset, running));
-    let began = SystemTime::now() + run.begins.saturating_duration_since(Instant::now());
+    let began =
+        synod_clock::machine_system_time() + run.begins.saturating_duration_since(Instant::now());
     // A set, because it aborts its task when it is dropped.
     let mut load = JoinSet::new();
     match settings.pace {

@@ -6,7 +6,6 @@ use std::sync::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use super::record::{Event, Record};
-use super::store::now_ms;
 use crate::wire::Job;
 use crate::wire::job::{Kind, State};
 
@@ -110,5 +109,5 @@ impl Drop for Registration<'_> {
 
 /// Applies an event to a job that is only in memory.
 pub(super) fn apply(live: &Live, event: &Event) {
-    live.send_modify(|record| *record = record.after(event, now_ms()));
+    live.send_modify(|record| *record = record.after(event, synod_clock::machine_time_ms()));
 }

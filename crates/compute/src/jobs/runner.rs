@@ -65,7 +65,7 @@ async fn run_pending(inner: &Arc<Inner>, leader_term: &Arc<LeaderTerm>) -> Infal
 
 async fn sweep(inner: &Inner) -> Infallible {
     loop {
-        sleep(limits::SWEEP_INTERVAL).await;
+        inner.jobs.store.clock().sleep(limits::SWEEP_INTERVAL).await;
         if let Err(error) = inner.jobs.store.sweep().await {
             tracing::debug!(%error, "cannot delete the records of old jobs");
         }

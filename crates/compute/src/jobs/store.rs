@@ -10,11 +10,10 @@
 mod tests;
 
 use std::future::pending;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use prost::Message;
-use synod_backend::{Access, Failure};
+use synod_backend::{Access, ClusterClock, Failure};
 use synod_catalog::PutIfUnchanged;
 use synod_consensus::GroupId;
 use synod_mvcc::{Command, KeyRange, KeyValue, Range, Reply};
@@ -109,13 +108,17 @@ impl Store {
         }
     }
 
+    pub(super) fn clock(&self) -> &ClusterClock {
+        &self.meta.environment().clock
+    }
+
     /// Applies an event to the newest record of a job, and returns the result.
     pub(super) async fn apply(&self, id: &str, event: &Event) -> Result<Record, Status> {
         loop {
             self.linearize().await?;
             let found = self.value(key(RECORDS, id))?.ok_or_else(|| not_found(id))?;
             let record: Record = decode(&found)?;
-            let next = record.after(event, now_ms());
+            let next = record.after(event, self.clock().now_ms());
             if next == record {
                 return Ok(next);
             }
@@ -137,7 +140,7 @@ impl Store {
         let state = self.meta.state().map_err(unavailable)?;
         let records = self.records()?;
         let ended = records.iter().map(|it| &it.job).filter(|job| job.has_ended());
-        let expired = expired(ended, now_ms());
+        let expired = expired(ended, self.clock().confirmed_ms().unwrap_or(0));
         if !expired.is_empty() {
             let delete = |change: PutIfUnchanged, id: &&str| {
                 let record = KeyRange::single(key(RECORDS, id));
@@ -171,12 +174,6 @@ impl Store {
             .map(|found| found.keys)
             .map_err(|error| unavailable(Failure::Fatal(error.to_string())))
     }
-}
-
-/// Returns the time in milliseconds since 1970.
-pub(super) fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 pub(super) fn not_found(id: &str) -> Status {

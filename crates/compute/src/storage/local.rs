@@ -44,7 +44,7 @@ pub(super) async fn blocking<T: Send + 'static>(
 pub(super) fn resolve(name: &str) -> Result<Vec<InputFile>, Error> {
     let path = std::path::absolute(name).map_err(unreadable)?;
     let mut found =
-        Found { files: Vec::new(), version: milliseconds(SystemTime::now()).to_string() };
+        Found { files: Vec::new(), version: synod_clock::machine_time_ms().to_string() };
     let name = path.to_string_lossy();
     if path.exists() {
         found.add(&path)?;

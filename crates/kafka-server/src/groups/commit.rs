@@ -28,7 +28,8 @@ pub(crate) async fn offset_commit(
     let group = &request.group_id;
     let allowed = require(call, group, GroupUse::Use).await;
     let (mut needs, mut offsets) = (vec![Need::consumer_group(group, GroupUse::Use)], Vec::new());
-    let (mut topics, mut is_current, time_ms) = (Vec::new(), false, crate::now_ms());
+    let (mut topics, mut is_current, time_ms) =
+        (Vec::new(), false, call.streams.clock().stamp_ms().await.cast_signed());
     for topic in request.topics {
         let found = match allowed {
             Ok(()) => readable_topic(call, &topic.name, &topic.partitions, &mut is_current).await,

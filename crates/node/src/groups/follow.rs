@@ -130,7 +130,8 @@ async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Re
     let own = history.into_iter().find(|(service, _)| is_of(*service));
     let retention = own.map(|(_, period)| Retention::Period(period)).or(configured);
     if let Some(retention) = retention {
-        compact_automatically(node.host().clone(), group, retention).await;
+        let cluster_clock = &node.shared.environment.clock;
+        compact_automatically(node.host().clone(), group, retention, cluster_clock).await;
     }
 }
 

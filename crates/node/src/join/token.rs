@@ -7,7 +7,7 @@ use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_host::random;
 
 const DIRECTORY: &str = "join-tokens";
@@ -66,8 +66,9 @@ pub(super) fn check(data_directory: &Path, token: &str) -> Option<Grant> {
     (known == secret).then_some(Grant { learner: role == "learner" })
 }
 
+/// A token is created and checked on one machine, without the cluster.
 fn seconds_since_1970() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
+    synod_clock::machine_time().as_secs()
 }
 
 #[cfg(test)]

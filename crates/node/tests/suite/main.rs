@@ -21,6 +21,7 @@ mod remote_groups;
 mod restore;
 mod stream_groups;
 mod streams;
+mod time;
 mod timing;
 mod transactions;
 mod transfers;

@@ -117,6 +117,7 @@ async fn a_restored_cluster_has_the_whole_state_and_members_join_it() {
         assert_eq!(node.handle().identity().cluster_id, restored.cluster.0);
         assert_eq!(get(&node, "key-3").await, None);
         assert!(without_state(records(&node)) == without_state(before.clone()), "{protocol}");
+        crate::time::waits_until_its_time_is_accepted(&node).await;
 
         env.add("joined");
         let peer_urls = vec![env.url("joined").to_owned()];

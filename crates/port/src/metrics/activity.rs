@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use synod_api::synod::monitoring::v1::SlowRequest;
 use synod_metrics::{Durations, REQUEST_BOUNDS, Stages, Text};
 
@@ -85,7 +85,8 @@ impl NodeActivity {
     }
 
     pub(super) fn traffic(&self) -> Vec<TrafficStep> {
-        let steps = |it: &Arc<Recent>| it.traffic.steps(it.at(Instant::now()), unix_time);
+        let steps =
+            |it: &Arc<Recent>| it.traffic.steps(it.at(Instant::now()), synod_clock::machine_time);
         lock(&self.protocols).values().flat_map(steps).collect()
     }
 
@@ -139,7 +140,7 @@ impl Activity {
         if has_failed {
             add(&self.failures, 1);
         }
-        self.recent.traffic.add(now_us, unix_time, took, has_failed);
+        self.recent.traffic.add(now_us, synod_clock::machine_time, took, has_failed);
         let describe = || self.describe(call, took, details());
         self.recent.slowest.offer(now_us, whole_microseconds(took), describe);
     }
@@ -149,7 +150,7 @@ impl Activity {
             details.stages.within(took).each().map(whole_microseconds);
         SlowRequest {
             id: details.id.text(),
-            time_milliseconds: whole_microseconds(unix_time()) / 1000,
+            time_milliseconds: whole_microseconds(synod_clock::machine_time()) / 1000,
             protocol: self.protocol.to_owned(),
             call: call.to_owned(),
             key_space: self.key_space.clone(),
@@ -162,8 +163,4 @@ impl Activity {
             ..SlowRequest::default()
         }
     }
-}
-
-fn unix_time() -> Duration {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use crate::common::{definition, submitted};
 use synod_saga::limits::{SERVICE_CALLS_MAX, STUCK_MILLISECONDS};
-use synod_saga::{Kind, Outcome, Schedule, Summary, Task};
+use synod_saga::{Kind, Outcome, Request, Schedule, Summary, Task};
 
 #[test]
 fn a_service_that_hangs_delays_only_its_own_transactions() {
@@ -40,4 +40,16 @@ fn errors_count_as_stuck_after_a_while_and_ongoing_work_never() {
         schedule.update(gid, None, 0);
     }
     assert_eq!((schedule.summary(u64::MAX), schedule.next_timer_ms()), (Summary::default(), None));
+}
+
+#[test]
+fn nothing_times_out_while_the_time_is_in_doubt() {
+    let tcc = Request::Prepare(definition(Kind::Tcc, 0)).decide(None, 0).unwrap();
+    let (mut schedule, late_ms) = (Schedule::default(), 1 << 40);
+    schedule.pause_timeouts(true);
+    assert!(schedule.update("g", Some(&tcc), late_ms).is_empty());
+    let again_ms = schedule.next_timer_ms().unwrap();
+    schedule.pause_timeouts(false);
+    assert_eq!(schedule.pop(again_ms).as_deref(), Some("g"));
+    assert_eq!(schedule.update("g", Some(&tcc), again_ms)[0].task, Task::TimeOut);
 }

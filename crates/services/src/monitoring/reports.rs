@@ -235,6 +235,7 @@ mod tests {
             quota_bytes: Some(10),
         };
         let state = State {
+            problems: Vec::new(),
             machine: pb::MemberReport { time_milliseconds: 5, ..Default::default() },
             reached: vec![7],
             groups: vec![GroupReport {

@@ -5,7 +5,6 @@ use super::errors::{aborted, certain, denied, id_taken, of_file, unknown};
 use super::plan::{Plan, id_of};
 use crate::files::errors::not_here;
 use crate::limits::FILE_DECISIONS_MAX;
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_api::synod::transactions::v1 as pb;
 use synod_backend::Share;
 use synod_consensus::GroupId;
@@ -68,8 +67,8 @@ impl Client {
         files: Option<&Files>,
         request: &pb::CommitRequest,
     ) -> Result<Outcome, Status> {
-        let author =
-            Author { time_ms: unix_ms(), identities: self.identities(&request.znode_digests)? };
+        let time_ms = self.call.access.environment().clock.now_ms().cast_signed();
+        let author = Author { time_ms, identities: self.identities(&request.znode_digests)? };
         let mut shares = Vec::new();
         for (name, (part, numbers)) in &plan.parts {
             let share = Share::of(self.access(name, &request.credentials).await?);
@@ -161,9 +160,4 @@ fn named<'a>(
         Some(at) => (plan.parts.keys().nth(at).map(String::as_str), Some(&shares[at])),
         None => (Some(""), None),
     }
-}
-
-fn unix_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

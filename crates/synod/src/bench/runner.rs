@@ -7,7 +7,7 @@ use super::progress::ProgressLine;
 use super::s3::S3Flags;
 use crate::client::{Global, login, members};
 use crate::workload;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_bench::report::{Report, number};
 use synod_bench::{Bench, Endpoint, Login, Machine, Pace, Protocol, Settings, Target};
 use synod_workload::Workload;
@@ -126,9 +126,8 @@ impl<'a> Runner<'a> {
         let measured =
             bench.run(&settings, &mut |progress| progress_line.show(what, progress)).await;
         self.progress_line.clear();
-        let since = SystemTime::now().duration_since(UNIX_EPOCH);
         Ok(Report {
-            at: since.map_or(0, |since| since.as_secs()),
+            at: synod_clock::machine_time().as_secs(),
             machine,
             target: bench.target().clone(),
             workload: self.flags.workload.clone(),

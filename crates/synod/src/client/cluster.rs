@@ -1,5 +1,6 @@
 //! `synod cluster`.
 
+mod clock;
 mod events;
 mod health;
 mod monitoring;
@@ -80,6 +81,9 @@ pub(crate) enum Cluster {
     /// List the backups that the cluster has recorded, the newest first
     #[command(after_help = monitoring::BACKUPS_HELP)]
     Backups,
+    /// Show the cluster time, or accept it after a jump of all clocks or a restore
+    #[command(after_help = clock::HELP)]
+    Clock(clock::Clock),
     /// Show the cluster's version, and whether every member is ready for the newest one
     Status,
     /// Raise the cluster's version to the newest one, after all members were upgraded
@@ -144,6 +148,7 @@ impl Cluster {
             Self::Traffic => monitoring::traffic(endpoints).await,
             Self::Slow(slow) => slow.run(endpoints).await,
             Self::Backups => monitoring::backups(endpoints).await,
+            Self::Clock(clock) => clock.run(endpoints).await,
             Self::Status => status(endpoints).await,
             Self::Upgrade => upgrade(endpoints).await,
             Self::Plan => placement::plan(endpoints).await,

@@ -77,7 +77,7 @@ fn header(text: &str) -> Result<Header, String> {
 
 /// Chooses the partition of messages without a key: one with a leader, if there is any.
 async fn usual_partition(client: &Client, topic: &str, partitions: i32) -> Result<i32, Problem> {
-    let drawn = partition_of(&Timestamp::now().as_nanosecond().to_le_bytes(), partitions);
+    let drawn = partition_of(&synod_clock::machine_time().as_nanos().to_le_bytes(), partitions);
     let available = client.available_partitions(topic).await?;
     Ok(available.iter().find(|it| **it >= drawn).or(available.first()).map_or(drawn, |it| *it))
 }
@@ -159,7 +159,7 @@ impl Sender<'_> {
 
     /// Sends the messages, up to the first invalid one.
     async fn send(&mut self, messages: Vec<Bytes>) -> Result<(), Problem> {
-        let (now_ms, mut outcome) = (Timestamp::now().as_millisecond(), Ok(()));
+        let (now_ms, mut outcome) = (synod_clock::machine_time_ms().cast_signed(), Ok(()));
         let mut batches = BTreeMap::<i32, BatchBuilder>::new();
         for message in messages {
             self.messages_read += 1;

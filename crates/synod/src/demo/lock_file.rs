@@ -5,7 +5,7 @@
 
 use super::shared_work::add_one;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use std::{fs, io, thread};
 
 /// A lock file older than this is treated as left over. Most, but not all, work takes less time.
@@ -43,7 +43,7 @@ impl LockFile {
 /// Returns whether the lock is held. Removes a lock file that looks left over.
 fn is_there(path: &Path) -> bool {
     let Ok(made) = fs::metadata(path).and_then(|it| it.modified()) else { return false };
-    let age = SystemTime::now().duration_since(made).unwrap_or_default();
+    let age = synod_clock::machine_system_time().duration_since(made).unwrap_or_default();
     if age > STALE_AFTER {
         let _gone = fs::remove_file(path);
         return false;

@@ -156,6 +156,11 @@ pub(crate) struct StartFlags {
     #[arg(long)]
     pub(crate) auto_upgrade: bool,
 
+    /// Create a cluster for tests, whose time `synod cluster clock step` can move ahead, and keep the
+    /// log short. Pass it to every node. A cluster that exists never becomes one
+    #[arg(long)]
+    pub(crate) test_cluster: bool,
+
     /// Token of the cluster; tells apart clusters whose nodes have the same names
     #[arg(long, default_value = "synod-cluster", value_name = "TOKEN")]
     pub(crate) initial_cluster_token: String,

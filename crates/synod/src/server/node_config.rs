@@ -4,10 +4,14 @@ use super::plan::Plan;
 use super::serve::Failed;
 use crate::exit::Exit;
 use std::path::PathBuf;
+use synod_backend::ClusterKind;
 use synod_consensus::Protocol;
 use synod_node::identity::{IDENTITY_FILE, IdentityFile};
 use synod_node::{JoinTarget, NodeConfig};
 use synod_storage::RealDisk;
+
+/// The applied entries that a group of a cluster for tests keeps. So its log reaches its final size within simulated weeks.
+const TEST_LOG_BYTES: usize = 16 << 10;
 
 /// `client` and `peer` are the URLs that were bound.
 pub(super) fn node_config(
@@ -23,7 +27,12 @@ pub(super) fn node_config(
     if initial_cluster.is_empty() {
         initial_cluster.insert(plan.name.clone(), peer_urls[0].clone());
     }
-    let defaults = NodeConfig::new(&plan.name, &plan.data_directory);
+    let mut defaults = NodeConfig::new(&plan.name, &plan.data_directory);
+    if plan.test_cluster {
+        defaults.founding_kind = ClusterKind::Test;
+        (defaults.trailing_bytes, defaults.log_memory_bytes) = (TEST_LOG_BYTES, TEST_LOG_BYTES);
+        defaults.segment_bytes = 16 * TEST_LOG_BYTES as u64;
+    }
     Ok(NodeConfig {
         consensus: consensus_of(plan)?,
         initial_cluster,

@@ -61,6 +61,7 @@ pub(crate) struct Plan {
     pub(crate) token_file: Option<PathBuf>,
     pub(crate) force_new_cluster: bool,
     pub(crate) auto_upgrade: bool,
+    pub(crate) test_cluster: bool,
     pub(crate) cluster_token: String,
     /// `None`: the protocol of the data directory, or the default for a new one.
     pub(crate) consensus: Option<Protocol>,
@@ -189,6 +190,7 @@ impl Plan {
             token_file: flags.token_file.clone(),
             force_new_cluster: flags.force_new_cluster,
             auto_upgrade: flags.auto_upgrade,
+            test_cluster: flags.test_cluster,
             cluster_token: flags.initial_cluster_token.clone(),
             consensus: flags.consensus,
             quota_bytes: Some(flags.quota_backend_bytes).filter(|bytes| *bytes > 0),

@@ -74,7 +74,9 @@ pub(crate) fn leave(directory: &Path, name: &str, content: &impl Serialize) -> i
 pub(crate) fn take<T: DeserializeOwned>(directory: &Path, name: &str) -> io::Result<Option<T>> {
     let path = directory.join(name);
     let read = || {
-        let age = fs::metadata(&path)?.modified()?.elapsed().unwrap_or_default();
+        let age = synod_clock::machine_system_time()
+            .duration_since(fs::metadata(&path)?.modified()?)
+            .unwrap_or_default();
         let content = fs::read(&path);
         fs::remove_file(&path)?;
         let content = content?;
@@ -169,7 +171,6 @@ fn not_stored_here(node: &NodeHandle, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::SystemTime;
 
     #[test]
     fn a_request_is_taken_once_and_never_after_its_command_has_given_up() {
@@ -181,7 +182,7 @@ mod tests {
         assert_eq!(take::<u8>(directory, REQUEST_FILE).unwrap(), None);
 
         leave(directory, REQUEST_FILE, &7).unwrap();
-        let long_ago = SystemTime::now() - 2 * RESET_TIMEOUT;
+        let long_ago = synod_clock::machine_system_time() - 2 * RESET_TIMEOUT;
         fs::File::open(&file).unwrap().set_modified(long_ago).unwrap();
         assert_eq!(take::<u8>(directory, REQUEST_FILE).unwrap(), None);
         assert!(!file.exists());

@@ -32,7 +32,9 @@ impl Signer {
         (host, path, query): (&str, &str, &str),
         payload_hash: &str,
     ) -> [(&'static str, String); 4] {
-        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+        let time = (Timestamp::UNIX_EPOCH + synod_clock::machine_time())
+            .strftime("%Y%m%dT%H%M%SZ")
+            .to_string();
         let scope = format!("{}/{}/s3/aws4_request", &time[..DATE_BYTES], self.bucket.region);
         let request = format!(
             "{method}\n{path}\n{query}\nhost:{host}\n{CONTENT_SHA256}:{payload_hash}\n\

@@ -3,7 +3,6 @@
 use super::{GROUP, TestEnv, put_command, until, until_done, with_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::time::UNIX_EPOCH;
 use synod_backend::{Administration, Backend, Context, KeySpaceChange};
 use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{
@@ -76,7 +75,7 @@ pub(crate) fn writes(keys: &[&str], value: &str) -> Spec {
 
 /// Its start is the time, so that the clean-up after earlier commits does not refuse it.
 pub(crate) fn in_three_phases(mut spec: Spec) -> Spec {
-    spec.author.time_ms = UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap();
+    spec.author.time_ms = synod_clock::machine_time_ms().cast_signed();
     Spec { protocol: CommitProtocol::ThreePhase, ..spec }
 }
 

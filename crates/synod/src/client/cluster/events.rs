@@ -7,7 +7,7 @@ use super::super::text::time;
 use super::{call, report};
 use clap::Args;
 use serde_json::json;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Event, EventsRequest, Node, NodesRequest};
 use synod_client::Kind;
@@ -41,7 +41,7 @@ impl Events {
     pub(super) async fn run(self, endpoints: &Endpoints) -> Result<Report, Problem> {
         let ask =
             |channel| async move { ClusterClient::new(channel).events(EventsRequest {}).await };
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = synod_clock::machine_time();
         let from = self.since.map_or(Duration::ZERO, |since| now.saturating_sub(since));
         let mut events = call(endpoints, Kind::Read, ask).await?.events;
         events.retain(|event| Duration::from_millis(event.time_milliseconds) >= from);

@@ -10,7 +10,7 @@ use crate::server::parse_duration;
 use clap::Args;
 use futures::stream;
 use serde_json::json;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 use synod_api::synod::files::v1 as pb;
 use synod_client::Kind;
 
@@ -86,7 +86,7 @@ impl Uploads {
 }
 
 fn age(upload: &pb::Upload) -> Duration {
-    (UNIX_EPOCH + Duration::from_millis(upload.created_ms)).elapsed().unwrap_or_default()
+    synod_clock::machine_time().saturating_sub(Duration::from_millis(upload.created_ms))
 }
 
 fn line(prefix: &Location, pb::Upload { key, id, created_ms }: &pb::Upload) -> Line {

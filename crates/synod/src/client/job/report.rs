@@ -5,7 +5,6 @@ use crate::client::output::{Format, Report};
 use crate::client::text::{readable, time};
 use serde_json::{Map, Value, json};
 use std::io::{Write, stderr};
-use std::time::{SystemTime, UNIX_EPOCH};
 use synod_compute::wire::job::Kind;
 use synod_compute::wire::{Job, MapReduceDone};
 
@@ -133,7 +132,7 @@ fn counter_lines(done: &MapReduceDone) -> String {
 }
 
 fn row(job: &Job) -> [String; COLUMNS.len()] {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let now = synod_clock::machine_time().as_millis();
     let end_ms = if job.has_ended() { job.ended_ms.into() } else { now };
     let seconds = end_ms.saturating_sub(job.submitted_ms.into()) / 1000;
     let one_line = job.description.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -1,0 +1,121 @@
+//! The handle through which services read the cluster time.
+
+use crate::machine_time;
+use crate::tracker::{Reading, Standing};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+/// How long a stamp waits for the first samples after a start. They take one round trip once a majority is connected, and
+/// without one the write fails anyway.
+const FIRST_SAMPLES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A node's view of the cluster time. Clones share it.
+#[derive(Clone, Debug)]
+pub struct ClusterClock {
+    started: Instant,
+    reading: watch::Sender<Reading>,
+    /// The sum of all steps. Only a cluster for tests has any.
+    stepped: watch::Sender<Duration>,
+}
+
+/// Trusts this machine's clock for ever: for tests without a cluster.
+impl Default for ClusterClock {
+    fn default() -> Self {
+        let clock = Self::unconfirmed();
+        let standing = Standing::Confirmed { until_us: i64::MAX };
+        clock.set(Reading { offset_us: clock.machine_offset_us(), standing });
+        clock
+    }
+}
+
+impl ClusterClock {
+    /// Follows this machine's clock until it is [set](Self::set).
+    #[must_use]
+    pub fn unconfirmed() -> Self {
+        let started = Instant::now();
+        let reading = Reading { offset_us: micros(machine_time()), standing: Standing::Unknown };
+        Self { started, reading: watch::Sender::new(reading), stepped: watch::Sender::default() }
+    }
+
+    /// The cluster time as far as it is known, in milliseconds since 1970. Data that is later deleted by its age takes
+    /// [`Self::stamp_ms`].
+    #[must_use]
+    pub fn now_ms(&self) -> u64 {
+        let offset_us = self.reading.borrow().offset_us;
+        self.time_ms(self.monotonic_us(), offset_us)
+    }
+
+    /// [`Self::now_ms`], once a node that has just started has compared its clock with the others.
+    pub async fn stamp_ms(&self) -> u64 {
+        if self.standing() == Standing::Unknown {
+            let mut reading = self.reading.subscribe();
+            let sampled = reading.wait_for(|it| it.standing != Standing::Unknown);
+            _ = timeout(FIRST_SAMPLES_TIMEOUT, sampled).await;
+        }
+        self.now_ms()
+    }
+
+    /// The time to expire and delete by, in milliseconds since 1970. `None` while that must wait.
+    #[must_use]
+    pub fn confirmed_ms(&self) -> Option<u64> {
+        let (Reading { offset_us, standing }, now_us) =
+            (*self.reading.borrow(), self.monotonic_us());
+        standing.is_confirmed_at(now_us).then(|| self.time_ms(now_us, offset_us))
+    }
+
+    /// Waits until the time is confirmed.
+    pub async fn confirmation(&self) {
+        let is_confirmed = |it: &Reading| it.standing.is_confirmed_at(self.monotonic_us());
+        _ = self.reading.subscribe().wait_for(is_confirmed).await;
+    }
+
+    /// Whether the time is confirmed, or why not.
+    #[must_use]
+    pub fn standing(&self) -> Standing {
+        self.reading.borrow().standing
+    }
+
+    /// Waits between two sweeps: for `duration`, or until a test steps the cluster time.
+    pub async fn sleep(&self, duration: Duration) {
+        _ = timeout(duration, self.stepped.subscribe().changed()).await;
+    }
+
+    /// How far tests have stepped the cluster time. Long timers count it as elapsed.
+    #[must_use]
+    pub fn stepped(&self) -> Duration {
+        *self.stepped.borrow()
+    }
+
+    /// The monotonic time that offsets are added to.
+    #[must_use]
+    pub fn monotonic_us(&self) -> i64 {
+        micros(self.started.elapsed())
+    }
+
+    /// The offset of this machine's wall clock, now.
+    #[must_use]
+    pub fn machine_offset_us(&self) -> i64 {
+        micros(machine_time()) - self.monotonic_us()
+    }
+
+    /// Takes the decision of the [`Tracker`](crate::Tracker).
+    pub fn set(&self, reading: Reading) {
+        self.reading.send_replace(reading);
+    }
+
+    /// Takes the sum of all steps.
+    pub fn set_stepped(&self, stepped: Duration) {
+        self.stepped.send_if_modified(|known| std::mem::replace(known, stepped) != stepped);
+    }
+
+    fn time_ms(&self, monotonic_us: i64, offset_us: i64) -> u64 {
+        let time_us = monotonic_us.saturating_add(offset_us).saturating_add(micros(self.stepped()));
+        u64::try_from(time_us / 1000).unwrap_or(0)
+    }
+}
+
+pub(crate) const fn micros(duration: Duration) -> i64 {
+    let micros = duration.as_micros();
+    if micros > i64::MAX as u128 { i64::MAX } else { micros as i64 }
+}

@@ -1,0 +1,76 @@
+//! `synod cluster clock`.
+
+use super::super::connection::Cluster as Endpoints;
+use super::super::output::Report;
+use super::super::problem::Problem;
+use super::super::text::time;
+use super::{call_or, report};
+use crate::server::parse_duration;
+use clap::{Args, Subcommand};
+use serde_json::json;
+use std::time::Duration;
+use synod_api::synod::clock::v1::clock_client::ClockClient;
+use synod_api::synod::clock::v1::{AcceptRequest, StatusRequest, StepRequest};
+use synod_client::Kind;
+
+/// Notes for the help of `synod cluster clock`.
+pub(super) const HELP: &str = "\
+Retention, expiry and the timeouts of sagas use the time that a majority of the members confirms. They
+pause unless its state is `confirmed`:
+
+  no-majority   the contacted member reaches no majority
+  disagreement  no majority of the clocks agrees within 5 s: synchronize them
+  jumped        all clocks have jumped by more than an hour, or the cluster was stopped for that long
+  restored      the cluster was restored from a backup
+
+After `jumped` and `restored`, check the time, and run `synod cluster clock accept`.";
+
+const OLD_RELEASE: &str =
+    "the member that was asked is of a release without a cluster time: upgrade it";
+
+/// `synod cluster clock`.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Clock {
+    #[command(subcommand)]
+    change: Option<Change>,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum Change {
+    /// Trust the members' clocks after a jump or a restore. What has expired by them is then deleted
+    Accept,
+    /// Move the cluster time ahead. Only a cluster that was created with --test-cluster allows it
+    Step {
+        /// How far, such as 24h
+        #[arg(value_parser = parse_duration)]
+        duration: Duration,
+    },
+}
+
+impl Clock {
+    pub(super) async fn run(self, endpoints: &Endpoints) -> Result<Report, Problem> {
+        let kind = match self.change {
+            None => Kind::Read,
+            Some(Change::Accept) => Kind::Repeatable,
+            Some(Change::Step { .. }) => Kind::Once,
+        };
+        let change = &self.change;
+        let ask = |channel| async move {
+            let mut client = ClockClient::new(channel);
+            match change {
+                None => client.status(StatusRequest {}).await,
+                Some(Change::Accept) => client.accept(AcceptRequest {}).await,
+                Some(Change::Step { duration }) => {
+                    let milliseconds = duration.as_millis().try_into().unwrap_or(u64::MAX);
+                    client.step(StepRequest { milliseconds }).await
+                }
+            }
+        };
+        let status = call_or(OLD_RELEASE, endpoints, kind, ask).await?;
+        let (time, jump_seconds) =
+            (time(status.time_milliseconds), status.jump_milliseconds / 1000);
+        let json = json!({ "time": time, "state": status.state, "jump_seconds": jump_seconds });
+        let row = vec![time, status.state, format!("{jump_seconds:+} s")];
+        Ok(report(vec!["time", "state", "jump"], vec![row], json))
+    }
+}
