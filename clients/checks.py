@@ -51,7 +51,7 @@ def cargo_test(*arguments: str) -> tuple[str, ...]:
 
 
 def suites(*names: str) -> tuple[str, ...]:
-    """Integration tests whose names contain one of `names`. `cargo test --release` has built them already."""
+    """Integration tests whose names contain one of `names`. Their large budgets need the release profile."""
     return cargo_test("--release", "--test", "suite", "--", *names)
 
 
@@ -91,8 +91,13 @@ LIBRARIES = ("synod-api", "synod-balance", "synod-client", "synod-consensus", "s
 
 CHECKS = (
     Check("lifecycle", "TLS, users and all kinds of data through upgrade, restart, restore and recovery", (
-        ("cargo", "build", "--locked", "--release", "--package", "synod"),
+        ("cargo", "build", "--locked"),
         (sys.executable, "clients/lifecycle.py"),
+    ), sources=(*EVERYTHING_IN_RUST, "clients")),
+    Check("ageing", "nothing grows in a year of stepped time, and the check notices an expiry that is off", (
+        ("cargo", "build", "--locked"),
+        (sys.executable, "clients/ageing.py"),
+        (sys.executable, "clients/ageing.py", "--days=60", "--consensus=paxos", "--without=sagas"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("clients", "client libraries of several languages while the leader is killed", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),

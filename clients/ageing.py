@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""Steps a cluster of three nodes, with TLS and users, through a year, and checks that it does not grow.
+
+    clients/ageing.py [--consensus raft|paxos] [--days COUNT] [--without EXPIRY] [--synod BINARY]
+
+Each day, clients with new names write every kind of data and delete it, while a few clients stay connected. Records of
+each kind, files, descriptors, memory, metric series and the work of a restart are measured in the week before the
+middle of the run, and in its last week.
+"""
+
+import argparse
+import collections
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import tempfile
+import time
+
+from ageing_days import HOME, KINDS, WEEK, Day
+from files_cluster import create_key
+from installs import use_python_packages
+from lifecycle import HERE, TARGET
+from lifecycle_data import add_user, client_tls
+from sagas_http import send
+from secure_cluster import CLIENT_PORT, ROOT_USER, Failed, SecureCluster, eventually, expect
+
+NODES = ("n1", "n2", "n3")
+# It alone is restarted, so the others show what a year of uptime leaves in memory.
+RESTARTED = "n3"
+# The first is from the production guide. With the others, a day fills buffers as a busy day would.
+FLAGS = ("--auto-compaction-retention=1h", "--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
+TEN_YEARS = "87600h"
+# The flag that switches each expiry off, and a figure that must then grow.
+EXPIRIES = {
+    "sagas": (f"--saga-keep-finished={TEN_YEARS}", "records of sagas"),
+    "deleted-files": (f"--files-keep-deleted={TEN_YEARS}", "records of metadata of files"),
+    "history": ("--auto-compaction-retention=0", "records of keys"),
+}
+# Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week.
+NOISE = {"resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1), "restart MiB read": (1.25, 1.0)}
+
+# The values of each figure within a week.
+Figures = dict[str, list[float]]
+
+
+class Ageing:
+    def __init__(self, cluster: SecureCluster, flags: list[str]) -> None:
+        self.cluster, self.tls = cluster, client_tls(cluster)
+        self.flags = ["--initial-cluster=" + ",".join(f"{it}={cluster.peer_url(it)}" for it in NODES), *flags]
+
+    def start(self, *nodes: str) -> None:
+        for node in nodes:
+            self.cluster.launch(node, self.cluster.synod, *self.flags)
+        self.cluster.await_ready(*nodes)
+
+    def is_healthy(self) -> None:
+        self.cluster.run("cluster", "health")
+
+    def begin_day(self, number: int) -> Day:
+        name, run = f"day-{number}", self.cluster.run
+        add_user(self.cluster, (name, "password"))
+        run("role", "add", name)
+        run("role", "grant-permission", name, "readwrite", "--prefix", f"{name}/")
+        for role in (name, "root"):
+            run("user", "grant-role", name, role)
+        return Day(number, NODES[number % len(NODES)], name, (name, "password"), create_key(self.cluster, name))
+
+    def end_day(self, day: Day) -> None:
+        self.cluster.run("user", "delete", day.name)
+        self.cluster.run("role", "delete", day.name)
+        self.cluster.run("cluster", "clock", "step", "24h")
+
+    def get(self, node: str, path: str, body: object = None, token: str = "") -> str:
+        url = f"https://{self.cluster.host(node)}:{CLIENT_PORT}/{path}"
+        status, text = send(url, body, {"Authorization": token} if token else {}, self.tls)
+        expect(status == 200, f"{url}: {status} {text}")
+        return text
+
+    def process_file(self, node: str, name: str) -> pathlib.Path:
+        return pathlib.Path(f"/proc/{self.cluster.processes[node].pid}/{name}")
+
+    def measure(self, node: str) -> dict[str, float]:
+        login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
+        counts = json.loads(self.get(node, "v3/synod/clock/countrecords", {}, json.loads(login)["token"]))["counts"]
+        resident_pages = int(self.process_file(node, "statm").read_text().split()[1])
+        return {
+            **{f"records of {it['group']}, kind {it['kind']}": int(it["count"]) for it in counts},
+            "files and directories": sum(1 + len(files) for _, _, files in os.walk(self.cluster.directory / node)),
+            "descriptors": len(os.listdir(self.process_file(node, "fd"))),
+            "threads": len(os.listdir(self.process_file(node, "task"))),
+            "resident MiB": resident_pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
+            "metric series": sum(not line.startswith("#") for line in self.get(node, "metrics").splitlines()),
+        }
+
+    def measure_restart(self) -> dict[str, float]:
+        """The work until the node is ready. The time on the wall depends on the machine's other load."""
+        self.cluster.stop(RESTARTED)
+        self.start(RESTARTED)
+        ticks = self.process_file(RESTARTED, "stat").read_text().rsplit(")", 1)[1].split()[11:13]
+        read_bytes = int(self.process_file(RESTARTED, "io").read_text().split()[1])
+        eventually(self.is_healthy)
+        return {"restart CPU seconds": sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
+                "restart MiB read": read_bytes / (1 << 20)}
+
+    def live(self, days: int) -> tuple[Figures, Figures]:
+        """Returns the figures of the middle and of the end."""
+        ends = (min(180, days // 2), days)
+        weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
+        began = time.monotonic()
+        self.start(*NODES)
+        with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
+            kinds = [kind(self.cluster, stack) for kind in KINDS]
+            for number in range(1, days + 1):
+                day = self.begin_day(number)
+                for work in [pool.submit(kind.live, day) for kind in kinds]:
+                    work.result()
+                for end, week in zip(ends, weeks, strict=True):
+                    if end - WEEK < number <= end:
+                        for node in set(NODES) - {RESTARTED}:
+                            note(week, node, self.measure(node))
+                self.end_day(day)
+                if number in ends:
+                    for _ in range(3):
+                        note(weeks[ends.index(number)], RESTARTED, self.measure_restart())
+                if number % 30 == 0 or number in ends:
+                    print(f"  {time.monotonic() - began:4.0f} s  day {number}", flush=True)
+            for kind in kinds:
+                kind.check_old_clients(days)
+        return weeks
+
+
+def note(week: Figures, node: str, figures: dict[str, float]) -> None:
+    for name, value in figures.items():
+        week[f"{node}: {name}"].append(value)
+
+
+def growth(middle: Figures, end: Figures) -> list[str]:
+    """Figures rise and fall within a week, so one has grown if its last low is above its earlier peak."""
+    grown = []
+    for name, values in sorted(end.items()):
+        # A kind of record that is missing on some days was at zero.
+        low = 0 if "records" in name and len(values) < WEEK else min(values)
+        peak = max(middle.get(name, [0]))
+        factor, addend = NOISE.get(name.split(": ")[1], (1, 0))
+        line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
+        if low > peak * factor + addend:
+            grown.append(line)
+        elif "records" not in name and name.startswith((HOME, RESTARTED)):
+            print(f"  {line}")
+    return grown
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--consensus", choices=("raft", "paxos"), default="raft", help="default: raft")
+    parser.add_argument("--days", type=int, default=365, help="default: 365; at least 60")
+    parser.add_argument("--without", action="append", default=[], choices=EXPIRIES,
+                        help="switch this expiry off, and expect the check to notice; can be repeated")
+    parser.add_argument("--synod", default=TARGET / "debug" / "synod", help="the binary; default: %(default)s")
+    arguments = parser.parse_args()
+    if arguments.days < 60:
+        parser.error("--days: the first weeks fill the cluster, so at least 60 are needed")
+    # So that the nodes end with the check.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    use_python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt")
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = SecureCluster(pathlib.Path(directory), os.path.abspath(arguments.synod), arguments.consensus)
+        try:
+            flags = [*FLAGS, *(EXPIRIES[it][0] for it in arguments.without)]
+            grown = growth(*Ageing(cluster, flags).live(arguments.days))
+        except (Failed, SystemExit) as failure:
+            cluster.print_logs()
+            raise SystemExit(f"failed: {failure}") from failure
+        finally:
+            cluster.kill(*cluster.running())
+    print(*(f"  GROWS {line}" for line in grown), sep="\n")
+    if unnoticed := [it for it in arguments.without if not any(EXPIRIES[it][1] in line for line in grown)]:
+        raise SystemExit(f"failed: the check does not notice that these expiries are off: {unnoticed}")
+    if grown and not arguments.without:
+        raise SystemExit("failed: the cluster grows with its age")
+    print("the check notices each expiry that is off" if arguments.without else "nothing grows with the cluster's age")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,219 @@
+"""What clients do on each day of `ageing.py`. A feature that stores data adds a class to `KINDS`."""
+
+import contextlib
+import dataclasses
+import importlib
+import logging
+import subprocess
+from typing import Any
+
+from files_http import KIB, AccessKey, Content, Gateway
+from hadoop_http import WebHdfs
+from lifecycle_data import client_tls
+from sagas_http import Coordinator, saga
+from sagas_tools import Service, base_url
+from secure_cluster import (
+    KAFKA_PORT,
+    ROOT_USER,
+    S3_PORT,
+    WEBHDFS_PORT,
+    ZOOKEEPER_PORT,
+    SecureCluster,
+    eventually,
+    expect,
+)
+from streams_installs import library
+
+# The node of the clients that stay connected.
+HOME = "n1"
+WEEK = 7
+
+
+@dataclasses.dataclass(frozen=True)
+class Day:
+    """The clients of one day have a user of their own, and names that no other day has."""
+
+    number: int
+    node: str
+    name: str
+    user: tuple[str, str]
+    key: AccessKey
+
+
+class Kind:
+    """One kind of data. Its constructor connects the clients that stay."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        self.cluster = cluster
+
+    def live(self, day: Day) -> None:
+        """Writes data under new names, and deletes it or leaves it to expire."""
+
+    def check_old_clients(self, days: int) -> None:
+        """Checks that the clients that stayed have missed nothing."""
+
+
+class Keys(Kind):
+    """Keys, leases and locks, beside one watch that lasts."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.seen = cluster.directory / "watched"
+        revision = cluster.read("put", "day", "day-0")["revision"]
+        watch = subprocess.Popen(cluster.command("watch", "day", f"--from={revision}", at=HOME), cwd=cluster.directory,
+                                 stdout=stack.enter_context(self.seen.open("w")))
+        stack.callback(watch.wait)
+        stack.callback(watch.kill)
+
+    def live(self, day: Day) -> None:
+        def run(*words: str) -> str:
+            return self.cluster.run(*words, at=day.node, user=day.user)
+
+        lease = run("lease", "grant", "600").split()[0]
+        run("put", f"{day.name}/large", day.name * 1000, "--lease", lease)
+        run("lock", day.name, "--", "true")
+        run("put", "day", day.name)
+        run("lease", "revoke", lease)
+
+    def check_old_clients(self, days: int) -> None:
+        eventually(lambda: expect(self.seen.read_text().count("day-") == days + 1, "the watch has missed events"))
+
+
+class KeySpaces(Kind):
+    """Commits with ids over two key spaces, and each week a key space that is deleted again."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        cluster.run("keyspace", "create", "orders", "--port=24001")
+
+    def live(self, day: Day) -> None:
+        def run(*words: str) -> None:
+            self.cluster.run(*words, at=day.node, user=day.user)
+
+        run("txn", f"--id={day.name}", f"--then=put {day.name}/order 1", f"--then=in orders put {day.name} 1")
+        run("txn", f"--then=del {day.name}/order", f"--then=in orders del {day.name}")
+        run("del", f"synod/commits/{day.name}")
+        if day.number % WEEK == 0:
+            run("keyspace", "create", day.name, "--port=24002")
+            eventually(lambda: self.cluster.run("put", "a", "b", at=day.node, port=24002, user=None))
+            run("keyspace", "delete", day.name)
+
+
+class Znodes(Kind):
+    """Sessions with watches and ephemeral znodes, beside one session that lasts."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+        self.old = self.connect(HOME, ROOT_USER, stack)
+        self.old.create("/old", ephemeral=True)
+
+    def connect(self, node: str, user: tuple[str, str], stack: contextlib.ExitStack) -> Any:
+        files = self.cluster.directory
+        client = importlib.import_module("kazoo.client").KazooClient(
+            hosts=f"{self.cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30, use_ssl=True, ca=files / "ca.pem",
+            certfile=files / "me.pem", keyfile=files / "me.key", auth_data=[("digest", ":".join(user))])
+        stack.callback(client.close)
+        stack.callback(client.stop)
+        client.start(timeout=60)
+        return client
+
+    def live(self, day: Day) -> None:
+        with contextlib.ExitStack() as stack:
+            client = self.connect(day.node, day.user, stack)
+            self.old.exists(f"/{day.name}", watch=lambda _: None)
+            client.create(f"/{day.name}/job-", b"data", sequence=True, makepath=True)
+            client.create(f"/{day.name}-alive", ephemeral=True)
+            client.exists(f"/{day.name}-never", watch=lambda _: None)
+            client.delete(f"/{day.name}", recursive=True)
+
+    def check_old_clients(self, days: int) -> None:
+        expect(self.old.exists("/old") is not None, "the old session has ended")
+
+
+class Files(Kind):
+    """A bucket with objects, an aborted upload, and a renamed directory."""
+
+    def live(self, day: Day) -> None:
+        host, tls, bucket = self.cluster.host(day.node), client_tls(self.cluster), day.name
+        gateway, web = Gateway(host, S3_PORT, day.key, tls), WebHdfs(host, WEBHDFS_PORT, tls).with_key(day.key)
+        eventually(lambda: gateway.request("PUT", bucket).expect(200, "creating a bucket"))
+        for key, size in (("small", 100), ("large", 20 * KIB), ("large", 30 * KIB)):
+            gateway.store(f"{bucket}/new/{key}", Content(day.name, size))
+        upload = gateway.create_upload(f"{bucket}/parts").expect(200, "an upload").texts("UploadId")[0]
+        gateway.put_part(f"{bucket}/parts", upload, 1, bytes(10 * KIB)).expect(200, "a part")
+        gateway.request("DELETE", f"{bucket}/parts", query={"uploadId": upload}).expect(204, "an abort")
+        web.change("RENAME", f"/{bucket}/new", destination=f"/{bucket}/done")
+        gateway.expect_content(f"{bucket}/done/large", Content(day.name, 30 * KIB))
+        web.change("DELETE", f"/{bucket}", recursive="true")
+
+
+class Sagas(Kind):
+    """A saga that succeeds, and a TCC transaction that its client abandons. Both are left to expire."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.service = stack.enter_context(Service().running())
+        self.token = cluster.run("saga", "token", ROOT_USER[0]).strip()
+
+    def live(self, day: Day) -> None:
+        api = Coordinator(base_url(self.cluster, day.node, "https"), client_tls(self.cluster), self.token)
+        eventually(lambda: api.expect(200, "submit", saga(day.name, self.service.url, "ok", wait_result=True)))
+        api.expect(200, "prepare", {"gid": f"{day.name}-abandoned", "trans_type": "tcc"})
+
+
+class Topics(Kind):
+    """A topic that is deleted, and a producer and a consumer group that are left to expire. One consumer and two
+    producers last; one of those is quiet for weeks."""
+
+    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.kafka = library("confluent_kafka")
+        for topic in ("events", "rare"):
+            cluster.run("topic", "create", topic)
+        self.producer, self.quiet = (self.kafka.Producer(self.settings(HOME, ROOT_USER) | IDEMPOTENT) for _ in range(2))
+        self.consumer = self.consumer_of("old", HOME, ROOT_USER)
+        stack.callback(self.consumer.close)
+        self.consumer.subscribe(["events"])
+        self.consumed: list[bytes] = []
+
+    def settings(self, node: str, user: tuple[str, str]) -> dict[str, Any]:
+        files = self.cluster.directory
+        return {"bootstrap.servers": f"{self.cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
+                "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
+                "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
+                "sasl.password": user[1], "client.id": user[0], "log_level": 0}
+
+    def consumer_of(self, group: str, node: str, user: tuple[str, str]) -> Any:
+        settings = {"group.id": group, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 100}
+        return self.kafka.Consumer(self.settings(node, user) | settings)
+
+    def send(self, producer: Any, text: str, *topics: str) -> None:
+        errors: list[Any] = []
+        for topic in topics:
+            producer.produce(topic, f"{text:5000}", on_delivery=lambda error, _: errors.append(error))
+        producer.flush(60)
+        expect(errors == [None] * len(topics), f"producing to {topics} has the errors {errors}")
+
+    def consume(self, count: int) -> None:
+        missing = count - len(self.consumed)
+        self.consumed += [it.value().strip() for it in self.consumer.consume(missing, 60) if not it.error()]
+        expect(len(set(self.consumed)) == count, f"the old consumer has {len(self.consumed)} of {count} messages")
+
+    def live(self, day: Day) -> None:
+        self.cluster.run("topic", "create", day.name, "--partitions=3", at=day.node, user=day.user)
+        self.send(self.producer, f"old {day.name}", "events")
+        if day.number % (4 * WEEK) == 1:
+            self.send(self.quiet, day.name, "rare")
+        with contextlib.closing(self.consumer_of(day.name, day.node, day.user)) as consumer:
+            producer = self.kafka.Producer(self.settings(day.node, day.user) | IDEMPOTENT)
+            producer.list_topics(timeout=60)
+            self.send(producer, day.name, day.name, "events")
+            offsets = [self.kafka.TopicPartition(topic, 0, 0) for topic in (day.name, "events")]
+            consumer.commit(offsets=offsets, asynchronous=False)
+        self.cluster.run("topic", "delete", day.name, at=day.node, user=day.user)
+        self.consume(2 * day.number)
+
+
+IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Sagas, Topics)
