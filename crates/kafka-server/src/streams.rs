@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
     pub(crate) growth: Growth,
+    /// The cluster time as of which this node certainly knows every change of a topic.
+    pub(crate) topics_confirmed_ms: std::sync::atomic::AtomicI64,
     disk_reads: BlockingWork,
     pub(crate) decompressions: BlockingWork,
 }
@@ -78,6 +80,7 @@ impl Streams {
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
             growth: Growth::default(),
+            topics_confirmed_ms: 0.into(),
             disk_reads: BlockingWork::new(DISK_READS_MAX),
             decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
         }))

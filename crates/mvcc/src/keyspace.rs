@@ -109,7 +109,7 @@ impl KeySpace {
         }
         let leases = read_leases(&*view, &layout)?;
         let tree = Tree::open(&*view, &layout, state.revision, &options)?;
-        let batch_garbage = BatchGarbage::of(&*view, &layout)?;
+        let batch_garbage = BatchGarbage::of(&*view, &layout, generation)?;
         if options.injected_fault == Some(KeySpaceFault::ForgetProducersOnRestart) {
             let changes = view.scan_keys(layout.all_of(Kind::Producer)).map(|key| Ok((key?, None)));
             let changes = changes.collect::<Result<_, Fatal>>()?;
