@@ -2,6 +2,7 @@
 //! Missing rights are logged where they are checked.
 
 use crate::Call;
+use crate::admin::TOPIC;
 use synod_backend::AuditResult;
 use synod_kafka_wire::{ErrorCode, Request, Response};
 
@@ -33,7 +34,9 @@ pub(crate) fn group_of(request: &Request) -> String {
 pub(crate) async fn log(call: &Call, group: &str, response: &Response) {
     for (resource, code) in outcomes(group, response) {
         let result = match code {
-            ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::GROUP_AUTHORIZATION_FAILED => {
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED
+            | ErrorCode::GROUP_AUTHORIZATION_FAILED
+            | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 continue;
             }
             ErrorCode::NONE => AuditResult::Done,
@@ -47,6 +50,8 @@ pub(crate) async fn log(call: &Call, group: &str, response: &Response) {
 fn outcomes(group: &str, response: &Response) -> Vec<(String, ErrorCode)> {
     let topic = |name: &str| format!("topic={name:.249}");
     let consumer_group = |name: &str| format!("consumer_group={name:.249}");
+    let configured =
+        |kind, name: &str| if kind == TOPIC { topic(name) } else { "brokers".to_owned() };
     match response {
         Response::CreateTopics(it) => {
             it.topics.iter().map(|it| (topic(&it.name), it.error_code)).collect()
@@ -54,12 +59,16 @@ fn outcomes(group: &str, response: &Response) -> Vec<(String, ErrorCode)> {
         Response::CreatePartitions(it) => {
             it.results.iter().map(|it| (topic(&it.name), it.error_code)).collect()
         }
-        Response::AlterConfigs(it) => {
-            it.responses.iter().map(|it| (topic(&it.resource_name), it.error_code)).collect()
-        }
-        Response::IncrementalAlterConfigs(it) => {
-            it.responses.iter().map(|it| (topic(&it.resource_name), it.error_code)).collect()
-        }
+        Response::AlterConfigs(it) => it
+            .responses
+            .iter()
+            .map(|it| (configured(it.resource_type, &it.resource_name), it.error_code))
+            .collect(),
+        Response::IncrementalAlterConfigs(it) => it
+            .responses
+            .iter()
+            .map(|it| (configured(it.resource_type, &it.resource_name), it.error_code))
+            .collect(),
         Response::DeleteTopics(it) => it
             .responses
             .iter()

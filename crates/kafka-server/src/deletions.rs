@@ -13,8 +13,12 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
 impl Streams {
-    /// Finishes the deletions in the groups that this node leads, until it stops.
+    /// Finishes the deletions in the groups that this node leads, and later removes their marks, until it stops.
     pub(crate) async fn finish_deletions(&self) {
+        tokio::join!(self.drop_deleted_topics(), self.sweep_marks());
+    }
+
+    async fn drop_deleted_topics(&self) {
         // The version of the topics for which none is left. Most changes of the service group are offsets.
         let mut finished_for = None;
         loop {

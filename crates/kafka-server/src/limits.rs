@@ -76,7 +76,19 @@ pub(crate) const DELETION_WAIT: Duration = Duration::from_secs(3);
 /// How often nodes look at a deletion that is not finished.
 pub(crate) const DELETION_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// A partition forgets a producer this long after its last batch. Kafka takes a day, but then accepts any sequence.
+/// How long a data group keeps the mark of a deleted topic.
+pub(crate) const MARK_KEPT_MS: i64 = 7 * 24 * 3_600_000;
+
+/// How long a node appends by the topics that the service group has last confirmed: far shorter than a mark lasts.
+pub(crate) const TOPICS_TRUSTED_MS: u64 = 24 * 3_600_000;
+
+/// How often leaders look for old marks.
+pub(crate) const MARK_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The marks that one entry changes.
+pub(crate) const AGED_MARKS_MAX: usize = 10_000;
+
+/// A partition forgets a producer this long after its last batch, and no longer recognizes its retries. Kafka takes a day.
 pub(crate) const PRODUCER_IDLE_MS: i64 = 7 * 24 * 3_600_000;
 
 /// How often leaders look for such producers.

@@ -19,6 +19,7 @@ mod messages;
 mod offsets;
 mod record;
 mod restore;
+mod retention;
 mod subscription;
 mod sweep;
 #[cfg(test)]
@@ -28,8 +29,9 @@ pub use coordinator::{Coordinator, Deposed, Effect};
 pub use keys::{Unreadable, took_effect};
 pub use limits::{NAME_BYTES_MAX, OFFSET_METADATA_BYTES_MAX, is_valid_name};
 pub use messages::{Identity, Join, Request, Response, Ticket};
-pub use offsets::{Committed, Offset, Permit, delete_offsets, offset, offsets};
+pub use offsets::{Committed, Offset, Permit, delete_offsets, last_commits_ms, offset, offsets};
 pub use record::{Header, Member, Record, State, list, read};
 pub use restore::after_restore;
+pub use retention::OffsetRetention;
 pub use subscription::TopicPartitions;
 pub use sweep::Sweep;

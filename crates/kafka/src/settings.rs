@@ -17,6 +17,23 @@ pub enum Values {
     Ratio,
 }
 
+/// The type of a setting, with Kafka's number for it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Type {
+    /// `true` or `false`.
+    Boolean = 1,
+    /// A word.
+    String = 2,
+    /// A whole number of 32 bits.
+    Int = 3,
+    /// A whole number of 64 bits.
+    Long = 5,
+    /// A fraction.
+    Double = 6,
+    /// Words that are separated by commas.
+    List = 7,
+}
+
 /// A setting that topics have.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Setting {

@@ -1,5 +1,6 @@
 //! `DescribeConfigs`, `AlterConfigs` and `IncrementalAlterConfigs`.
 
+use super::brokers;
 use crate::Call;
 use crate::errors::{fields, of_topics};
 use synod_auth::TopicUse;
@@ -17,12 +18,13 @@ use synod_kafka_wire::incremental_alter_configs::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 
-/// The type of resource that has settings here. Tools also ask for those of brokers, and get none.
-const TOPIC: i8 = 2;
+/// The types of resources that have settings here. Tools also ask for those of others, and get none.
+pub(crate) const TOPIC: i8 = 2;
+const BROKER: i8 = 4;
 
 /// The operations on a setting. The others append to a list, or remove from it.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
 
 /// Where a value comes from: the default, or the topic.
 pub(super) fn source(is_default: bool) -> i8 {
@@ -37,8 +39,10 @@ pub(crate) async fn describe_configs(
     let topics = call.streams.current_topics().await.map_err(|failure| of_topics(&failure));
     for asked in request.resources {
         let configs = async {
-            if asked.resource_type != TOPIC {
-                return Ok(Vec::new());
+            match asked.resource_type {
+                TOPIC => {}
+                BROKER => return brokers::describe(call, &asked, request.include_synonyms),
+                _ => return Ok(Vec::new()),
             }
             Call::require(&call.access, &asked.resource_name, TopicUse::See).await?;
             check_name(&asked.resource_name)?;
@@ -109,8 +113,13 @@ pub(crate) async fn alter_configs(
     for asked in request.resources {
         let AlterConfigsResource { resource_type, resource_name, configs } = asked;
         let edit = |settings: &mut Settings| configs.iter().try_for_each(|it| change(settings, it));
-        let altered = alter(call, (resource_type, &resource_name), request.validate_only, edit);
-        let (error_code, error_message) = fields(&altered.await);
+        let altered = match resource_type {
+            BROKER => brokers::alter(call, &configs, request.validate_only).await,
+            _ => alter(call, (resource_type, &resource_name), request.validate_only, edit)
+                .await
+                .map(drop),
+        };
+        let (error_code, error_message) = fields(&altered);
         response.responses.push(AlterConfigsResourceResponse {
             error_code,
             error_message,
@@ -152,8 +161,7 @@ async fn alter(
     edit: impl Fn(&mut Settings) -> Result<(), Error> + Sync,
 ) -> Result<Topic, Error> {
     if resource_type != TOPIC {
-        let text = "only topics have settings that can be changed; those of nodes are flags of `synod start`";
-        return Err(Error::new(ErrorCode::INVALID_REQUEST, text));
+        return Err(brokers::unchangeable());
     }
     call.streams
         .change_topic(&call.access, (name, TopicUse::Manage), &|topics, _| {

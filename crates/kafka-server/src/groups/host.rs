@@ -228,7 +228,8 @@ async fn write(node: &Access, command: &Command) -> Result<Applied, Failure> {
 }
 
 async fn sweep_periodically(streams: &Streams, node: &Access, mut since: Revision) -> Infallible {
-    sleep(FIRST_SWEEP_DELAY).await;
+    let clock = &node.environment().clock;
+    clock.sleep(FIRST_SWEEP_DELAY).await;
     loop {
         let began = node.revision().unwrap_or(since);
         match sweep(streams, node, since).await {
@@ -236,12 +237,15 @@ async fn sweep_periodically(streams: &Streams, node: &Access, mut since: Revisio
             Err(Ended::Unreadable(error)) => warn!(%error, "cannot remove unused offsets"),
             Err(reason) => debug!(%reason, "a sweep of consumer groups has failed"),
         }
-        sleep(SWEEP_INTERVAL).await;
+        clock.sleep(SWEEP_INTERVAL).await;
     }
 }
 
 async fn sweep(streams: &Streams, node: &Access, unchanged_since: Revision) -> Result<(), Ended> {
     let mut sweep = Sweep::new(unchanged_since);
+    if let Some(now_ms) = node.environment().clock.confirmed_ms() {
+        sweep = sweep.expiring(now_ms.cast_signed(), streams.default_offset_retention());
+    }
     while !sweep.is_done() {
         // In this order: a topic that the offsets know and the topics do not has been deleted.
         let (state, topics) = (node.reader_now()?, streams.topics()?);

@@ -12,6 +12,8 @@ use synod_mvcc::{
 
 /// The revision of this key identifies the coordinator.
 pub(super) const CLAIM: Bytes = Bytes::from_static(b"c/");
+pub(super) const RETENTION: Bytes = Bytes::from_static(b"s/offsets.retention.minutes");
+pub(super) const EMPTY_SINCE: &[u8] = b"e/";
 pub(super) const HEADERS: &[u8] = b"g/";
 pub(super) const MEMBERS: &[u8] = b"m/";
 pub(super) const OFFSETS: &[u8] = b"o/";
@@ -54,6 +56,10 @@ pub(super) fn members(group: &str) -> Bytes {
     [MEMBERS, group.as_bytes()].concat().into()
 }
 
+pub(super) fn empty_since(group: &str) -> Bytes {
+    [EMPTY_SINCE, group.as_bytes()].concat().into()
+}
+
 /// The group in a key of [`header`] or [`members`].
 pub(super) fn group_of(key: &[u8]) -> String {
     String::from_utf8_lossy(key.get(HEADERS.len()..).unwrap_or_default()).into_owned()
@@ -62,6 +68,11 @@ pub(super) fn group_of(key: &[u8]) -> String {
 /// The prefix of a group's offsets. UTF-8 never has the byte that ends the name.
 pub(super) fn offsets(group: &str) -> Bytes {
     [OFFSETS, group.as_bytes(), &[u8::MAX]].concat().into()
+}
+
+/// The first key that follows `key`.
+pub(super) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
 }
 
 /// The first `limit` keys of a range; all if it is 0.
@@ -80,6 +91,13 @@ pub(super) fn fields(value: Bytes) -> Result<synod_codec::Reader, DecodeError> {
         RECORD_VERSION => Ok(fields),
         _ => Err(DecodeError::Invalid("a record of a later release")),
     }
+}
+
+/// A value that is one number.
+pub(super) fn number(number: i64) -> Bytes {
+    let mut out = synod_codec::Writer::new();
+    out.u8(RECORD_VERSION).signed(number);
+    out.into_bytes()
 }
 
 pub(super) fn int32(fields: &mut synod_codec::Reader) -> Result<i32, DecodeError> {

@@ -120,6 +120,25 @@ pub fn offsets(state: &Reader, group: &str) -> Result<Vec<Offset>, Unreadable> {
     keys::page(state, KeyRange::below(&keys::offsets(group)), 0)?.into_iter().map(decode).collect()
 }
 
+/// When each group that has offsets last committed one. Reads all offsets, a page at a time.
+///
+/// # Errors
+/// See [`Unreadable`].
+pub fn last_commits_ms(state: &Reader) -> Result<BTreeMap<String, i64>, Unreadable> {
+    const PAGE_MAX: u64 = 1024;
+    let (mut times, mut range) = (BTreeMap::new(), KeyRange::prefix(keys::OFFSETS));
+    loop {
+        let page = keys::page(state, range.clone(), PAGE_MAX)?;
+        let Some(last) = page.last() else { return Ok(times) };
+        range.start = keys::after(&last.key);
+        for found in page {
+            let end = found.key.len().saturating_sub(1 + TOPIC_BYTES + PARTITION_BYTES);
+            let newest = times.entry(keys::group_of(&found.key[..end])).or_default();
+            *newest = Committed::decode(found.value)?.time_ms.max(*newest);
+        }
+    }
+}
+
 pub(super) fn key(prefix: &[u8], topic: TopicId, partition: u32) -> Bytes {
     [prefix, &topic.0, &partition.to_be_bytes()].concat().into()
 }
@@ -139,7 +158,7 @@ impl Committed {
         out.into_bytes()
     }
 
-    fn decode(value: Bytes) -> Result<Self, DecodeError> {
+    pub(super) fn decode(value: Bytes) -> Result<Self, DecodeError> {
         let fields = &mut keys::fields(value)?;
         Ok(Self {
             offset: fields.signed()?,

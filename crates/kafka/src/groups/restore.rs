@@ -7,7 +7,8 @@ use synod_mvcc::{Command, KeyRange, Reader};
 use synod_topics::PartitionId;
 
 /// The commands that remove all members, so that new ones need not wait for their sessions, and that move each offset back to
-/// its partition's `end` if it lies beyond. A group would otherwise skip the messages that take those offsets.
+/// its partition's `end` if it lies beyond. A group would otherwise skip the messages that take those offsets. The
+/// retention of offsets begins again: no consumer could use them while they were in a backup.
 ///
 /// # Errors
 /// See [`Unreadable`].
@@ -15,7 +16,9 @@ pub fn after_restore(
     state: &Reader,
     end: &dyn Fn(PartitionId) -> i64,
 ) -> Result<Vec<Command>, Unreadable> {
-    let mut operations = vec![(keys::MEMBERS.len(), keys::delete(KeyRange::prefix(keys::MEMBERS)))];
+    let mut operations = Vec::from(
+        [keys::MEMBERS, keys::EMPTY_SINCE].map(|it| (it.len(), keys::delete(KeyRange::prefix(it)))),
+    );
     let mut put = |key: bytes::Bytes, value: bytes::Bytes| {
         operations.push((key.len() + value.len(), keys::put(key, value)));
     };

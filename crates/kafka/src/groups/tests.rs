@@ -15,6 +15,7 @@ use synod_topics::TopicId;
 const GROUP: &str = "g";
 const SESSION_MS: u64 = 10_000;
 const REBALANCE_MS: u64 = 8_000;
+const DAY_MS: i64 = 86_400_000;
 const TOPIC: TopicId = TopicId([1; 16]);
 
 struct Host {
@@ -233,6 +234,31 @@ impl Host {
             sweep.step(&self.state(), exists).unwrap().map(|it| apply(&mut self.log, &it));
         }
     }
+
+    /// The commands of a sweep in a new cluster, not yet applied.
+    fn expiry(&self, now_ms: i64) -> Vec<Command> {
+        let mut sweep = Sweep::new(Revision::default()).expiring(now_ms, OffsetRetention::WEEK);
+        let step = || (!sweep.is_done()).then(|| sweep.step(&self.state(), &|_| true).unwrap());
+        std::iter::from_fn(step).flatten().collect()
+    }
+
+    /// Applies commands, and returns the number of offsets.
+    fn offsets_after(&mut self, commands: &[Command]) -> usize {
+        for command in commands {
+            apply(&mut self.log, command);
+        }
+        offsets(&self.state(), GROUP).unwrap().len()
+    }
+
+    fn offsets_on_day(&mut self, day: i64) -> usize {
+        self.offsets_after(&self.expiry(day * DAY_MS))
+    }
+
+    fn commit_on_day(&mut self, partition: u32, day: i64) {
+        let (permit, mut offset) = (self.permit("", -1).unwrap(), offset_of(TOPIC, partition, 7));
+        offset.committed.time_ms = day * DAY_MS;
+        assert!(self.commit(&permit, &[offset]));
+    }
 }
 
 #[test]
@@ -442,6 +468,61 @@ fn a_commit_from_outside_creates_a_group_that_can_be_deleted() {
     host.send(Request::Leave(vec![member(&id)]));
     assert_eq!(host.code(Request::Delete), 0);
     assert_eq!(keys::page(&host.state(), KeyRange::all(), 0).unwrap().len(), 1, "the claim");
+}
+
+#[test]
+fn offsets_expire_a_week_after_the_last_member_has_left_and_leave_no_record() {
+    let mut host = Host::new();
+    host.commit_on_day(0, 0);
+    assert_eq!(host.offsets_on_day(0), 1);
+    let id = host.join_now(join("", &["range"])).member_id;
+    assert_eq!(host.offsets_on_day(100), 1, "it has a member");
+    host.send(Request::Leave(vec![member(&id)]));
+    assert_eq!([101, 107, 108].map(|day| host.offsets_on_day(day)), [1, 1, 0]);
+    assert_eq!(keys::page(&host.state(), KeyRange::all(), 0).unwrap().len(), 1, "the claim");
+}
+
+#[test]
+fn a_group_without_members_keeps_the_offsets_that_it_still_commits() {
+    let mut host = Host::new();
+    (0..2).for_each(|partition| host.commit_on_day(partition, 0));
+    assert_eq!(host.offsets_on_day(0), 2);
+    host.commit_on_day(1, 5);
+    assert_eq!(last_commits_ms(&host.state()), Ok([(GROUP.to_owned(), 5 * DAY_MS)].into()));
+    assert_eq!([7, 11].map(|day| host.offsets_on_day(day)), [1, 1]);
+    assert_eq!(host.code(Request::Delete), 0);
+    assert_eq!(keys::page(&host.state(), KeyRange::all(), 0).unwrap().len(), 1, "the claim");
+}
+
+#[test]
+fn an_expiry_has_no_effect_after_a_commit_a_join_or_a_new_setting() {
+    let changes: [fn(&mut Host); 3] = [
+        |host| host.commit_on_day(0, 7),
+        |host| drop(host.join_now(join("", &["range"]))),
+        |host| _ = host.offsets_after(&[OffsetRetention::store(Some(OffsetRetention::UNLIMITED))]),
+    ];
+    for change in changes {
+        let mut host = Host::new();
+        host.commit_on_day(0, 0);
+        host.offsets_on_day(0);
+        let late = host.expiry(7 * DAY_MS);
+        change(&mut host);
+        assert_eq!((late.len(), host.offsets_after(&late), host.offsets_on_day(8)), (1, 1, 1));
+    }
+}
+
+#[test]
+fn the_retention_of_offsets_begins_when_it_is_set_and_again_after_a_restore() {
+    let mut host = Host::new();
+    let set = |value| [OffsetRetention::store(OffsetRetention::parse(value).ok())];
+    host.commit_on_day(0, 0);
+    host.offsets_after(&set("-1"));
+    assert_eq!([0, 400].map(|day| host.offsets_on_day(day)), [1, 1]);
+    host.offsets_after(&set("2880"));
+    assert_eq!([401, 402].map(|day| host.offsets_on_day(day)), [1, 1]);
+    host.offsets_after(&after_restore(&host.state(), &|_| 10).unwrap());
+    assert_eq!([500, 501, 502].map(|day| host.offsets_on_day(day)), [1, 1, 0]);
+    assert!(["0", "-2", "soon"].iter().all(|it| OffsetRetention::parse(it).is_err()));
 }
 
 #[test]

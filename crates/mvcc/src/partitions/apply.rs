@@ -1,7 +1,7 @@
 //! Applies the commands of partitions.
 
 use super::layout::{
-    decode_producer, dropped_topic_record, first_place, missing_batch, partition_record,
+    decode_mark, decode_producer, first_place, mark_record, missing_batch, partition_record,
     producer_record, read_partition, split_partition,
 };
 use super::{Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
@@ -45,6 +45,9 @@ impl PartitionChanges {
             PartitionCommand::DropTopic(topic) => self.drop_topic(draft, *topic)?,
             PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
                 self.forget(draft, producers, *idle_since_ms)?
+            }
+            PartitionCommand::AgeMarks { now_ms, oldest_ms, topics } => {
+                age_marks(draft, topics, *now_ms, *oldest_ms)?
             }
         };
         let layout = draft.layout();
@@ -153,8 +156,8 @@ impl PartitionChanges {
                 draft.batch_mut().remove(key);
             }
         }
-        // The mark stays: it tells a replica that catches up by a snapshot which of its batches are garbage.
-        draft.batch_mut().put(layout.dropped_topic(topic), dropped_topic_record());
+        // The mark refuses late batches, and tells a replica that restarts which of its batches are garbage.
+        draft.batch_mut().put(layout.dropped_topic(topic), mark_record(None));
         self.garbage.push(layout.of_topic(Kind::Batch, topic));
         Ok(PartitionReply::Done)
     }
@@ -173,4 +176,21 @@ impl PartitionChanges {
         }
         Ok(PartitionReply::Done)
     }
+}
+
+fn age_marks(
+    draft: &mut Draft<'_>,
+    topics: &[TopicId],
+    now_ms: i64,
+    oldest_ms: i64,
+) -> Result<PartitionReply, Fatal> {
+    for topic in topics {
+        let key = draft.layout().dropped_topic(*topic);
+        match draft.view().get(&key)?.map(decode_mark).transpose()? {
+            Some(None) => draft.batch_mut().put(key, mark_record(Some(now_ms))),
+            Some(Some(time_ms)) if time_ms < oldest_ms => draft.batch_mut().remove(key),
+            Some(Some(_)) | None => {}
+        }
+    }
+    Ok(PartitionReply::Done)
 }

@@ -11,6 +11,7 @@ mod tag {
     pub(super) const TRIM: u8 = 2;
     pub(super) const DROP_TOPIC: u8 = 3;
     pub(super) const FORGET_PRODUCERS: u8 = 4;
+    pub(super) const AGE_MARKS: u8 = 5;
 }
 
 pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
@@ -29,6 +30,10 @@ pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
                 write_number,
             );
         }
+        PartitionCommand::AgeMarks { now_ms, oldest_ms, topics } => {
+            out.u8(tag::AGE_MARKS).signed(*now_ms).signed(*oldest_ms);
+            write_all(out, topics, |out, topic| _ = out.raw(&topic.0));
+        }
     }
 }
 
@@ -43,6 +48,11 @@ pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, Decod
         tag::FORGET_PRODUCERS => PartitionCommand::ForgetProducers {
             idle_since_ms: input.signed()?,
             producers: read_all(input, "producers", read_number)?,
+        },
+        tag::AGE_MARKS => PartitionCommand::AgeMarks {
+            now_ms: input.signed()?,
+            oldest_ms: input.signed()?,
+            topics: read_all(input, "topics", read_topic)?,
         },
         other => return Err(DecodeError::UnknownTag("command of partitions", other.into())),
     })

@@ -19,6 +19,16 @@ pub enum PartitionCommand {
         /// Each with its id.
         producers: Vec<(PartitionId, i64)>,
     },
+    /// Give the marks of dropped topics a time, and remove the old ones. No batch for a topic may follow the removal of its
+    /// mark. Needs cluster version 4.
+    AgeMarks {
+        /// The time for marks that have none, in milliseconds since 1970.
+        now_ms: i64,
+        /// Marks with an earlier time are removed.
+        oldest_ms: i64,
+        /// The topics.
+        topics: Vec<TopicId>,
+    },
 }
 
 /// Batches to append in this order. Each is appended or refused on its own.

@@ -5,12 +5,14 @@
 //! - Steps are not in the log, and a crash may undo them.
 
 use super::PartitionChanges;
+use super::holdings::GENERATIONS_SEARCHED;
 use super::layout::{read_partition, read_partitions, split_batch, split_dropped_topic};
-use crate::layout::{Kind, Layout};
+use crate::layout::{Kind, Layout, State};
 use crate::{Fatal, GarbageCollection};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
-use synod_storage::{Engine, KeyBounds, View, WriteBatch};
+use synod_storage::{Engine, Generation, KeyBounds, View, WriteBatch};
+use synod_topics::TopicId;
 
 /// The batches that are left to remove.
 #[derive(Default)]
@@ -24,13 +26,22 @@ pub(crate) struct BatchGarbage {
 
 impl BatchGarbage {
     /// What a crash or a snapshot may have left. It grows with the partitions and dropped topics, not with their batches.
-    pub(crate) fn of(view: &dyn View, layout: &Layout) -> Result<Self, Fatal> {
-        let trimmed = read_partitions(view, layout)?.into_iter().filter(|(_, it)| it.start > 0);
+    pub(crate) fn of(
+        view: &dyn View,
+        layout: &Layout,
+        generation: Generation,
+    ) -> Result<Self, Fatal> {
+        let partitions = read_partitions(view, layout)?;
+        let trimmed = partitions.iter().filter(|(_, it)| it.start > 0);
         let mut ranges: VecDeque<_> =
-            trimmed.map(|(id, it)| layout.batches(id, 0..it.start)).collect();
-        for key in view.scan_keys(layout.all_of(Kind::DroppedTopic)) {
-            ranges.push_back(layout.of_topic(Kind::Batch, split_dropped_topic(&key?)?));
+            trimmed.map(|(id, it)| layout.batches(*id, 0..it.start)).collect();
+        // A topic may have been dropped, and its mark removed, in the entries that a snapshot has replaced.
+        let mut dropped = topics_before_snapshot(view, layout, generation)?;
+        for (id, _) in &partitions {
+            dropped.remove(&id.topic);
         }
+        dropped.extend(marked_topics(view, layout)?);
+        ranges.extend(dropped.into_iter().map(|topic| layout.of_topic(Kind::Batch, topic)));
         // The engine knows how much of it is left.
         let removed_bytes = if ranges.is_empty() { 0 } else { u64::MAX };
         Ok(Self { ranges, appended: 0, removed_bytes })
@@ -110,4 +121,33 @@ impl BatchGarbage {
         }
         Ok(())
     }
+}
+
+fn marked_topics(view: &dyn View, layout: &Layout) -> Result<BTreeSet<TopicId>, Fatal> {
+    view.scan_keys(layout.all_of(Kind::DroppedTopic))
+        .map(|key| split_dropped_topic(&key?))
+        .collect()
+}
+
+/// The topics with partitions or marks in the state that `generation` replaces. The host removes that state only after it has
+/// opened the new one.
+fn topics_before_snapshot(
+    view: &dyn View,
+    layout: &Layout,
+    generation: Generation,
+) -> Result<BTreeSet<TopicId>, Fatal> {
+    let applied = |layout: &Layout| {
+        let state = view.get(&layout.state())?.map(State::decode).transpose()?;
+        Ok::<_, Fatal>(state.map(|state| state.applied))
+    };
+    for older in generation.saturating_sub(GENERATIONS_SEARCHED)..generation {
+        let older = Layout::new(layout.group(), older);
+        let applied_before = applied(&older)?;
+        if applied_before.is_some() && applied_before <= applied(layout)? {
+            let mut topics = marked_topics(view, &older)?;
+            topics.extend(read_partitions(view, &older)?.iter().map(|(id, _)| id.topic));
+            return Ok(topics);
+        }
+    }
+    Ok(BTreeSet::new())
 }

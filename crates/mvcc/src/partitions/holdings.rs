@@ -14,7 +14,7 @@ use synod_topics::PartitionId;
 
 /// How many generations before the new one are searched for a complete state. Hosts number them consecutively, and a
 /// failed transfer may leave a gap.
-const GENERATIONS_SEARCHED: Generation = 4;
+pub(super) const GENERATIONS_SEARCHED: Generation = 4;
 
 /// The first byte of a request with holdings. No key begins with it, so any other request is only a key.
 const WITH_HOLDINGS: u8 = 0xff;

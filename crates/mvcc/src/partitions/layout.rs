@@ -115,8 +115,21 @@ pub(super) fn split_batch(key: &Bytes) -> Result<(PartitionId, Place), Fatal> {
     Ok((partition, place))
 }
 
-pub(super) fn dropped_topic_record() -> Bytes {
-    Bytes::from_static(&[RECORD_VERSION])
+/// The mark of a dropped topic. It gets its time later, since the command that drops a topic has none.
+pub(super) fn mark_record(time_ms: Option<i64>) -> Bytes {
+    let mut out = Writer::new();
+    out.u8(RECORD_VERSION);
+    if let Some(time_ms) = time_ms {
+        out.signed(time_ms);
+    }
+    out.into_bytes()
+}
+
+pub(super) fn decode_mark(record: Bytes) -> Result<Option<i64>, Fatal> {
+    let has_time = record.len() > 1;
+    decode(record, "the mark of a dropped topic cannot be read", |input| {
+        has_time.then(|| input.signed()).transpose()
+    })
 }
 
 pub(super) fn partition_record(partition: &Partition) -> Bytes {

@@ -1,14 +1,14 @@
 //! Reads partitions, their batches and their producers.
 
 use super::layout::{
-    decode_producer, first_place, missing_batch, read_partition, read_partitions, split_batch,
-    split_producer,
+    decode_mark, decode_producer, first_place, missing_batch, read_partition, read_partitions,
+    split_batch, split_dropped_topic, split_producer,
 };
 use crate::layout::Kind;
 use crate::{Fatal, Reader};
 use bytes::Bytes;
 use synod_consensus::LogIndex;
-use synod_topics::{Batch, Partition, PartitionId, Place};
+use synod_topics::{Batch, Partition, PartitionId, Place, TopicId};
 
 /// A batch in its partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -128,6 +128,21 @@ impl Reader {
             }
         }
         Ok(idle)
+    }
+
+    /// Up to `count_max` dropped topics whose marks have no time, or one before `oldest_ms`. Reads all marks.
+    pub fn marks_to_age(&self, oldest_ms: i64, count_max: usize) -> Result<Vec<TopicId>, Fatal> {
+        let mut due = Vec::new();
+        for found in self.view().scan(self.layout().all_of(Kind::DroppedTopic)) {
+            let (key, record) = found?;
+            if due.len() == count_max {
+                break;
+            }
+            if decode_mark(record)?.is_none_or(|time_ms| time_ms < oldest_ms) {
+                due.push(split_dropped_topic(&key)?);
+            }
+        }
+        Ok(due)
     }
 }
 

@@ -2,13 +2,14 @@
 
 use super::{AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply, StoredBatch};
 use crate::reference_model::ReferenceModel;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use synod_topics::{Batch, OutOfSequence, PartitionId, TopicId};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct PartitionModel {
     logs: BTreeMap<PartitionId, Log>,
-    dropped: BTreeSet<TopicId>,
+    /// With the time of the mark.
+    dropped: BTreeMap<TopicId, Option<i64>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -102,19 +103,28 @@ impl PartitionModel {
             }
             PartitionCommand::DropTopic(topic) => {
                 self.logs.retain(|id, _| id.topic != *topic);
-                self.dropped.insert(*topic);
+                self.dropped.insert(*topic, None);
             }
             PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
                 for (id, producer) in producers {
                     self.logs.entry(*id).and_modify(|log| log.forget(*producer, *idle_since_ms));
                 }
             }
+            PartitionCommand::AgeMarks { now_ms, oldest_ms, topics } => {
+                self.dropped.retain(|topic, time_ms| {
+                    let is_old = time_ms.is_some_and(|it| it < *oldest_ms);
+                    if topics.contains(topic) {
+                        time_ms.get_or_insert(*now_ms);
+                    }
+                    !(is_old && topics.contains(topic))
+                });
+            }
         }
         PartitionReply::Done
     }
 
     fn append(&mut self, id: PartitionId, batch: &Batch, time_ms: i64) -> AppendOutcome {
-        if self.dropped.contains(&id.topic) {
+        if self.dropped.contains_key(&id.topic) {
             return AppendOutcome { result: Err(AppendRefusal::TopicDropped), start: 0 };
         }
         let mut log = self.logs.remove(&id).unwrap_or_default();

@@ -47,6 +47,9 @@ fn command() -> impl Strategy<Value = PartitionCommand> {
         3 => (0..12_i64, numbers(2))
             .prop_map(|(idle_since_ms, producers)| PartitionCommand::ForgetProducers { idle_since_ms, producers }),
         1 => partition().prop_map(|it| PartitionCommand::DropTopic(it.topic)),
+        // It removes no mark, since later appends would follow.
+        1 => (0..9_i64, partition())
+            .prop_map(|(now_ms, it)| PartitionCommand::AgeMarks { now_ms, oldest_ms: 0, topics: vec![it.topic] }),
     ]
 }
 
@@ -153,6 +156,26 @@ fn a_snapshot_sends_only_the_batches_that_its_receiver_lacks() {
     assert_eq!(hash(&installed.reader()), hash(&leader.reader()));
     installed.collect_garbage(usize::MAX).unwrap();
     assert_eq!(stored_batches(&engine), 23 + 5, "what was trimmed or dropped meanwhile is garbage");
+}
+
+#[test]
+fn an_old_mark_is_removed_and_a_replica_that_never_saw_it_frees_the_batches() {
+    let (mut leader, (engine, store)) = (Rig::new(KeySpaceOptions::default()), follower());
+    (0..4).for_each(|partition| append(&mut leader, partition, 5));
+    transfer(&leader.reader(), &store, 1, usize::MAX);
+    let topics = vec![id(2).topic];
+    leader.apply(&PartitionCommand::DropTopic(topics[0]).into()).unwrap();
+    let mut age = |now_ms, oldest_ms| {
+        let topics = topics.clone();
+        leader.apply(&PartitionCommand::AgeMarks { now_ms, oldest_ms, topics }.into()).unwrap();
+        [100, 101].map(|oldest_ms| leader.reader().marks_to_age(oldest_ms, 9).unwrap().len())
+    };
+    assert_eq!(age(100, 500), [0, 1], "a mark first gets its time");
+    assert_eq!(age(200, 100), [0, 1], "and keeps it");
+    assert_eq!(age(200, 101), [0, 0]);
+    transfer(&leader.reader(), &store, 2, usize::MAX);
+    open(&engine, 2).collect_garbage(usize::MAX).unwrap();
+    assert_eq!(stored_batches(&engine), 10);
 }
 
 #[test]
