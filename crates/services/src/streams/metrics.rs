@@ -1,6 +1,7 @@
 //! The series of topics and consumer groups, with the names and labels of `danielqsj/kafka_exporter`.
 
 use crate::limits::STREAM_SERIES_MAX;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_api::synod::streams::v1 as pb;
 use synod_port::MetricsText;
 
@@ -23,6 +24,8 @@ pub(super) struct Survey {
     pub(super) brokers: Vec<pb::Broker>,
     pub(super) topics: Vec<TopicState>,
     pub(super) groups: Vec<pb::ConsumerGroup>,
+    /// The groups that have neither members nor a recent commit.
+    pub(super) idle_groups: BTreeSet<String>,
     /// Whether there are further groups.
     pub(super) is_truncated: bool,
 }
@@ -59,27 +62,41 @@ const OF_PARTITIONS: [OfPartition; 7] = [
     ),
 ];
 
+/// How much a topic or a consumer group is in use. A series gets room only if all those of a better rank have it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// A group that is not idle, or a topic that such a group reads.
+    Active,
+    /// Another topic that has messages, or may have some.
+    Filled,
+    Idle,
+}
+
+/// The rank of each topic and group, by its label and name.
+type Ranks<'a> = BTreeMap<(&'a str, &'a str), Rank>;
+
 /// A page with room for a limited number of series.
-struct Page {
+struct Page<'a> {
     text: MetricsText,
-    room: usize,
-    is_truncated: bool,
+    ranks: &'a Ranks<'a>,
+    /// For each rank, how many series fit, and how many there are.
+    room: [usize; 3],
+    wanted: [usize; 3],
     family: &'static str,
 }
 
-impl Page {
+impl Page<'_> {
     fn begin(&mut self, family: &'static str, help: &str) {
         self.family = family;
         self.text.family(family, "gauge", help);
     }
 
     fn add(&mut self, labels: &[(&str, &str)], value: impl synod_port::MetricsNumber) {
-        match self.room.checked_sub(1) {
-            Some(room) => {
-                self.room = room;
-                self.text.sample(self.family, labels, value);
-            }
-            None => self.is_truncated = true,
+        let ranks = labels.iter().filter_map(|label| self.ranks.get(label).copied());
+        let rank = ranks.max().unwrap_or(Rank::Active) as usize;
+        self.wanted[rank] += 1;
+        if self.wanted[rank] <= self.room[rank] {
+            self.text.sample(self.family, labels, value);
         }
     }
 }
@@ -89,31 +106,55 @@ impl Survey {
         self.text_of_at_most(STREAM_SERIES_MAX)
     }
 
-    /// The series that dashboards and alerts need most come first.
-    fn text_of_at_most(&self, room: usize) -> String {
-        let mut page = Page {
-            text: MetricsText::default(),
-            room,
-            is_truncated: self.is_truncated,
-            family: "",
-        };
+    fn ranks(&self) -> Ranks<'_> {
+        let mut ranks = Ranks::new();
+        for (topic, partitions) in &self.topics {
+            let is_empty = partitions.iter().all(|(_, it)| it.is_some_and(|it| it.bytes == 0));
+            ranks.insert(("topic", topic), if is_empty { Rank::Idle } else { Rank::Filled });
+        }
+        for group in &self.groups {
+            if self.idle_groups.contains(&group.name) {
+                ranks.insert(("consumergroup", &group.name), Rank::Idle);
+            } else {
+                ranks
+                    .extend(group.positions.iter().map(|it| (("topic", &*it.topic), Rank::Active)));
+            }
+        }
+        ranks
+    }
+
+    /// Within a rank, the series that dashboards and alerts need most come first.
+    fn page<'a>(&self, ranks: &'a Ranks<'a>, room: [usize; 3]) -> Page<'a> {
+        let mut page =
+            Page { text: MetricsText::default(), ranks, room, wanted: [0; 3], family: "" };
         self.write_totals(&mut page);
         let (ends, details) = OF_PARTITIONS.split_at(1);
         self.write_partitions(&mut page, ends);
         self.write_positions(&mut page);
         self.write_partitions(&mut page, details);
+        page
+    }
+
+    fn text_of_at_most(&self, mut room: usize) -> String {
+        let ranks = self.ranks();
+        let shares = self.page(&ranks, [0; 3]).wanted.map(|wanted| {
+            let share = wanted.min(room);
+            room -= share;
+            share
+        });
+        let mut page = self.page(&ranks, shares);
         let help =
             "1 if this page lacks series of topics or consumer groups, because there are too many.";
         page.text.single(
             "synod_streams_series_truncated",
             "gauge",
             help,
-            u8::from(page.is_truncated),
+            u8::from(self.is_truncated || page.wanted != shares),
         );
         page.text.finish()
     }
 
-    fn write_totals(&self, page: &mut Page) {
+    fn write_totals(&self, page: &mut Page<'_>) {
         page.begin("kafka_brokers", "Members with a port for Kafka's clients.");
         page.add(&[], self.brokers.len());
         page.begin("kafka_broker_info", "1 for each broker.");
@@ -147,7 +188,7 @@ impl Survey {
     /// A sum with an unknown part is left out: a lag must not seem to fall while a partition is unavailable.
     fn write_sums(
         &self,
-        page: &mut Page,
+        page: &mut Page<'_>,
         family: &'static str,
         help: &str,
         value: fn(&pb::Position) -> Option<u64>,
@@ -167,7 +208,7 @@ impl Survey {
         }
     }
 
-    fn write_positions(&self, page: &mut Page) {
+    fn write_positions(&self, page: &mut Page<'_>) {
         let mut write = |family, help, value: fn(&pb::Position) -> Option<u64>| {
             page.begin(family, help);
             for group in &self.groups {
@@ -195,7 +236,7 @@ impl Survey {
         });
     }
 
-    fn write_partitions(&self, page: &mut Page, families: &[OfPartition]) {
+    fn write_partitions(&self, page: &mut Page<'_>, families: &[OfPartition]) {
         for (family, help, value) in families {
             page.begin(family, help);
             for (topic, partitions) in &self.topics {
@@ -262,6 +303,23 @@ mod tests {
         let text = survey().text_of_at_most(6);
         assert_eq!(text.lines().filter(|line| line.starts_with("kafka_")).count(), 6);
         assert_eq!(values(&text, "kafka_consumergroup_lag"), [5.0]);
+        assert_eq!(values(&text, "synod_streams_series_truncated"), [1.0]);
+    }
+
+    #[test]
+    fn abandoned_groups_and_topics_take_only_the_room_that_is_left() {
+        let (mut crowded, alone) = (survey(), survey().text());
+        for name in (0..50).map(|number| format!("A{number}")) {
+            let group = pb::ConsumerGroup { name: name.clone(), ..crowded.groups[0].clone() };
+            crowded.groups.insert(0, group);
+            crowded.idle_groups.insert(name.clone());
+            let extent = pb::Extent { bytes: u64::from(name.len() == 2), ..pb::Extent::default() };
+            crowded.topics.insert(0, (name, vec![(Replicas::default(), Some(extent))]));
+        }
+        let text = crowded.text_of_at_most(40);
+        let lines: BTreeSet<&str> = text.lines().collect();
+        assert!(alone.lines().filter(|it| it.starts_with("kafka_")).all(|it| lines.contains(it)));
+        assert!(text.contains(r#"topic="A9""#) && !text.contains(r#""A10""#), "{text}");
         assert_eq!(values(&text, "synod_streams_series_truncated"), [1.0]);
     }
 }

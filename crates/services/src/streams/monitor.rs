@@ -7,6 +7,7 @@ use super::progress::Progress;
 use crate::limits::{POSITIONS_READ_MAX, STREAM_SERIES_SHARED_FOR};
 use crate::monitoring::Recent;
 use futures::future::join_all;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -22,6 +23,9 @@ use synod_kafka_server::Streams;
 use synod_port::{Frontend, RestrictedMetrics};
 use synod_topics::PartitionId;
 use tokio::task::spawn_blocking;
+
+/// A consumer group without members counts as idle this long after its last commit. Batch jobs commit about hourly.
+const GROUP_IDLE_AFTER_MS: i64 = 2 * 3_600_000;
 
 /// What operators see of streams through one node. Clones share everything.
 #[derive(Clone)]
@@ -148,6 +152,27 @@ impl StreamsMonitor {
         Ok(listed.map_err(fatal)?.into_iter().map(|(name, _)| name).collect())
     }
 
+    /// The consumer groups with members, and then the others from the latest commit on. Also returns the idle ones.
+    async fn groups_by_activity(&self) -> Result<(Vec<String>, BTreeSet<String>), Failure> {
+        let Some(service) = self.streams.service() else { return Ok(Default::default()) };
+        let idle_before_ms =
+            service.environment().clock.now_ms().cast_signed() - GROUP_IDLE_AFTER_MS;
+        let state = service.reader_now()?;
+        let read = move || {
+            let commits = groups::last_commits_ms(&state).map_err(fatal)?;
+            let activity = |(name, header): (String, groups::Header)| match header.state {
+                groups::State::Empty => (Reverse(commits.get(&name).copied().unwrap_or(0)), name),
+                _ => (Reverse(i64::MAX), name),
+            };
+            let all: BTreeSet<_> =
+                groups::list(&state).map_err(fatal)?.into_iter().map(activity).collect();
+            let idle = all.iter().filter(|(Reverse(time_ms), _)| *time_ms < idle_before_ms);
+            let idle = idle.map(|(_, name)| name.clone()).collect();
+            Ok((all.into_iter().map(|(_, name)| name).collect(), idle))
+        };
+        spawn_blocking(read).await.map_err(fatal)?
+    }
+
     /// Those of the groups that exist, with the topics that `user` may see. Also returns how many names were looked at: not
     /// all if the groups are very large.
     pub(super) async fn consumer_groups(
@@ -198,7 +223,7 @@ impl StreamsMonitor {
 
     /// From the local state of the service group, so that it needs no majority of all members.
     async fn survey(&self) -> Result<Survey, Failure> {
-        let names = self.group_names().await?;
+        let (names, idle_groups) = self.groups_by_activity().await?;
         let listed = names.len();
         let (groups, mut wanted, read) = self.read_groups(self.hosts.node.clone(), names).await?;
         let (topics, brokers, of_streams) =
@@ -223,6 +248,7 @@ impl StreamsMonitor {
             brokers: live.into_iter().map(|(_, broker)| broker).collect(),
             topics: topics.iter().map(state).collect(),
             groups: groups.into_iter().map(|group| group.describe(&extents)).collect(),
+            idle_groups,
             is_truncated: read < listed,
         })
     }
