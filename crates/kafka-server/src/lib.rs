@@ -31,6 +31,8 @@ mod login;
 mod marks;
 mod metadata;
 mod produce;
+mod producers;
+mod refusals;
 mod server;
 mod streams;
 mod topic_changes;

@@ -10,7 +10,7 @@ use synod_backend::AuditResult;
 use synod_consensus::{GroupId, StoreId};
 use synod_kafka::brokers::{Broker, Brokers};
 use synod_kafka::settings::Settings;
-use synod_kafka::topics::{Topic, Topics, check_name};
+use synod_kafka::topics::{Topic, Topics, check_name, is_internal};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
@@ -137,7 +137,7 @@ async fn find(
     };
     match call
         .streams
-        .create(&call.access, (name, right), (PARTITIONS_DEFAULT, Settings::default()), false)
+        .create(&call.access, (name, right), Ok((PARTITIONS_DEFAULT, Settings::default())), false)
         .await
     {
         Ok(topic) => {
@@ -157,6 +157,9 @@ async fn find(
 fn for_metadata(code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::INVALID_PARTITIONS => code,
+        ErrorCode::INVALID_TOPIC_EXCEPTION => code,
+        // The name is reserved.
+        ErrorCode::INVALID_REQUEST => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         _ => ErrorCode::LEADER_NOT_AVAILABLE,
     }
 }
@@ -198,7 +201,14 @@ fn describe(
             };
             let partitions = (0..).zip(&topic.partitions).map(partition).collect();
             let (name, topic_id) = (Some(topic.name.clone()), topic.id.0);
-            MetadataResponseTopic { name, topic_id, partitions, ..MetadataResponseTopic::default() }
+            let is_internal = is_internal(&topic.name);
+            MetadataResponseTopic {
+                name,
+                topic_id,
+                is_internal,
+                partitions,
+                ..MetadataResponseTopic::default()
+            }
         }
         Err((MetadataRequestTopic { name, topic_id }, error_code)) => {
             MetadataResponseTopic { error_code, name, topic_id, ..MetadataResponseTopic::default() }

@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
     pub(crate) growth: Growth,
+    pub(crate) producers: crate::producers::Producers,
+    pub(crate) refusals: Mutex<crate::refusals::Logged>,
     /// The cluster time as of which this node certainly knows every change of a topic.
     pub(crate) topics_confirmed_ms: std::sync::atomic::AtomicI64,
     disk_reads: BlockingWork,
@@ -69,6 +71,8 @@ impl Streams {
         let meta = access_control.as_node(Context::new(GroupId::META));
         Self(Arc::new(Shared {
             store: StoreId(meta.identity().member_id),
+            producers: crate::producers::Producers::new(meta.environment().clock.now_ms()),
+            refusals: Mutex::default(),
             meta,
             addresses,
             stream_groups: Mutex::default(),

@@ -16,6 +16,7 @@ pub mod deletions;
 mod error;
 pub mod groups;
 pub mod limits;
+pub mod producers;
 pub mod retention;
 pub mod sasl;
 mod service_keys;
