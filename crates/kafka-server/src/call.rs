@@ -13,6 +13,7 @@ use synod_kafka_wire::{ErrorCode, RequestHeader};
 use synod_topics::PartitionId;
 
 /// Who asks, and in which version.
+#[derive(Clone)]
 pub(crate) struct Call {
     pub(crate) streams: Streams,
     /// The client's access to the service group.

@@ -1,13 +1,14 @@
 //! Passes each request to its handler.
 
 use crate::frames::invalid;
-use crate::{Call, admin, fetch, groups, list_offsets, metadata, produce};
+use crate::{Call, admin, fetch, groups, list_offsets, metadata, produce, refusals};
 use std::io;
 use synod_kafka_wire::{Request, Response};
 
 /// Runs any request but those that the connection handles itself.
 pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Response> {
-    Ok(match request {
+    let asked = refusals::Asked::of(&request);
+    let response = match request {
         Request::Fetch(request) => fetch::fetch(call, request).await.into(),
         Request::Metadata(request) => metadata::metadata(call, request).await.into(),
         Request::DescribeCluster(request) => {
@@ -15,7 +16,7 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         }
         Request::ListOffsets(request) => list_offsets::list_offsets(call, request).await.into(),
         Request::OffsetForLeaderEpoch(request) => list_offsets::for_leader_epoch(request).into(),
-        Request::InitProducerId(request) => produce::init_producer_id(&request).into(),
+        Request::InitProducerId(request) => produce::init_producer_id(call, &request).into(),
         Request::CreateTopics(request) => admin::create_topics(call, request).await.into(),
         Request::DeleteTopics(request) => admin::delete_topics(call, request).await.into(),
         Request::CreatePartitions(request) => admin::create_partitions(call, request).await.into(),
@@ -37,5 +38,7 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::DeleteGroups(request) => groups::delete_groups(call, request).await.into(),
         Request::OffsetDelete(request) => groups::offset_delete(call, request).await.into(),
         other => return Err(invalid(format!("{} is not expected here", other.api().name()))),
-    })
+    };
+    refusals::log(call, &asked, &response);
+    Ok(response)
 }

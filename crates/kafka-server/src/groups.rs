@@ -10,7 +10,7 @@ mod members;
 pub(crate) use admin::{delete_groups, describe_groups, list_groups, offset_delete};
 pub(crate) use commit::offset_commit;
 pub(crate) use fetch::offset_fetch;
-pub(crate) use find::find_coordinator;
+pub(crate) use find::{NO_TRANSACTIONS, find_coordinator};
 pub(crate) use host::{Mailbox, coordinate};
 pub(crate) use members::{heartbeat, join_group, leave_group, sync_group};
 

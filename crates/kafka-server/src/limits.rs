@@ -91,8 +91,17 @@ pub(crate) const AGED_MARKS_MAX: usize = 10_000;
 /// A partition forgets a producer this long after its last batch, and no longer recognizes its retries. Kafka takes a day.
 pub(crate) const PRODUCER_IDLE_MS: i64 = 7 * 24 * 3_600_000;
 
-/// How often leaders look for such producers.
+/// No partition has forgotten a producer whose id is younger, whatever the nodes' clocks differ by.
+pub(crate) const PRODUCER_NEW_MS: i64 = PRODUCER_IDLE_MS / 2;
+
+/// How often leaders look for idle producers.
 pub(crate) const PRODUCER_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The producers that one entry forgets.
 pub(crate) const FORGOTTEN_PRODUCERS_MAX: usize = 20_000;
+
+/// A node logs the same refusal once in this time. Clients retry many times a second.
+pub(crate) const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The refusals with one code that it logs in that time. Clients choose the names, and an operator needs only examples.
+pub(crate) const REFUSALS_LOGGED_MAX: usize = 8;

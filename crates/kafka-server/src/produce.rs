@@ -2,11 +2,12 @@
 
 use crate::append_queue::{AppendQueues, Appended, Queued};
 use crate::errors::{fields, no_room};
-use crate::{Call, now_ms, random};
+use crate::refusals;
+use crate::{Call, now_ms};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
-use synod_kafka::topics::Topic;
+use synod_kafka::topics::{Topic, check_writable};
 use synod_kafka::{Error, batches};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -39,16 +40,19 @@ pub(crate) async fn begin(
         let mut begun = Vec::new();
         for partition in data.partition_data {
             let index = partition.index;
-            let queued = queue(call, &topic, partition, queues).await;
-            if let (Err(_), Some((id, _))) =
-                (&queued, topic.as_ref().ok().and_then(|it| it.partition(index)))
-            {
-                queues.refused.add(id);
+            let id = topic.as_ref().ok().and_then(|it| Some(it.partition(index)?.0));
+            let sequence =
+                partition.records.clone().and_then(|it| Batch::stored(it).ok()?.sequence());
+            let resumes = id.zip(sequence).is_some_and(|(id, it)| call.streams.may_resume(id, it));
+            let queued = queue(call, &topic, partition, resumes, queues).await;
+            if let (Err(_), Some(id)) = (&queued, id) {
+                queues.refused.add(id, sequence);
             }
             begun.push((index, queued));
         }
         topics.push((data.name, begun));
     }
+    let call = call.clone();
     async move {
         let mut response = ProduceResponse::default();
         for (name, begun) in topics {
@@ -58,6 +62,7 @@ pub(crate) async fn begin(
             }
             response.responses.push(TopicProduceResponse { name, partition_responses });
         }
+        refusals::log_produce(&call, &response);
         response
     }
 }
@@ -75,8 +80,10 @@ async fn queue(
     call: &Call,
     topic: &Result<Arc<Topic>, Error>,
     data: PartitionProduceData,
+    resumes: bool,
     queues: &mut AppendQueues,
 ) -> Begun {
+    topic.iter().try_for_each(|topic| check_writable(&topic.name))?;
     let (partition, group) = call.partition(topic, data.index)?;
     let topic = topic.clone()?;
     call.streams.require_existing(partition, group).await?;
@@ -94,11 +101,11 @@ async fn queue(
         call.streams.0.growth.add(batch.bytes().len());
     }
     let append_time_ms = batch.has_append_time().then(|| batch.max_timestamp_ms());
+    let resumes = resumes && !queues.refused.has_earlier(partition, &batch);
     let (access, follows_failure) = (call.access.in_group(group), queues.refused.take(partition));
-    Ok((
-        queues.push(group, Queued { access, topic, partition, batch, follows_failure }),
-        append_time_ms,
-    ))
+    let streams = call.streams.clone();
+    let queued = Queued { streams, access, topic, partition, batch, follows_failure, resumes };
+    Ok((queues.push(group, queued), append_time_ms))
 }
 
 async fn finish(index: i32, begun: Begun) -> PartitionProduceResponse {
@@ -137,9 +144,10 @@ pub(crate) fn outcome(response: &ProduceResponse) -> Outcome {
     }
 }
 
-/// The id is random and stored nowhere. A counter would repeat itself after a restore, and new messages would be dropped as
-/// duplicates of old ones.
-pub(crate) fn init_producer_id(request: &InitProducerIdRequest) -> InitProducerIdResponse {
+pub(crate) fn init_producer_id(
+    call: &Call,
+    request: &InitProducerIdRequest,
+) -> InitProducerIdResponse {
     if request.transactional_id.as_ref().is_some_and(|id| !id.is_empty()) {
         let error_code = ErrorCode::UNSUPPORTED_VERSION;
         return InitProducerIdResponse {
@@ -148,6 +156,6 @@ pub(crate) fn init_producer_id(request: &InitProducerIdRequest) -> InitProducerI
             ..InitProducerIdResponse::default()
         };
     }
-    let producer_id = i64::from_le_bytes(random()) & (i64::MAX >> 1);
+    let producer_id = call.streams.issue_producer_id().0;
     InitProducerIdResponse { producer_id, ..InitProducerIdResponse::default() }
 }

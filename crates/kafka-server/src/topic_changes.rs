@@ -13,12 +13,13 @@ use synod_kafka::topics::{Topic, Topics, check_name};
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{Command, Reply};
 use synod_topics::TopicId;
+use tracing::warn;
 
 /// A topic after a change, and the command that makes the change; none if it is only checked.
 pub(crate) type Decision = Result<(Topic, Option<Command>), Error>;
 
 impl Streams {
-    /// Creates a topic for a user who may manage it.
+    /// Creates a topic for a user who may manage it. Invalid `settings` count only if the name is free.
     ///
     /// # Errors
     /// The name is invalid or taken, the user lacks the right, or the cluster cannot do it now.
@@ -27,22 +28,31 @@ impl Streams {
         user: &Access,
         name: &str,
         partitions: i32,
-        settings: Settings,
+        settings: Result<Settings, Error>,
     ) -> Result<Topic, Error> {
-        self.create(user, (name, TopicUse::Manage), (partitions, settings), false).await
+        self.create(user, (name, TopicUse::Manage), settings.map(|it| (partitions, it)), false)
+            .await
     }
 
+    /// `asked` has the partitions and the settings, or what is wrong with them. As in Kafka, that matters only if the name is
+    /// free: programs create their topics at each start, and go on if they exist.
     pub(crate) async fn create(
         &self,
         user: &Access,
         (name, needed): (&str, TopicUse),
-        (partitions, settings): (i32, Settings),
+        asked: Result<(i32, Settings), Error>,
         only_checks: bool,
     ) -> Result<Topic, Error> {
         check_name(name)?;
         let id = TopicId(random());
         self.change_topic(user, (name, needed), &|topics, groups| {
-            let topic = topics.create((name, id), partitions, settings.clone(), groups)?;
+            topics.check_free(name)?;
+            if !self.is_upgraded() {
+                topics.check_distinct(name)?;
+            }
+            let (partitions, settings) = asked.clone()?;
+            let mut topic = topics.create((name, id), partitions, settings, groups)?;
+            topic.created_ms = self.has_version_4().then(|| self.stamp_ms());
             // The state is at least as new as `topics`, and a later deletion makes the command fail.
             if self.is_being_deleted(name).map_err(|failure| of_topics(&failure))? {
                 let text = format!(
@@ -106,11 +116,20 @@ impl Streams {
         loop {
             let topics: Arc<Topics> = self.current_topics().await.map_err(failed)?;
             let (topic, command) = decide(&topics, &groups)?;
+            topic.settings.of_version_4().try_for_each(|it| self.require_version_4(it))?;
             let Some(command) = command else { return Ok(topic) };
             let applied = user.propose_needing(&needs, &command).await.map_err(failed)?;
             if matches!(applied.result, Ok(Reply::Txn(reply)) if reply.succeeded) {
+                warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic);
                 return Ok(topic);
             }
         }
+    }
+}
+
+fn warn_of_new_shortfalls(before: Option<&Settings>, topic: &Topic) {
+    let known: Vec<_> = before.into_iter().flat_map(Settings::shortfalls).collect();
+    for text in topic.settings.shortfalls().filter(|it| !known.contains(it)) {
+        warn!(topic = topic.name, "a setting of a topic has no effect: {text}");
     }
 }

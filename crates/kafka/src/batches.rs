@@ -34,7 +34,7 @@ pub fn accept(bytes: Bytes, settings: &Settings, now_ms: i64) -> Result<Batch, E
         return Err(Error::new(ErrorCode::MESSAGE_TOO_LARGE, text));
     }
     let batch = Batch::verify(bytes).map_err(invalid)?;
-    let (oldest, newest) = check_records(&batch)?;
+    let (oldest, newest) = check_records(&batch, settings)?;
     if settings.has_append_time() {
         return Ok(batch.with_max_timestamp(now_ms, true));
     }
@@ -67,22 +67,29 @@ fn unreadable(reason: BadBatch) -> Error {
     }
 }
 
-/// Calls `visit` with the offset delta and the timestamp of each record.
-fn scan(batch: &Batch, visit: impl FnMut(i32, i64)) -> Result<(), Error> {
+/// Calls `visit` with the offset delta and the timestamp of each record. Returns the size of the largest one.
+fn scan(batch: &Batch, visit: impl FnMut(i32, i64)) -> Result<usize, Error> {
     records::scan(batch.bytes(), DECOMPRESSED_BYTES_MAX, visit).map_err(unreadable)
 }
 
 /// Returns the smallest and the largest timestamp. A record that consumers cannot read would stop all of them.
-fn check_records(batch: &Batch) -> Result<(i64, i64), Error> {
+fn check_records(batch: &Batch, settings: &Settings) -> Result<(i64, i64), Error> {
     let (mut oldest, mut newest) = (i64::MAX, NO_TIMESTAMP);
     let (mut expected, mut is_consecutive) = (0, true);
-    scan(batch, |offset_delta, timestamp| {
+    let largest = scan(batch, |offset_delta, timestamp| {
         is_consecutive &= offset_delta == expected;
         expected += 1;
         (oldest, newest) = (oldest.min(timestamp), newest.max(timestamp));
     })?;
     if !is_consecutive {
         let text = "the offsets of the batch's records are not consecutive";
+        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
+    }
+    let bytes_max = settings.record_bytes_max();
+    if batch.is_compressed() && largest as u64 > bytes_max {
+        let text = format!(
+            "a record has {largest} bytes, and the topic's max.decompressed.message.bytes is {bytes_max}"
+        );
         return Err(Error::new(ErrorCode::INVALID_RECORD, text));
     }
     Ok((oldest, newest))

@@ -13,5 +13,5 @@ pub const BATCH_BYTES_MAX: usize = 2_000_000;
 /// The records of a compressed batch: checking them takes CPU time. Real ones shrink to a twentieth at best.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 
-/// No setting has a longer value that makes sense.
-pub const SETTING_BYTES_MAX: usize = 64;
+/// The longest value of a setting: a list of some hundred throttled replicas. Every node has all topics in memory.
+pub const SETTING_BYTES_MAX: usize = 4096;

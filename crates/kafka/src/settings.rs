@@ -1,20 +1,35 @@
 //! The settings of a topic, under Kafka's names.
 
+mod table;
+
+pub use table::SETTINGS;
+
 use crate::Error;
-use crate::limits::{BATCH_BYTES_MAX, SETTING_BYTES_MAX};
+use crate::limits::SETTING_BYTES_MAX;
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use synod_kafka_wire::ErrorCode;
+use table::{
+    AHEAD_MS, BATCH_BYTES, BEHIND_MS, CLEANUP_POLICY, CODEC, COMPACTION_LAG_MAX,
+    COMPACTION_LAG_MIN, GZIP_LEVEL, RECORD_BYTES, REMOTE_STORAGE, REPLICAS_MIN, RETENTION_BYTES,
+    RETENTION_MS, TIMESTAMP_TYPE,
+};
 
 /// The values that a setting takes.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Values {
+enum Values {
+    Boolean,
     /// A whole number between these two.
-    Number(i64, i64),
-    /// One of these words.
-    Word(&'static [&'static str]),
+    Int(i32, i32),
+    /// A whole number from this one on.
+    Long(i64),
     /// A number from 0 to 1.
     Ratio,
+    /// One of these words.
+    Word(&'static [&'static str]),
+    /// A list of cleanup policies.
+    Policies,
+    /// `*`, or a list of `PARTITION:BROKER`.
+    Replicas,
 }
 
 /// The type of a setting, with Kafka's number for it.
@@ -41,78 +56,10 @@ pub struct Setting {
     pub name: &'static str,
     /// Its value unless it is set.
     pub default: &'static str,
-    /// What it can be set to.
-    pub values: Values,
+    values: Values,
     /// The name of the broker's setting that is its default in Kafka; tools print it. Empty if there is none.
     pub synonym: &'static str,
 }
-
-const fn setting(
-    name: &'static str,
-    default: &'static str,
-    values: Values,
-    synonym: &'static str,
-) -> Setting {
-    Setting { name, default, values, synonym }
-}
-
-const NEVER: &str = "9223372036854775807";
-const FROM_ZERO: Values = Values::Number(0, i64::MAX);
-const OR_UNLIMITED: Values = Values::Number(-1, i64::MAX);
-const BOOLEAN: Values = Values::Word(&["true", "false"]);
-const CODECS: Values = Values::Word(&["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]);
-const TIMES: Values = Values::Word(&["CreateTime", "LogAppendTime"]);
-
-const RETENTION_MS: Setting = setting("retention.ms", "604800000", OR_UNLIMITED, "");
-const RETENTION_BYTES: Setting =
-    setting("retention.bytes", "-1", OR_UNLIMITED, "log.retention.bytes");
-const BATCH_BYTES: Setting = setting(
-    "max.message.bytes",
-    "1048588",
-    Values::Number(0, BATCH_BYTES_MAX as i64),
-    "message.max.bytes",
-);
-const TIMESTAMP_TYPE: Setting =
-    setting("message.timestamp.type", "CreateTime", TIMES, "log.message.timestamp.type");
-const AHEAD_MS: Setting = setting(
-    "message.timestamp.after.max.ms",
-    "3600000",
-    FROM_ZERO,
-    "log.message.timestamp.after.max.ms",
-);
-const BEHIND_MS: Setting = setting(
-    "message.timestamp.before.max.ms",
-    NEVER,
-    FROM_ZERO,
-    "log.message.timestamp.before.max.ms",
-);
-
-/// All settings. Those without a constant of their own have no effect: they concern Kafka's files and replication, and
-/// programs set them when they create topics.
-pub const SETTINGS: [Setting; 22] = [
-    setting("cleanup.policy", "delete", Values::Word(&["delete"]), "log.cleanup.policy"),
-    setting("compression.type", "producer", CODECS, "compression.type"),
-    setting("delete.retention.ms", "86400000", FROM_ZERO, "log.cleaner.delete.retention.ms"),
-    setting("file.delete.delay.ms", "60000", FROM_ZERO, "log.segment.delete.delay.ms"),
-    setting("flush.messages", "1", FROM_ZERO, ""),
-    setting("flush.ms", "0", FROM_ZERO, ""),
-    setting("index.interval.bytes", "4096", FROM_ZERO, "log.index.interval.bytes"),
-    setting("max.compaction.lag.ms", NEVER, FROM_ZERO, "log.cleaner.max.compaction.lag.ms"),
-    BATCH_BYTES,
-    AHEAD_MS,
-    BEHIND_MS,
-    TIMESTAMP_TYPE,
-    setting("min.cleanable.dirty.ratio", "0.5", Values::Ratio, "log.cleaner.min.cleanable.ratio"),
-    setting("min.compaction.lag.ms", "0", FROM_ZERO, "log.cleaner.min.compaction.lag.ms"),
-    setting("min.insync.replicas", "1", Values::Number(1, i64::MAX), "min.insync.replicas"),
-    setting("preallocate", "false", BOOLEAN, "log.preallocate"),
-    RETENTION_BYTES,
-    RETENTION_MS,
-    setting("segment.bytes", "1073741824", FROM_ZERO, "log.segment.bytes"),
-    setting("segment.jitter.ms", "0", FROM_ZERO, ""),
-    setting("segment.ms", "604800000", FROM_ZERO, ""),
-    setting("unclean.leader.election.enable", "false", BOOLEAN, "unclean.leader.election.enable"),
-];
 
 /// The settings of a topic that differ from their defaults, or were set to them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -126,23 +73,76 @@ impl Settings {
     pub fn parse<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, Error> {
         let mut settings = Self::default();
         pairs.into_iter().try_for_each(|(name, value)| settings.set(name, Some(value)))?;
+        settings.check()?;
         Ok(settings)
     }
 
-    /// Sets a value, or with `None` returns to the default.
+    /// Sets a value, or with `None` returns to the default. As in Kafka, that succeeds for any name: mirroring tools reset all
+    /// settings that its source has.
     ///
     /// # Errors
     /// The name is unknown, or the value is not allowed. The text says what is.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<(), Error> {
-        let setting = SETTINGS.iter().find(|it| it.name == name).ok_or_else(|| unknown(name))?;
-        match value.map(str::trim) {
-            Some(value) if setting.allows(value) => {
-                self.0.insert(name.to_owned(), value.to_owned())
-            }
-            Some(value) => return Err(setting.refusal(value)),
-            None => self.0.remove(name),
+        let Some(value) = value.map(str::trim) else {
+            self.0.remove(name);
+            return Ok(());
         };
+        let setting = find(name)?;
+        let stored = setting.canonical(value).ok_or_else(|| setting.refusal(value))?;
+        self.0.insert(name.to_owned(), stored);
         Ok(())
+    }
+
+    /// Adds items to a list, or removes them.
+    ///
+    /// # Errors
+    /// The setting is no list, or the result is not allowed.
+    pub fn change_list(&mut self, name: &str, changed: &str, adds: bool) -> Result<(), Error> {
+        let setting = find(name)?;
+        if setting.value_type() != Type::List {
+            return Err(invalid(format!("{name} is not a list: set it, or delete it")));
+        }
+        if changed.len() > SETTING_BYTES_MAX {
+            return Err(setting.refusal(changed));
+        }
+        let (mut list, changed) = (items(self.value(setting)), items(changed));
+        if adds {
+            list.extend(changed);
+        } else {
+            list.retain(|it| !changed.contains(it));
+        }
+        let list = list.join(",");
+        self.set(name, Some(&list))
+    }
+
+    /// Refuses values that contradict each other.
+    ///
+    /// # Errors
+    /// The text names them.
+    pub fn check(&self) -> Result<(), Error> {
+        let (least, most) = (&COMPACTION_LAG_MIN, &COMPACTION_LAG_MAX);
+        if self.number(least) > self.number(most) {
+            return Err(invalid(format!("{} cannot be above {}", least.name, most.name)));
+        }
+        Ok(())
+    }
+
+    /// The settings with a value that members below cluster version 4 would ignore.
+    pub fn of_version_4(&self) -> impl Iterator<Item = &'static str> {
+        [CLEANUP_POLICY, RECORD_BYTES]
+            .into_iter()
+            .filter(|it| self.value(it) != it.default)
+            .map(|it| it.name)
+    }
+
+    /// What these settings would bring about in Kafka, and do not here.
+    pub fn shortfalls(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let replicas = (self.number(&REPLICAS_MIN) > Some(2)).then_some(
+            "min.insync.replicas is above 2, but a message is acknowledged once a majority of its replicas has synced it",
+        );
+        let codec = (self.value(&CODEC) != CODEC.default)
+            .then_some("compression.type is set, but batches keep the codec of their producer");
+        replicas.into_iter().chain(codec)
     }
 
     /// Every setting with its value, and whether that is the default.
@@ -154,7 +154,7 @@ impl Settings {
         self.0.get(setting.name).map_or(setting.default, String::as_str)
     }
 
-    /// `None` for -1.
+    /// `None` if it is negative.
     fn number(&self, setting: &Setting) -> Option<u64> {
         self.value(setting).parse().ok()
     }
@@ -162,13 +162,23 @@ impl Settings {
     /// How long a batch is kept after it has arrived; `None` for ever.
     #[must_use]
     pub fn retention_ms(&self) -> Option<u64> {
-        self.number(&RETENTION_MS)
+        self.number(&RETENTION_MS).filter(|_| self.deletes())
     }
 
     /// How much of a partition is kept; `None` for all.
     #[must_use]
     pub fn retention_bytes(&self) -> Option<u64> {
-        self.number(&RETENTION_BYTES)
+        self.number(&RETENTION_BYTES).filter(|_| self.deletes())
+    }
+
+    /// A topic without a cleanup policy keeps everything.
+    fn deletes(&self) -> bool {
+        !self.value(&CLEANUP_POLICY).is_empty()
+    }
+
+    /// The largest record in a compressed batch.
+    pub(crate) fn record_bytes_max(&self) -> u64 {
+        self.number(&RECORD_BYTES).unwrap_or(0)
     }
 
     pub(crate) fn batch_bytes_max(&self) -> u64 {
@@ -188,36 +198,133 @@ impl Settings {
 }
 
 impl Setting {
-    fn allows(&self, value: &str) -> bool {
-        value.len() <= SETTING_BYTES_MAX
-            && match self.values {
-                Values::Number(least, most) => {
-                    value != "-0" && value.parse().is_ok_and(|it| (least..=most).contains(&it))
-                }
-                Values::Word(words) => words.contains(&value),
-                Values::Ratio => value.parse().is_ok_and(|it| (0.0..=1.0).contains(&it)),
+    /// The type that tools are told.
+    #[must_use]
+    pub fn value_type(&self) -> Type {
+        match self.values {
+            Values::Boolean => Type::Boolean,
+            Values::Int(..) => Type::Int,
+            Values::Long(_) => Type::Long,
+            Values::Ratio => Type::Double,
+            Values::Word(_) => Type::String,
+            Values::Policies | Values::Replicas => Type::List,
+        }
+    }
+
+    /// The value as it is stored and shown; `None` if it is not allowed.
+    fn canonical(&self, value: &str) -> Option<String> {
+        let within =
+            |least, most| value.parse::<i64>().ok().filter(|it| (least..=most).contains(it));
+        let is_replica = |item: &str| {
+            item.split_once(':').is_some_and(|(one, other)| {
+                one.bytes().chain(other.bytes()).all(|it| it.is_ascii_digit())
+            })
+        };
+        let stored = match self.values {
+            _ if value.len() > SETTING_BYTES_MAX => return None,
+            Values::Boolean => value.to_lowercase().parse::<bool>().ok()?.to_string(),
+            Values::Int(least, most) => within(least.into(), most.into())?.to_string(),
+            Values::Long(least) => within(least, i64::MAX)?.to_string(),
+            Values::Ratio => {
+                value.parse().is_ok_and(|it| (0.0..=1.0).contains(&it)).then(|| value.to_owned())?
             }
+            Values::Word(words) => words.contains(&value).then(|| value.to_owned())?,
+            Values::Policies => {
+                Some(items(value)).filter(|it| it.iter().all(|it| *it == "delete"))?.join(",")
+            }
+            Values::Replicas => Some(items(value))
+                .filter(|it| *it == ["*"] || it.iter().all(|it| is_replica(it)))?
+                .join(","),
+        };
+        let is_excluded =
+            (*self == GZIP_LEVEL && stored == "0") || (*self == REMOTE_STORAGE && stored == "true");
+        (!is_excluded).then_some(stored)
     }
 
     fn refusal(&self, value: &str) -> Error {
         let allowed = match self.values {
-            Values::Number(least, i64::MAX) => format!("a whole number from {least}"),
-            Values::Number(least, most) => format!("a whole number from {least} to {most}"),
-            Values::Word(words) => words.join(" or "),
+            _ if *self == GZIP_LEVEL => "a whole number from 1 to 9, or -1".to_owned(),
+            _ if *self == REMOTE_STORAGE => "false; Synod has no tiered storage".to_owned(),
+            Values::Boolean => "true or false".to_owned(),
+            Values::Int(least, most) => format!("a whole number from {least} to {most}"),
+            Values::Long(i64::MIN) => "a whole number".to_owned(),
+            Values::Long(least) => format!("a whole number from {least}"),
             Values::Ratio => "a number from 0 to 1".to_owned(),
+            Values::Word(words) => words.join(" or "),
+            Values::Policies => "delete or empty; Synod does not compact topics by key".to_owned(),
+            Values::Replicas => {
+                format!("* or a list of PARTITION:BROKER, of at most {SETTING_BYTES_MAX} bytes")
+            }
         };
-        let mut text = format!("{} cannot be '{value:.64}': it must be {allowed}", self.name);
-        if value.contains("compact") {
-            _ = write!(text, "; Synod does not compact topics by key");
-        }
-        Error::new(ErrorCode::INVALID_CONFIG, text)
+        invalid(format!("{} cannot be '{value:.64}': it must be {allowed}", self.name))
     }
 }
 
-fn unknown(name: &str) -> Error {
-    let names = SETTINGS.map(|setting| setting.name).join(", ");
-    Error::new(
-        ErrorCode::INVALID_CONFIG,
-        format!("topics have no setting '{name:.64}'; they have {names}"),
-    )
+/// The items of a list, each once.
+fn items(list: &str) -> Vec<&str> {
+    let mut seen = std::collections::BTreeSet::new();
+    list.split(',').map(str::trim).filter(|it| !it.is_empty() && seen.insert(*it)).collect()
+}
+
+fn find(name: &str) -> Result<&'static Setting, Error> {
+    SETTINGS.iter().find(|it| it.name == name).ok_or_else(|| {
+        let names = SETTINGS.map(|setting| setting.name).join(", ");
+        invalid(format!("topics have no setting '{name:.64}'; they have {names}"))
+    })
+}
+
+fn invalid(text: String) -> Error {
+    Error::new(ErrorCode::INVALID_CONFIG, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(name: &str, value: &str) -> Option<String> {
+        Settings::parse([(name, value)]).ok()?.0.remove(name)
+    }
+
+    #[test]
+    fn every_setting_takes_its_default_and_any_name_can_be_reset() {
+        for it in SETTINGS {
+            assert_eq!(stored(it.name, it.default).as_deref(), Some(it.default), "{}", it.name);
+            assert_eq!(stored(it.name, "nonsense"), None, "{}", it.name);
+        }
+        assert_eq!(Settings::default().set("of.a.later.release", None), Ok(()));
+    }
+
+    #[test]
+    fn values_are_judged_as_by_kafka() {
+        let cases = [
+            ("preallocate", "TRUE", Some("true")),
+            ("retention.bytes", " -3", Some("-3")),
+            ("cleanup.policy", "delete, delete", Some("delete")),
+            ("leader.replication.throttled.replicas", "0:1, 1:2", Some("0:1,1:2")),
+            ("leader.replication.throttled.replicas", "*,0:1", None),
+            ("segment.bytes", "1048575", None),
+            ("segment.bytes", "2147483648", None),
+            ("compression.gzip.level", "0", None),
+            ("remote.storage.enable", "true", None),
+        ];
+        for (name, value, expected) in cases {
+            assert_eq!(stored(name, value).as_deref(), expected, "{name}={value}");
+        }
+        assert!(
+            Settings::parse([("min.compaction.lag.ms", "9"), ("max.compaction.lag.ms", "8")])
+                .is_err()
+        );
+    }
+
+    #[test]
+    fn a_topic_without_a_policy_keeps_everything_and_none_is_compacted() {
+        let mut settings = Settings::parse([("retention.bytes", "1")]).unwrap();
+        assert!(settings.change_list("cleanup.policy", "compact", true).is_err());
+        assert!(settings.change_list("retention.ms", "1", true).is_err());
+        settings.change_list("cleanup.policy", "compact,delete", false).unwrap();
+        assert_eq!((settings.retention_ms(), settings.retention_bytes()), (None, None));
+        assert!(settings.of_version_4().eq(["cleanup.policy"]));
+        settings.change_list("cleanup.policy", "delete", true).unwrap();
+        assert_eq!((settings.retention_bytes(), settings.of_version_4().count()), (Some(1), 0));
+    }
 }

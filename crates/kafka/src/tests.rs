@@ -105,6 +105,15 @@ fn a_deletion_lasts_until_each_of_the_topics_groups_has_finished() {
 }
 
 #[test]
+fn a_topic_keeps_its_time_of_creation_and_similar_names_collide() {
+    let mut space = Space::new();
+    let topic = Topic { created_ms: Some(5), ..space.create("a.b", 1, 1, &[]) };
+    assert!(space.apply(&space.topics().store(&topic)));
+    assert_eq!(**space.topics().existing("a.b").unwrap(), topic);
+    assert_eq!(["a_b", "a-b"].map(|it| space.topics().check_distinct(it).is_ok()), [false, true]);
+}
+
+#[test]
 fn invalid_topics_are_refused() {
     let mut space = Space::new();
     space.create("taken", 1, 1, &[]);
@@ -119,7 +128,8 @@ fn invalid_topics_are_refused() {
     for name in ["", ".", "..", "a b", "a/b", "ä", &too_long] {
         assert_eq!(code(name, 1), ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
-    assert_eq!(code("taken", 1), ErrorCode::TOPIC_ALREADY_EXISTS);
+    assert_eq!([1, 0].map(|count| code("taken", count)), [ErrorCode::TOPIC_ALREADY_EXISTS; 2]);
+    assert_eq!(code("__cluster_metadata", 1), ErrorCode::INVALID_REQUEST);
     assert_eq!([0, -2, 30_000].map(|count| code("new", count)), [ErrorCode::INVALID_PARTITIONS; 3]);
     let settings = [
         ("nonsense", "1"),
@@ -221,6 +231,9 @@ fn batches_that_would_harm_consumers_are_refused() {
         Some(ErrorCode::MESSAGE_TOO_LARGE)
     );
     assert_eq!(code(built(&[1], Codec::None).slice(..65), &[]), Some(ErrorCode::CORRUPT_MESSAGE));
+    let small_records = [("max.decompressed.message.bytes", "2")];
+    assert_eq!(code(built(&[1], Codec::Gzip), &small_records), Some(ErrorCode::INVALID_RECORD));
+    assert_eq!(code(built(&[1], Codec::None), &small_records), None);
     let nonsense =
         BatchRecipe { records: 2, timestamp_ms: 1, sequence: None, body: b"nonsense" }.batch();
     assert_eq!(code(nonsense.bytes().clone(), &[]), Some(ErrorCode::INVALID_RECORD));

@@ -19,6 +19,12 @@ const PREFIX: &str = "t/";
 /// Written with every change of a topic; its value is that topic's key.
 const COUNTER: Bytes = Bytes::from_static(b"v/topics");
 
+/// The topics in which Kafka keeps its own records. Here they stay empty.
+const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
+/// The name of Kafka's log of metadata, which is no topic.
+const KAFKAS_LOG: &str = "__cluster_metadata";
+
 /// A topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Topic {
@@ -30,6 +36,8 @@ pub struct Topic {
     pub partitions: Vec<GroupId>,
     /// Its settings.
     pub settings: Settings,
+    /// When it was created, in milliseconds since 1970; `None` if that was before cluster version 4.
+    pub created_ms: Option<i64>,
 }
 
 impl Topic {
@@ -46,6 +54,9 @@ impl Topic {
         self.partitions.iter().for_each(|group| _ = out.varint(group.0));
         out.varint(self.settings.0.len() as u64);
         self.settings.0.iter().for_each(|(name, value)| _ = out.string(name).string(value));
+        if let Some(created_ms) = self.created_ms {
+            out.signed(created_ms);
+        }
         out.into_bytes()
     }
 
@@ -56,13 +67,20 @@ impl Topic {
 
     fn read(name: String, input: &mut Fields) -> Result<Self, DecodeError> {
         let id = TopicId(input.take(16)?.as_ref().try_into().expect("16 bytes were taken"));
-        let mut topic = Self { name, id, partitions: Vec::new(), settings: Settings::default() };
+        let mut topic = Self {
+            name,
+            id,
+            partitions: Vec::new(),
+            settings: Settings::default(),
+            created_ms: None,
+        };
         for _ in 0..input.count("partitions")? {
             topic.partitions.push(GroupId(input.varint()?));
         }
         for _ in 0..input.count("settings")? {
             topic.settings.0.insert(input.string()?, input.string()?);
         }
+        topic.created_ms = (input.remaining() > 0).then(|| input.signed()).transpose()?;
         Ok(topic)
     }
 }
@@ -146,6 +164,37 @@ impl Topics {
         self.by_name(name).ok_or_else(|| unknown_topic(name))
     }
 
+    /// Refuses a name that no new topic can have.
+    ///
+    /// # Errors
+    /// It is invalid, reserved or taken.
+    pub fn check_free(&self, name: &str) -> Result<(), Error> {
+        check_name(name)?;
+        if name == KAFKAS_LOG {
+            let text = format!("Creation of internal topic {name} is prohibited.");
+            return Err(Error::new(ErrorCode::INVALID_REQUEST, text));
+        }
+        if self.by_name(name).is_some() {
+            return Err(Error::new(
+                ErrorCode::TOPIC_ALREADY_EXISTS,
+                format!("Topic '{name}' already exists."),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Refuses a name that differs from a topic's only in `.` and `_`, as Kafka does: monitoring systems confuse the two.
+    ///
+    /// # Errors
+    /// The text names that topic.
+    pub fn check_distinct(&self, name: &str) -> Result<(), Error> {
+        let unified = |byte| if byte == b'.' { b'_' } else { byte };
+        let collides = |other: &str| other.bytes().map(unified).eq(name.bytes().map(unified));
+        let Some(other) = self.iter().find(|it| collides(&it.name)) else { return Ok(()) };
+        let text = format!("Topic '{name}' collides with existing topic: {}", other.name);
+        Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
+    }
+
     /// A new topic, with its partitions in the data groups `groups`.
     ///
     /// # Errors
@@ -157,15 +206,15 @@ impl Topics {
         settings: Settings,
         groups: &[GroupId],
     ) -> Result<Topic, Error> {
-        check_name(name)?;
-        if self.by_name(name).is_some() {
-            return Err(Error::new(
-                ErrorCode::TOPIC_ALREADY_EXISTS,
-                format!("Topic '{name}' already exists."),
-            ));
-        }
+        self.check_free(name)?;
         self.grow(
-            &Topic { name: name.to_owned(), id, partitions: Vec::new(), settings },
+            &Topic {
+                name: name.to_owned(),
+                id,
+                partitions: Vec::new(),
+                settings,
+                created_ms: None,
+            },
             partitions,
             groups,
         )
@@ -233,6 +282,26 @@ pub fn unknown_topic(name: &str) -> Error {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         format!("The topic '{name:.249}' does not exist."),
     )
+}
+
+/// Whether Kafka has a topic of this name for itself. Subscriptions by pattern and lists leave those out.
+#[must_use]
+pub fn is_internal(name: &str) -> bool {
+    INTERNAL.contains(&name)
+}
+
+/// Refuses to append to an internal topic, or to delete its messages.
+///
+/// # Errors
+/// It is one.
+pub fn check_writable(name: &str) -> Result<(), Error> {
+    if is_internal(name) {
+        let text = format!(
+            "'{name}' is the name of an internal topic of Kafka's: clients cannot change its messages"
+        );
+        return Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text));
+    }
+    Ok(())
 }
 
 /// Refuses a name that Kafka would refuse.

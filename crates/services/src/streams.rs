@@ -86,8 +86,7 @@ impl pb::streams_server::Streams for Streams {
             self.0.admit(request)?;
         let streams =
             self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
-        let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)))
-            .map_err(status_of)?;
+        let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)));
         let partitions = match partitions {
             0 => PARTITIONS_DEFAULT,
             count => count.try_into().unwrap_or(i32::MAX),
@@ -170,6 +169,7 @@ fn status_of(Error { code, text }: Error) -> Status {
         ErrorCode::TOPIC_ALREADY_EXISTS => (Code::AlreadyExists, true),
         ErrorCode::INVALID_TOPIC_EXCEPTION
         | ErrorCode::INVALID_CONFIG
+        | ErrorCode::INVALID_REQUEST
         | ErrorCode::INVALID_PARTITIONS => (Code::InvalidArgument, true),
         ErrorCode::LEADER_NOT_AVAILABLE => (Code::Unavailable, true),
         _ => (Code::Unavailable, false),

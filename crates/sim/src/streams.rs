@@ -9,7 +9,7 @@ mod group_log;
 mod partition_log;
 mod producer;
 
-pub(crate) use commands::{Change, Contents, offset_in};
+pub(crate) use commands::{Change, Contents, is_of_unknown_producer, offset_in};
 pub(crate) use consumer::{CONSUMER_GROUP, Consumer, Phase};
 pub(crate) use group_log::GroupLog;
 pub(crate) use partition_log::PartitionLog;
@@ -34,6 +34,8 @@ pub struct StreamCounters {
     pub acknowledged: u64,
     /// Batches that were sent again, and recognised by their sequence.
     pub duplicates: u64,
+    /// Producers that continued in a partition that did not know them.
+    pub resumed: u64,
     /// Topics that were dropped.
     pub dropped_topics: u64,
     /// Requests for a part of a snapshot in which the receiver named the batches that it has.

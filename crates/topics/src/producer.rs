@@ -48,8 +48,8 @@ pub enum OutOfSequence {
 impl Producer {
     /// Decides on a batch of `records` records.
     ///
-    /// An unknown producer must begin at 0. Kafka lets it begin anywhere, so its second batch can overtake a first one
-    /// that was lost with a leader.
+    /// An unknown producer must begin at 0: its second batch could overtake a first one that was lost with a leader.
+    /// The caller overrules that once it knows that no earlier batch is outstanding.
     ///
     /// # Errors
     /// See [`OutOfSequence`].

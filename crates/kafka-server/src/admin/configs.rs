@@ -3,9 +3,10 @@
 use super::brokers;
 use crate::Call;
 use crate::errors::{fields, of_topics};
+use std::collections::BTreeSet;
 use synod_auth::TopicUse;
 use synod_kafka::Error;
-use synod_kafka::settings::{Setting, Settings, Values};
+use synod_kafka::settings::{Setting, Settings};
 use synod_kafka::topics::{Topic, check_name};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::alter_configs::{self as whole, AlterConfigsRequest, AlterConfigsResponse};
@@ -22,9 +23,11 @@ use synod_kafka_wire::incremental_alter_configs::{
 pub(crate) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// The operations on a setting. The others append to a list, or remove from it.
+/// The operations on a setting.
 pub(super) const SET: i8 = 0;
 pub(super) const DELETE: i8 = 1;
+const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
 
 /// Where a value comes from: the default, or the topic.
 pub(super) fn source(is_default: bool) -> i8 {
@@ -82,12 +85,7 @@ fn describe(
         value: Some(value.to_owned()),
         config_source: source(is_default),
         synonyms: if with_synonyms { synonyms(setting, value, is_default) } else { Vec::new() },
-        // Kafka's numbers for a long, a string and a double.
-        config_type: match setting.values {
-            Values::Number(..) => 5,
-            Values::Word(_) => 2,
-            Values::Ratio => 6,
-        },
+        config_type: setting.value_type() as i8,
         documentation: None,
         ..DescribeConfigsResourceResult::default()
     });
@@ -112,7 +110,14 @@ pub(crate) async fn alter_configs(
     let mut response = IncrementalAlterConfigsResponse::default();
     for asked in request.resources {
         let AlterConfigsResource { resource_type, resource_name, configs } = asked;
-        let edit = |settings: &mut Settings| configs.iter().try_for_each(|it| change(settings, it));
+        let edit = |settings: &mut Settings| {
+            check_entries(
+                configs
+                    .iter()
+                    .map(|it| (&*it.name, it.value.is_some() || it.config_operation == DELETE)),
+            )?;
+            configs.iter().try_for_each(|it| change(settings, it))
+        };
         let altered = match resource_type {
             BROKER => brokers::alter(call, &configs, request.validate_only).await,
             _ => alter(call, (resource_type, &resource_name), request.validate_only, edit)
@@ -139,6 +144,7 @@ pub(crate) async fn replace_configs(
     for asked in request.resources {
         let whole::AlterConfigsResource { resource_type, resource_name, configs } = asked;
         let edit = |settings: &mut Settings| {
+            check_entries(configs.iter().map(|it| (&*it.name, it.value.is_some())))?;
             *settings = Settings::default();
             configs.iter().try_for_each(|it| settings.set(&it.name, it.value.as_deref()))
         };
@@ -163,22 +169,43 @@ async fn alter(
     if resource_type != TOPIC {
         return Err(brokers::unchangeable());
     }
+    check_name(name)?;
     call.streams
         .change_topic(&call.access, (name, TopicUse::Manage), &|topics, _| {
             let mut topic = Topic::clone(topics.existing(name)?);
             edit(&mut topic.settings)?;
+            topic.settings.check()?;
             let command = (!only_checks).then(|| topics.store(&topic));
             Ok((topic, command))
         })
         .await
 }
 
-fn change(settings: &mut Settings, config: &AlterableConfig) -> Result<(), Error> {
-    match config.config_operation {
-        SET => settings.set(&config.name, Some(config.value.as_deref().unwrap_or_default())),
-        DELETE => settings.set(&config.name, None),
-        _ => {
-            Err(Error::new(ErrorCode::INVALID_CONFIG, "no setting is a list: set it, or delete it"))
+/// Takes each name of a request, and whether it has the value that it needs.
+fn check_entries<'a>(entries: impl Iterator<Item = (&'a str, bool)>) -> Result<(), Error> {
+    let mut seen = BTreeSet::new();
+    for (name, has_value) in entries {
+        if !has_value || !seen.insert(name) {
+            let problem = if has_value { "is named twice" } else { "has no value" };
+            return Err(Error::new(
+                ErrorCode::INVALID_REQUEST,
+                format!("the setting {name:.64} {problem}"),
+            ));
         }
+    }
+    Ok(())
+}
+
+fn change(settings: &mut Settings, config: &AlterableConfig) -> Result<(), Error> {
+    let (name, value) = (&config.name, config.value.as_deref().unwrap_or_default());
+    match config.config_operation {
+        SET => settings.set(name, Some(value)),
+        DELETE => settings.set(name, None),
+        APPEND => settings.change_list(name, value, true),
+        SUBTRACT => settings.change_list(name, value, false),
+        other => Err(Error::new(
+            ErrorCode::INVALID_REQUEST,
+            format!("{other} is no operation on a setting"),
+        )),
     }
 }

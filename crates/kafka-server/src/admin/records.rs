@@ -5,6 +5,7 @@ use crate::errors::{not_leader, of_partition};
 use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka::Error;
+use synod_kafka::topics::check_writable;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::delete_records::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
@@ -50,6 +51,7 @@ async fn trim(
     (id, group): (PartitionId, GroupId),
     offset: i64,
 ) -> Result<i64, Error> {
+    check_writable(name)?;
     let (access, failed) =
         (call.access.in_group(group).about(format!("topic={name}")), |it| of_partition(&it));
     access.linearize().await.map_err(failed)?;

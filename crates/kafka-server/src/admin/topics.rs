@@ -4,6 +4,7 @@ use super::configs::source;
 use crate::Call;
 use crate::errors::{fields, of_topics};
 use crate::metadata::PARTITIONS_DEFAULT;
+use std::collections::BTreeMap;
 use synod_auth::TopicUse;
 use synod_catalog::REPLICAS;
 use synod_kafka::Error;
@@ -30,8 +31,19 @@ pub(crate) async fn create_topics(
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
     let mut response = CreateTopicsResponse::default();
+    let mut counts = BTreeMap::<String, usize>::new();
+    for asked in &request.topics {
+        *counts.entry(asked.name.clone()).or_default() += 1;
+    }
     for asked in request.topics {
-        let created = create(call, &asked, request.validate_only).await;
+        let created = match counts.remove(&asked.name) {
+            Some(1) => {
+                let name = (&*asked.name, TopicUse::Manage);
+                call.streams.create(&call.access, name, parse(&asked), request.validate_only).await
+            }
+            Some(_) => Err(Error::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")),
+            None => continue,
+        };
         let (error_code, error_message) = fields(&created);
         let mut result = CreatableTopicResult {
             name: asked.name,
@@ -59,7 +71,14 @@ pub(crate) async fn create_topics(
 }
 
 /// Every topic has the replicas of its groups, whatever smaller number or places a program asks for.
-async fn create(call: &Call, asked: &CreatableTopic, only_checks: bool) -> Result<Topic, Error> {
+fn parse(asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
+    if let Some(it) = asked.configs.iter().find(|it| it.value.is_none()) {
+        let text = format!("Null value not supported for topic configs: {:.64}", it.name);
+        return Err(Error::new(ErrorCode::INVALID_CONFIG, text));
+    }
+    let settings = Settings::parse(
+        asked.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap_or_default())),
+    )?;
     let replicas = asked.replication_factor;
     if replicas != DEFAULT
         && !usize::try_from(replicas).is_ok_and(|it| (1..=REPLICAS).contains(&it))
@@ -74,12 +93,7 @@ async fn create(call: &Call, asked: &CreatableTopic, only_checks: bool) -> Resul
         _ if asked.assignments.is_empty() => PARTITIONS_DEFAULT,
         _ => asked.assignments.len().try_into().unwrap_or(i32::MAX),
     };
-    let settings = Settings::parse(
-        asked.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap_or_default())),
-    )?;
-    call.streams
-        .create(&call.access, (&asked.name, TopicUse::Manage), (partitions, settings), only_checks)
-        .await
+    Ok((partitions, settings))
 }
 
 pub(crate) async fn delete_topics(

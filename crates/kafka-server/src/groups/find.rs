@@ -14,7 +14,7 @@ const TRANSACTION: i8 = 1;
 /// The first version with several keys.
 const BATCHED_FROM: i16 = 4;
 
-const NO_TRANSACTIONS: &str = "Synod does not support Kafka's transactions. Remove transactional.id \
+pub(crate) const NO_TRANSACTIONS: &str = "Synod does not support Kafka's transactions. Remove transactional.id \
     from the producer's settings; idempotent producers (enable.idempotence) are supported.";
 
 pub(crate) async fn find_coordinator(

@@ -12,11 +12,15 @@ const BUFFER_BYTES: usize = 32 << 10;
 
 /// Verifies one whole batch as [`read`](super::read) does, and calls `visit` with the offset delta and
 /// the timestamp of each record. It needs memory only for the codec: zstd's window, or all of snappy's
-/// output, which is at most 22 times the batch.
+/// output, which is at most 22 times the batch. Returns the size of the largest record.
 ///
 /// # Errors
 /// If the batch or a record is invalid, or compressed records have more than `max_bytes`.
-pub fn scan(batch: &Bytes, max_bytes: usize, visit: impl FnMut(i32, i64)) -> Result<(), BadBatch> {
+pub fn scan(
+    batch: &Bytes,
+    max_bytes: usize,
+    visit: impl FnMut(i32, i64),
+) -> Result<usize, BadBatch> {
     let fields = Fields::verified(batch)?;
     let (codec, packed) = (fields.codec, &batch[HEADER_BYTES..]);
     if codec == Codec::None {
@@ -45,9 +49,11 @@ impl<R: BufRead> Scanner<R> {
         fields: &Fields,
         max_bytes: usize,
         mut visit: impl FnMut(i32, i64),
-    ) -> Result<(), BadBatch> {
+    ) -> Result<usize, BadBatch> {
+        let mut largest = 0;
         for _ in 0..fields.count {
             let length = self.length()?.ok_or(BadBatch::Record)?;
+            largest = largest.max(length);
             self.end = self.position.saturating_add(length);
             if self.end > max_bytes {
                 return Err(BadBatch::TooLarge(max_bytes));
@@ -55,7 +61,7 @@ impl<R: BufRead> Scanner<R> {
             let (offset_delta, timestamp_delta) = self.record()?;
             visit(offset_delta, fields.timestamp(timestamp_delta));
         }
-        if self.buffer()?.is_empty() { Ok(()) } else { Err(BadBatch::Record) }
+        if self.buffer()?.is_empty() { Ok(largest) } else { Err(BadBatch::Record) }
     }
 
     /// Returns the deltas of the offset and of the timestamp.

@@ -10,7 +10,7 @@ use crate::keyspace::Draft;
 use crate::layout::Kind;
 use std::collections::BTreeMap;
 use synod_storage::KeyBounds;
-use synod_topics::{Admission, Batch, Partition, PartitionId, Producer, TopicId};
+use synod_topics::{Admission, Batch, OutOfSequence, Partition, PartitionId, Producer, TopicId};
 
 /// What an entry has done to partitions.
 #[derive(Default)]
@@ -33,9 +33,12 @@ impl PartitionChanges {
         draft: &mut Draft<'_>,
     ) -> Result<PartitionReply, Fatal> {
         let reply = match command {
-            PartitionCommand::Append(Append { time_ms, batches }) => {
-                let each =
-                    batches.iter().map(|(id, batch)| self.append(draft, *id, batch, *time_ms));
+            PartitionCommand::Append(Append { time_ms, batches })
+            | PartitionCommand::Resume(Append { time_ms, batches }) => {
+                let resumes = matches!(command, PartitionCommand::Resume(_));
+                let each = batches
+                    .iter()
+                    .map(|(id, batch)| self.append(draft, *id, batch, *time_ms, resumes));
                 PartitionReply::Appended(each.collect::<Result<_, _>>()?)
             }
             PartitionCommand::Trim(starts) => {
@@ -95,6 +98,7 @@ impl PartitionChanges {
         id: PartitionId,
         batch: &Batch,
         time_ms: i64,
+        resumes: bool,
     ) -> Result<AppendOutcome, Fatal> {
         let Some(mut partition) = self.partition(draft, id)? else {
             return Ok(AppendOutcome { result: Err(AppendRefusal::TopicDropped), start: 0 });
@@ -106,6 +110,7 @@ impl PartitionChanges {
             let known = self.producer(draft, id, sequence.producer)?;
             match Producer::admit(known.as_ref(), sequence, batch.records()) {
                 Ok(Admission::Next) => {}
+                Err(OutOfSequence::UnknownProducer) if resumes => {}
                 Ok(Admission::Duplicate(original)) => return outcome(Ok(original)),
                 Err(reason) => return outcome(Err(AppendRefusal::Sequence(reason))),
             }

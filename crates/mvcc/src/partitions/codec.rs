@@ -12,15 +12,13 @@ mod tag {
     pub(super) const DROP_TOPIC: u8 = 3;
     pub(super) const FORGET_PRODUCERS: u8 = 4;
     pub(super) const AGE_MARKS: u8 = 5;
+    pub(super) const RESUME: u8 = 6;
 }
 
 pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
     match command {
-        PartitionCommand::Append(Append { time_ms, batches }) => {
-            write_all(out.u8(tag::APPEND).signed(*time_ms), batches, |out, (partition, batch)| {
-                write_partition(out, *partition).bytes(batch.bytes());
-            });
-        }
+        PartitionCommand::Append(append) => write_append(out.u8(tag::APPEND), append),
+        PartitionCommand::Resume(append) => write_append(out.u8(tag::RESUME), append),
         PartitionCommand::Trim(starts) => write_all(out.u8(tag::TRIM), starts, write_number),
         PartitionCommand::DropTopic(topic) => _ = out.u8(tag::DROP_TOPIC).raw(&topic.0),
         PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
@@ -39,10 +37,8 @@ pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
 
 pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, DecodeError> {
     Ok(match input.u8()? {
-        tag::APPEND => PartitionCommand::Append(Append {
-            time_ms: input.signed()?,
-            batches: read_all(input, "batches", read_batch)?,
-        }),
+        tag::APPEND => PartitionCommand::Append(read_append(input)?),
+        tag::RESUME => PartitionCommand::Resume(read_append(input)?),
         tag::TRIM => PartitionCommand::Trim(read_all(input, "starts", read_number)?),
         tag::DROP_TOPIC => PartitionCommand::DropTopic(read_topic(input)?),
         tag::FORGET_PRODUCERS => PartitionCommand::ForgetProducers {
@@ -56,6 +52,16 @@ pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, Decod
         },
         other => return Err(DecodeError::UnknownTag("command of partitions", other.into())),
     })
+}
+
+fn write_append(out: &mut Writer, Append { time_ms, batches }: &Append) {
+    write_all(out.signed(*time_ms), batches, |out, (partition, batch)| {
+        write_partition(out, *partition).bytes(batch.bytes());
+    });
+}
+
+fn read_append(input: &mut Reader) -> Result<Append, DecodeError> {
+    Ok(Append { time_ms: input.signed()?, batches: read_all(input, "batches", read_batch)? })
 }
 
 pub(super) fn write_partition(out: &mut Writer, partition: PartitionId) -> &mut Writer {

@@ -8,6 +8,8 @@ use synod_topics::{Batch, OutOfSequence, PartitionId, TopicId};
 pub enum PartitionCommand {
     /// Append batches.
     Append(Append),
+    /// Append batches whose producers may be unknown, and then continue at any sequence. Needs cluster version 4.
+    Resume(Append),
     /// Move the start of each partition to an offset, at most to its end. A start never goes back.
     Trim(Vec<(PartitionId, i64)>),
     /// Remove the partitions of a topic, and refuse later batches for it.
@@ -50,7 +52,7 @@ impl PartitionCommand {
     /// Estimates the encoded length, in bytes. Accurate for appends, which are large.
     pub(crate) fn capacity_bytes(&self) -> usize {
         const OVERHEAD_BYTES: usize = 40;
-        let Self::Append(append) = self else { return OVERHEAD_BYTES };
+        let (Self::Append(append) | Self::Resume(append)) = self else { return OVERHEAD_BYTES };
         let batches = append.batches.iter().map(|(_, batch)| batch.bytes().len() + OVERHEAD_BYTES);
         batches.sum::<usize>() + OVERHEAD_BYTES
     }

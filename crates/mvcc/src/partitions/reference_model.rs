@@ -38,13 +38,13 @@ impl Log {
     }
 
     /// The offset of the original, if the batch is a duplicate.
-    fn check(&self, batch: &Batch) -> Result<Option<i64>, OutOfSequence> {
+    fn check(&self, batch: &Batch, resumes: bool) -> Result<Option<i64>, OutOfSequence> {
         let Some(sequence) = batch.sequence() else { return Ok(None) };
         let own: Vec<&Entry> =
             self.of_producer(sequence.producer).iter().map(|at| &self.entries[*at]).collect();
         let Some((last, previous)) = own.last().and_then(|it| Some((it, it.batch.sequence()?)))
         else {
-            return if sequence.first == 0 {
+            return if sequence.first == 0 || resumes {
                 Ok(None)
             } else {
                 Err(OutOfSequence::UnknownProducer)
@@ -64,8 +64,8 @@ impl Log {
         if i64::from(sequence.first) == expected { Ok(None) } else { Err(OutOfSequence::Gap) }
     }
 
-    fn append(&mut self, batch: &Batch, time_ms: i64) -> Result<i64, AppendRefusal> {
-        if let Some(original) = self.check(batch).map_err(AppendRefusal::Sequence)? {
+    fn append(&mut self, batch: &Batch, time_ms: i64, resumes: bool) -> Result<i64, AppendRefusal> {
+        if let Some(original) = self.check(batch, resumes).map_err(AppendRefusal::Sequence)? {
             return Ok(original);
         }
         let offset = self.end;
@@ -86,11 +86,12 @@ impl Log {
 impl PartitionModel {
     pub(crate) fn carry_out(&mut self, command: &PartitionCommand) -> PartitionReply {
         match command {
-            PartitionCommand::Append(append) => {
+            PartitionCommand::Append(append) | PartitionCommand::Resume(append) => {
+                let resumes = matches!(command, PartitionCommand::Resume(_));
                 let each = append
                     .batches
                     .iter()
-                    .map(|(id, batch)| self.append(*id, batch, append.time_ms));
+                    .map(|(id, batch)| self.append(*id, batch, append.time_ms, resumes));
                 return PartitionReply::Appended(each.collect());
             }
             PartitionCommand::Trim(starts) => {
@@ -123,12 +124,19 @@ impl PartitionModel {
         PartitionReply::Done
     }
 
-    fn append(&mut self, id: PartitionId, batch: &Batch, time_ms: i64) -> AppendOutcome {
+    fn append(
+        &mut self,
+        id: PartitionId,
+        batch: &Batch,
+        time_ms: i64,
+        resumes: bool,
+    ) -> AppendOutcome {
         if self.dropped.contains_key(&id.topic) {
             return AppendOutcome { result: Err(AppendRefusal::TopicDropped), start: 0 };
         }
         let mut log = self.logs.remove(&id).unwrap_or_default();
-        let outcome = AppendOutcome { result: log.append(batch, time_ms), start: log.start };
+        let outcome =
+            AppendOutcome { result: log.append(batch, time_ms, resumes), start: log.start };
         if !log.entries.is_empty() {
             self.logs.insert(id, log);
         }

@@ -42,6 +42,7 @@ fn command() -> impl Strategy<Value = PartitionCommand> {
     let batches = prop::collection::vec((partition(), one), 1..5);
     let numbers = |most: i64| prop::collection::vec((partition(), -1..most), 1..3);
     prop_oneof![
+        5 => (0..9_i64, batches.clone()).prop_map(|(time_ms, batches)| PartitionCommand::Resume(Append { time_ms, batches })),
         30 => (0..9_i64, batches).prop_map(|(time_ms, batches)| PartitionCommand::Append(Append { time_ms, batches })),
         6 => numbers(12).prop_map(PartitionCommand::Trim),
         3 => (0..12_i64, numbers(2))
@@ -213,6 +214,29 @@ fn the_model_notices_a_producer_that_a_restart_has_forgotten() {
     rig.engine.flush().unwrap();
     rig.take(&Step::Crash).unwrap();
     assert!(rig.apply(&command).is_err());
+}
+
+#[test]
+fn only_a_resumption_admits_an_unknown_producer_and_it_duplicates_nothing() {
+    let mut rig = Rig::new(KeySpaceOptions::default());
+    let mut end_after = |command: fn(Append) -> PartitionCommand, first| {
+        let batches = vec![(id(0), batch(1, Some(Sequence { producer: 1, epoch: 0, first }), b""))];
+        rig.apply(&command(Append { time_ms: 1, batches }).into()).unwrap();
+        rig.reader().partition(id(0)).unwrap().end
+    };
+    assert_eq!(end_after(PartitionCommand::Append, 7), 0);
+    assert_eq!(end_after(PartitionCommand::Resume, 7), 1);
+    assert_eq!(end_after(PartitionCommand::Resume, 7), 1, "a retry");
+    assert_eq!(end_after(PartitionCommand::Resume, 9), 1, "a gap");
+    assert_eq!(end_after(PartitionCommand::Append, 8), 2);
+}
+
+#[test]
+fn the_commands_of_version_4_keep_their_format() {
+    let resume = PartitionCommand::Resume(Append { time_ms: 5, batches: Vec::new() });
+    assert!(Command::from(resume).encode().ends_with(&[21, 6, 10, 0]));
+    let age = PartitionCommand::AgeMarks { now_ms: 2, oldest_ms: 1, topics: vec![id(2).topic] };
+    assert!(Command::from(age).encode().ends_with(&[&[21, 5, 4, 2, 1][..], &[1; 16]].concat()));
 }
 
 #[test]

@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use synod_consensus::GroupId;
 use synod_group::{Input, Proposal};
 use synod_kafka::groups;
+use synod_kafka::producers::Resumptions;
 use synod_mvcc::Command;
 
 /// The client that the history names for all requests of streams.
@@ -27,6 +28,8 @@ pub(crate) struct Streams {
     /// False once consumers have read everything: then all clients and coordinators stop.
     pub is_active: bool,
     producers: BTreeMap<usize, Producer>,
+    /// What each store remembers of unknown producers, in each incarnation.
+    resumptions: BTreeMap<(StoreIndex, u64), Resumptions>,
     consumers: Vec<Consumer>,
     /// The coordinator on each store.
     terms: BTreeMap<StoreIndex, Term>,
@@ -42,6 +45,7 @@ impl Streams {
             random: random.split("streams"),
             is_active: scenario.has_streams(),
             producers: BTreeMap::new(),
+            resumptions: BTreeMap::new(),
             consumers: (0..scenario.consumers).map(Consumer::new).collect(),
             terms: BTreeMap::new(),
             numbered: 1,
@@ -136,7 +140,7 @@ impl Sim {
             StreamEvent::Ended(place, incarnation, ..) if !self.runs(place, incarnation) => Ok(()),
             StreamEvent::Ended(place, _, waiter, response) => match waiter {
                 Waiter::Append { producer, group, batch } => {
-                    self.appended(producer, (group, batch), &response)
+                    self.appended(place, producer, (group, batch), &response)
                 }
                 Waiter::Claim { term } => self.claim_ended(place, term, *response),
                 Waiter::Round { term } => self.round_ended(place, term, *response),

@@ -2,9 +2,10 @@
 
 use super::Batch;
 use synod_mvcc::{
-    Append, Applied, Command, Fatal, PartitionCommand, PartitionReply, Reader, Reply, StoredBatch,
+    Append, AppendRefusal, Applied, Command, Fatal, PartitionCommand, PartitionReply, Reader,
+    Reply, StoredBatch,
 };
-use synod_topics::{BatchRecipe, PartitionId, Sequence, TopicId};
+use synod_topics::{BatchRecipe, OutOfSequence, PartitionId, Sequence, TopicId};
 
 /// How many bytes a fetch asks for: a few batches, so that most partitions take several.
 const FETCH_BYTES: usize = 500;
@@ -12,17 +13,17 @@ const FETCH_BYTES: usize = 500;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Change {
     Append(Batch),
+    Resume(Batch),
     Trim(PartitionId, i64),
     Drop(TopicId),
 }
 
 impl Change {
     pub(crate) fn command(self) -> Command {
+        let append = |it: Batch| Append { time_ms: 1, batches: vec![(it.partition, it.encode())] };
         Command::from(match self {
-            Self::Append(batch) => {
-                let batches = vec![(batch.partition, batch.encode())];
-                PartitionCommand::Append(Append { time_ms: 1, batches })
-            }
+            Self::Append(batch) => PartitionCommand::Append(append(batch)),
+            Self::Resume(batch) => PartitionCommand::Resume(append(batch)),
             Self::Trim(partition, start) => PartitionCommand::Trim(vec![(partition, start)]),
             Self::Drop(topic) => PartitionCommand::DropTopic(topic),
         })
@@ -30,10 +31,12 @@ impl Change {
 }
 
 impl Batch {
+    pub(crate) fn sequence(self) -> Sequence {
+        Sequence { producer: self.producer_id, epoch: 0, first: self.first_sequence }
+    }
+
     pub(crate) fn encode(self) -> synod_topics::Batch {
-        let sequence =
-            Sequence { producer: self.producer_id, epoch: 0, first: self.first_sequence };
-        let (records, sequence) = (self.count as u32, Some(sequence));
+        let (records, sequence) = (self.count as u32, Some(self.sequence()));
         BatchRecipe { records, timestamp_ms: 1, sequence, body: b"records" }.batch()
     }
 }
@@ -44,6 +47,12 @@ pub(crate) fn offset_in(applied: &Applied) -> Option<i64> {
         Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => outcomes.first()?.result.ok(),
         _ => None,
     }
+}
+
+/// Whether an append was refused because the partition does not know the producer.
+pub(crate) fn is_of_unknown_producer(applied: &Applied) -> bool {
+    let unknown = Err(AppendRefusal::Sequence(OutOfSequence::UnknownProducer));
+    matches!(&applied.result, Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) if outcomes[0].result == unknown)
 }
 
 /// Everything that a consumer can read of a partition.

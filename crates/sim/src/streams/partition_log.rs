@@ -37,7 +37,8 @@ impl PartitionLog {
         for chosen in &log.chosen()[self.followed.0 as usize..] {
             self.followed = self.followed.next();
             match self.proposed.get(&chosen.payload).copied() {
-                Some(Change::Append(batch)) => self.append(batch),
+                Some(Change::Append(batch)) => self.append(batch, false),
+                Some(Change::Resume(batch)) => self.append(batch, true),
                 Some(Change::Trim(partition, start)) => {
                     self.partitions
                         .entry(partition)
@@ -51,13 +52,15 @@ impl PartitionLog {
         }
     }
 
-    /// Only a producer's next batch is appended.
-    fn append(&mut self, batch: Batch) {
+    /// Only a producer's next batch is appended. That of an unknown one has sequence 0, unless it `resumes`.
+    fn append(&mut self, batch: Batch, resumes: bool) {
         let history = self.partitions.entry(batch.partition).or_default();
-        let next = history.next_sequences.entry(batch.producer_id).or_default();
-        if *next == batch.first_sequence && !self.dropped.contains_key(&batch.partition.topic) {
+        let next = history.next_sequences.get(&batch.producer_id);
+        let is_next =
+            next.map_or(resumes || batch.first_sequence == 0, |it| *it == batch.first_sequence);
+        if is_next && !self.dropped.contains_key(&batch.partition.topic) {
             history.batches.push((self.followed, history.end, batch));
-            *next += batch.count;
+            history.next_sequences.insert(batch.producer_id, batch.first_sequence + batch.count);
             history.end += i64::from(batch.count);
         }
     }
@@ -72,6 +75,12 @@ impl PartitionLog {
 
     pub(crate) fn end(&self, partition: PartitionId) -> i64 {
         self.partitions.get(&partition).map_or(0, |it| it.end)
+    }
+
+    /// The sequence at which a producer has begun in a partition.
+    pub(crate) fn first_sequence(&self, partition: PartitionId, producer: i64) -> Option<i32> {
+        let batches = &self.partitions.get(&partition)?.batches;
+        batches.iter().find(|it| it.2.producer_id == producer).map(|it| it.2.first_sequence)
     }
 
     /// Where a batch was appended: its log position and its first offset.

@@ -22,6 +22,8 @@ pub(crate) struct Producer {
     pub id: i64,
     pub group: GroupId,
     partition: PartitionId,
+    /// Above 0 if it has written before, and the partition has forgotten that.
+    pub first_sequence: i32,
     /// The batches from the oldest one without an offset on, and whether each has one.
     window: Vec<(Batch, bool)>,
     /// How many of them it has sent since it last began again.
@@ -34,9 +36,24 @@ pub(crate) struct Producer {
 }
 
 impl Producer {
-    pub(crate) fn new(id: i64, group: GroupId, partition: PartitionId, now: Micros) -> Self {
-        let (window, sent, next_sequence, leader) = Default::default();
-        Self { id, group, partition, window, sent, next_sequence, leader, progressed: now }
+    pub(crate) fn new(
+        id: i64,
+        (group, partition): (GroupId, PartitionId),
+        first_sequence: i32,
+        now: Micros,
+    ) -> Self {
+        let (window, sent, leader) = Default::default();
+        Self {
+            id,
+            group,
+            partition,
+            first_sequence,
+            window,
+            sent,
+            next_sequence: first_sequence,
+            leader,
+            progressed: now,
+        }
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -56,6 +73,11 @@ impl Producer {
     pub(crate) fn take_unsent(&mut self) -> Vec<Batch> {
         let sent = std::mem::replace(&mut self.sent, self.window.len());
         self.window[sent..].iter().filter(|it| !it.1).map(|it| it.0).collect()
+    }
+
+    /// Whether it has no retry left to send.
+    pub(crate) fn has_sent_all(&self) -> bool {
+        self.sent == self.window.len()
     }
 
     pub(crate) fn begin_again(&mut self, leader: Option<StoreIndex>, now: Micros) {

@@ -8,7 +8,7 @@ use synod_mvcc::KeySpaceFault;
 use synod_sim::{InjectedFault, Property, Scenario, SetupFault, run};
 
 fn clients_are_served(protocol: Protocol) {
-    let mut seen = [0; 7];
+    let mut seen = [0; 8];
     for seed in 0..budget(4, 200) {
         let report = run(Scenario::with_streams(seed, protocol, Scenario::stores_of(seed)));
         if let Some(violation) = report.violation {
@@ -17,6 +17,7 @@ fn clients_are_served(protocol: Protocol) {
         let streams = report.counters.streams;
         let counts = [
             streams.duplicates,
+            streams.resumed,
             streams.dropped_topics,
             streams.partial_snapshots,
             streams.coordinators - 1,

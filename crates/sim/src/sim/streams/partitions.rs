@@ -6,12 +6,14 @@ use crate::network::StoreIndex;
 use crate::scenario::SetupFault;
 use crate::sim::{Checked, Sim};
 use crate::streams::{
-    Batch, Change, Contents, PARTITIONS, PartitionLog, Producer, SHARED_TOPIC, offset_in, shared,
+    Batch, Change, Contents, PARTITIONS, PartitionLog, Producer, SHARED_TOPIC,
+    is_of_unknown_producer, offset_in, shared,
 };
 use crate::time::MILLISECOND;
 use crate::violation::{Property, Violation};
 use synod_consensus::GroupId;
 use synod_kafka::groups::State;
+use synod_kafka::producers::Resumptions;
 use synod_topics::{PartitionId, TopicId};
 
 /// The longest time between two steps of a producer, and between two of retention, in microseconds.
@@ -58,9 +60,19 @@ impl Sim {
         let topic = if shares { SHARED_TOPIC } else { self.own_topic(group) };
         let partition =
             PartitionId { topic, index: self.streams.random.below(PARTITIONS.into()) as u32 };
-        let producer = Producer::new(self.streams.number() as i64, group, partition, self.now);
+        let first_sequence = if self.streams.random.one_in(2) { 100 } else { 0 };
+        let producer = Producer::new(
+            self.streams.number() as i64,
+            (group, partition),
+            first_sequence,
+            self.now,
+        );
         self.streams.producers.insert(number, producer);
         Ok(())
+    }
+
+    fn resumptions(&mut self, place: StoreIndex) -> &mut Resumptions {
+        self.streams.resumptions.entry((place, self.stores[place].incarnation)).or_default()
     }
 
     pub(super) fn producer_acts(&mut self, number: usize) -> Checked {
@@ -76,23 +88,34 @@ impl Sim {
         let producer = self.streams.producers.get_mut(&number).expect("it has begun");
         if producer.leader.is_none() || self.now > producer.progressed.plus(RESEND_AFTER) {
             producer.begin_again(leader, self.now);
+        } else if producer.has_sent_all() {
+            // Its next batches go to a new leader, while earlier ones are still open at the old one.
+            producer.leader = leader.or(producer.leader);
         }
         (0..batches).for_each(|_| producer.add(self.streams.random.between(1, 3) as i32));
         let Some(place) = producer.leader else { return Ok(()) };
         producer.take_unsent().into_iter().try_for_each(|batch| {
             let waiter = Waiter::Append { producer: number, group, batch };
-            self.propose_change(waiter, (place, group), Change::Append(batch))
+            let resumes = self.resumptions(place).arrived(batch.partition, batch.sequence(), 0);
+            // The store fails to propose it.
+            if self.stream_fault(40) {
+                return Ok(());
+            }
+            let change = if resumes { Change::Resume(batch) } else { Change::Append(batch) };
+            self.propose_change(waiter, (place, group), change)
         })
     }
 
     pub(super) fn appended(
         &mut self,
+        place: StoreIndex,
         number: usize,
         (group, batch): (GroupId, Batch),
         response: &Response,
     ) -> Checked {
         let log = self.partition_log(group);
         let (expected, is_dropped) = (log.place_of(batch), log.is_dropped(batch.partition.topic));
+        let began_at = log.first_sequence(batch.partition, batch.producer_id);
         let mut offset = None;
         if let Response::Applied { index, applied } = response {
             offset = offset_in(applied);
@@ -103,6 +126,19 @@ impl Sim {
                 self.judge_streams(Property::Partitions, Err(detail))?;
             }
             self.counters.streams.duplicates += u64::from(offset.is_some() && !is_new);
+            self.counters.streams.resumed += u64::from(
+                is_new && began_at == Some(batch.first_sequence) && batch.first_sequence > 0,
+            );
+            // As if no id told that its producer is new.
+            if is_of_unknown_producer(applied) {
+                self.resumptions(place).refused(batch.partition, batch.sequence(), 0);
+            }
+        }
+        let producer = self.streams.producers.get(&number).filter(|it| it.id == batch.producer_id);
+        if producer.zip(began_at).is_some_and(|(it, began_at)| it.first_sequence != began_at) {
+            let detail =
+                format!("{producer:?}: the batch at {began_at:?} has overtaken its first one");
+            self.judge_streams(Property::Partitions, Err(detail))?;
         }
         let is_lost = self.stream_fault(40);
         let producer = self.streams.producers.get_mut(&number);
