@@ -10,6 +10,7 @@ from streams_clients import CLIENTS
 from streams_commands import commands
 from streams_kills import groups, kills, lost_coordinator
 from streams_members import cooperative, static_members
+from streams_parity import known_results, unknown_producers
 from streams_quirks import quirks
 from streams_refusals import arbitrary_bytes, bad_input, no_room
 from streams_spark import spark
@@ -21,5 +22,6 @@ if __name__ == "__main__":
     main(__doc__, "streams", (
         first_use, clients, kills, groups, lost_coordinator, dev, addresses, idle, static_members, cooperative,
         retention, topic_settings, delete_records, recreate, add_partitions, seek, transactions, bad_input,
-        arbitrary_bytes, no_room, quirks, kafka_python, tools, other_tools, commands, spark,
+        arbitrary_bytes, no_room, quirks, unknown_producers, known_results, kafka_python, tools, other_tools,
+        commands, spark,
     ), list(CLIENTS))

@@ -97,8 +97,8 @@ DIFFERENCES = {
     "topics --describe --topic orders": "`Elr: N/A`",
     "topics --describe --topic plain": "`Elr: N/A`",
     "topics --describe --topics-with-overrides": "`min.insync.replicas` only if it was set",
-    "configs --describe --topic plain --all": "lists fewer settings",
-    "configs --describe --entity-type brokers": "none of brokers",
+    "configs --describe --topic plain --all": "other sources for `min.insync.replicas`",
+    "configs --describe --entity-type brokers": "only one setting of brokers",
 }
 UNSUPPORTED = "does not support"
 # Each command, and a pattern in its output.
