@@ -50,6 +50,8 @@ pub enum SetupFault {
     ExpelUnconfirmed,
     /// Offsets are written without comparing the record that permitted them.
     CommitUnfenced,
+    /// An unknown producer continues at any sequence, without a retry.
+    ResumeAtOnce,
     /// Reads return a wrong revision. Every run must detect this; if one does not, the checks are
     /// broken.
     Canary,
