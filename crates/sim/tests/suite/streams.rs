@@ -88,6 +88,11 @@ fn a_batch_that_is_missing_after_a_snapshot_is_caught() {
 }
 
 #[test]
+fn a_batch_that_overtakes_a_lost_first_one_is_caught() {
+    is_caught(0, Property::Partitions, InjectedFault::Nothing, SetupFault::ResumeAtOnce);
+}
+
+#[test]
 fn a_wrong_fetch_is_caught() {
     is_caught(0, Property::Partitions, InjectedFault::Nothing, SetupFault::Canary);
 }

@@ -94,11 +94,13 @@ impl Sim {
         }
         (0..batches).for_each(|_| producer.add(self.streams.random.between(1, 3) as i32));
         let Some(place) = producer.leader else { return Ok(()) };
+        let first_sequence = producer.first_sequence;
         producer.take_unsent().into_iter().try_for_each(|batch| {
             let waiter = Waiter::Append { producer: number, group, batch };
-            let resumes = self.resumptions(place).arrived(batch.partition, batch.sequence(), 0);
-            // The store fails to propose it.
-            if self.stream_fault(40) {
+            let resumes = self.resumptions(place).arrived(batch.partition, batch.sequence(), 0)
+                || self.scenario.setup_fault == SetupFault::ResumeAtOnce;
+            // The first batch is lost, and later ones arrive.
+            if batch.first_sequence == first_sequence && self.stream_fault(3) {
                 return Ok(());
             }
             let change = if resumes { Change::Resume(batch) } else { Change::Append(batch) };
