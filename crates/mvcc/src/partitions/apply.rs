@@ -1,7 +1,7 @@
 //! Applies the commands of partitions.
 
 use super::layout::{
-    decode_producer, dropped_topic_record, first_place, missing_batch, partition_record,
+    decode_mark, decode_producer, first_place, mark_record, missing_batch, partition_record,
     producer_record, read_partition, split_partition, split_producer,
 };
 use super::{Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
@@ -10,7 +10,7 @@ use crate::keyspace::Draft;
 use crate::layout::Kind;
 use std::collections::BTreeMap;
 use synod_storage::KeyBounds;
-use synod_topics::{Admission, Batch, Partition, PartitionId, Producer, TopicId};
+use synod_topics::{Admission, Batch, OutOfSequence, Partition, PartitionId, Producer, TopicId};
 
 /// What an entry has done to partitions.
 #[derive(Default)]
@@ -33,9 +33,12 @@ impl PartitionChanges {
         draft: &mut Draft<'_>,
     ) -> Result<PartitionReply, Fatal> {
         let reply = match command {
-            PartitionCommand::Append(Append { time_ms, batches }) => {
-                let each =
-                    batches.iter().map(|(id, batch)| self.append(draft, *id, batch, *time_ms));
+            PartitionCommand::Append(Append { time_ms, batches })
+            | PartitionCommand::Resume(Append { time_ms, batches }) => {
+                let resumes = matches!(command, PartitionCommand::Resume(_));
+                let each = batches
+                    .iter()
+                    .map(|(id, batch)| self.append(draft, *id, batch, *time_ms, resumes));
                 PartitionReply::Appended(each.collect::<Result<_, _>>()?)
             }
             PartitionCommand::Trim(starts) => {
@@ -49,6 +52,9 @@ impl PartitionChanges {
             PartitionCommand::DropTopic(topic) => self.drop_topic(draft, *topic)?,
             PartitionCommand::ForgetProducers { idle_since_ms, producers } => {
                 self.forget(draft, producers, *idle_since_ms)?
+            }
+            PartitionCommand::AgeMarks { now_ms, oldest_ms, topics } => {
+                age_marks(draft, topics, *now_ms, *oldest_ms)?
             }
         };
         let layout = draft.layout();
@@ -96,6 +102,7 @@ impl PartitionChanges {
         id: PartitionId,
         batch: &Batch,
         time_ms: i64,
+        resumes: bool,
     ) -> Result<AppendOutcome, Fatal> {
         let Some(mut partition) = self.partition(draft, id)? else {
             return Ok(AppendOutcome { result: Err(AppendRefusal::TopicDropped), start: 0 });
@@ -107,6 +114,7 @@ impl PartitionChanges {
             let known = self.producer(draft, id, sequence.producer)?;
             match Producer::admit(known.as_ref(), sequence, batch.records()) {
                 Ok(Admission::Next) => {}
+                Err(OutOfSequence::UnknownProducer) if resumes => {}
                 Ok(Admission::Duplicate(original)) => return outcome(Ok(original)),
                 Err(reason) => return outcome(Err(AppendRefusal::Sequence(reason))),
             }
@@ -179,8 +187,8 @@ impl PartitionChanges {
                 draft.batch_mut().remove(key);
             }
         }
-        // The mark stays: it tells a replica that catches up by a snapshot which of its batches are garbage.
-        draft.batch_mut().put(layout.dropped_topic(topic), dropped_topic_record());
+        // The mark refuses late batches, and tells a replica that restarts which of its batches are garbage.
+        draft.batch_mut().put(layout.dropped_topic(topic), mark_record(None));
         self.garbage.push(layout.of_topic(Kind::Batch, topic));
         Ok(PartitionReply::Done)
     }
@@ -199,4 +207,21 @@ impl PartitionChanges {
         }
         Ok(PartitionReply::Done)
     }
+}
+
+fn age_marks(
+    draft: &mut Draft<'_>,
+    topics: &[TopicId],
+    now_ms: i64,
+    oldest_ms: i64,
+) -> Result<PartitionReply, Fatal> {
+    for topic in topics {
+        let key = draft.layout().dropped_topic(*topic);
+        match draft.view().get(&key)?.map(decode_mark).transpose()? {
+            Some(None) => draft.batch_mut().put(key, mark_record(Some(now_ms))),
+            Some(Some(time_ms)) if time_ms < oldest_ms => draft.batch_mut().remove(key),
+            Some(Some(_)) | None => {}
+        }
+    }
+    Ok(PartitionReply::Done)
 }

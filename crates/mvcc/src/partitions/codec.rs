@@ -11,16 +11,15 @@ mod tag {
     pub(super) const TRIM: u8 = 2;
     pub(super) const DROP_TOPIC: u8 = 3;
     pub(super) const FORGET_PRODUCERS: u8 = 4;
-    pub(super) const REWIND_ARRIVALS: u8 = 9;
+    pub(super) const AGE_MARKS: u8 = 5;
+    pub(super) const RESUME: u8 = 6;
+    pub(super) const REWIND_ARRIVALS: u8 = 7;
 }
 
 pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
     match command {
-        PartitionCommand::Append(Append { time_ms, batches }) => {
-            write_all(out.u8(tag::APPEND).signed(*time_ms), batches, |out, (partition, batch)| {
-                write_partition(out, *partition).bytes(batch.bytes());
-            });
-        }
+        PartitionCommand::Append(append) => write_append(out.u8(tag::APPEND), append),
+        PartitionCommand::Resume(append) => write_append(out.u8(tag::RESUME), append),
         PartitionCommand::Trim(starts) => write_all(out.u8(tag::TRIM), starts, write_number),
         PartitionCommand::RewindArrivals(times) => {
             write_all(out.u8(tag::REWIND_ARRIVALS), times, write_number)
@@ -33,15 +32,17 @@ pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
                 write_number,
             );
         }
+        PartitionCommand::AgeMarks { now_ms, oldest_ms, topics } => {
+            out.u8(tag::AGE_MARKS).signed(*now_ms).signed(*oldest_ms);
+            write_all(out, topics, |out, topic| _ = out.raw(&topic.0));
+        }
     }
 }
 
 pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, DecodeError> {
     Ok(match input.u8()? {
-        tag::APPEND => PartitionCommand::Append(Append {
-            time_ms: input.signed()?,
-            batches: read_all(input, "batches", read_batch)?,
-        }),
+        tag::APPEND => PartitionCommand::Append(read_append(input)?),
+        tag::RESUME => PartitionCommand::Resume(read_append(input)?),
         tag::TRIM => PartitionCommand::Trim(read_all(input, "starts", read_number)?),
         tag::REWIND_ARRIVALS => {
             PartitionCommand::RewindArrivals(read_all(input, "times", read_number)?)
@@ -51,8 +52,23 @@ pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, Decod
             idle_since_ms: input.signed()?,
             producers: read_all(input, "producers", read_number)?,
         },
+        tag::AGE_MARKS => PartitionCommand::AgeMarks {
+            now_ms: input.signed()?,
+            oldest_ms: input.signed()?,
+            topics: read_all(input, "topics", read_topic)?,
+        },
         other => return Err(DecodeError::UnknownTag("command of partitions", other.into())),
     })
+}
+
+fn write_append(out: &mut Writer, Append { time_ms, batches }: &Append) {
+    write_all(out.signed(*time_ms), batches, |out, (partition, batch)| {
+        write_partition(out, *partition).bytes(batch.bytes());
+    });
+}
+
+fn read_append(input: &mut Reader) -> Result<Append, DecodeError> {
+    Ok(Append { time_ms: input.signed()?, batches: read_all(input, "batches", read_batch)? })
 }
 
 pub(super) fn write_partition(out: &mut Writer, partition: PartitionId) -> &mut Writer {

@@ -8,6 +8,8 @@ use synod_topics::{Batch, OutOfSequence, PartitionId, TopicId};
 pub enum PartitionCommand {
     /// Append batches.
     Append(Append),
+    /// Append batches whose producers may be unknown, and then continue at any sequence. Needs cluster version 4.
+    Resume(Append),
     /// Move the start of each partition to an offset, at most to its end. A start never goes back.
     Trim(Vec<(PartitionId, i64)>),
     /// Remove the partitions of a topic, and refuse later batches for it.
@@ -18,6 +20,16 @@ pub enum PartitionCommand {
         idle_since_ms: i64,
         /// Each with its id.
         producers: Vec<(PartitionId, i64)>,
+    },
+    /// Give the marks of dropped topics a time, and remove the old ones. No batch for a topic may follow the removal of its
+    /// mark. Needs cluster version 4.
+    AgeMarks {
+        /// The time for marks that have none, in milliseconds since 1970.
+        now_ms: i64,
+        /// Marks with an earlier time are removed.
+        oldest_ms: i64,
+        /// The topics.
+        topics: Vec<TopicId>,
     },
     /// Lower the newest time of arrival of each partition, and those of its producers, to this time: a wrong clock has put them
     /// into the future. Stored batches keep theirs. Needs cluster version 4.
@@ -43,7 +55,7 @@ impl PartitionCommand {
     /// Estimates the encoded length, in bytes. Accurate for appends, which are large.
     pub(crate) fn capacity_bytes(&self) -> usize {
         const OVERHEAD_BYTES: usize = 40;
-        let Self::Append(append) = self else { return OVERHEAD_BYTES };
+        let (Self::Append(append) | Self::Resume(append)) = self else { return OVERHEAD_BYTES };
         let batches = append.batches.iter().map(|(_, batch)| batch.bytes().len() + OVERHEAD_BYTES);
         batches.sum::<usize>() + OVERHEAD_BYTES
     }

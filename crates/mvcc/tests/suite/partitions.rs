@@ -42,12 +42,16 @@ fn command() -> impl Strategy<Value = PartitionCommand> {
     let batches = prop::collection::vec((partition(), one), 1..5);
     let numbers = |most: i64| prop::collection::vec((partition(), -1..most), 1..3);
     prop_oneof![
+        5 => (0..9_i64, batches.clone()).prop_map(|(time_ms, batches)| PartitionCommand::Resume(Append { time_ms, batches })),
         30 => (0..9_i64, batches).prop_map(|(time_ms, batches)| PartitionCommand::Append(Append { time_ms, batches })),
         6 => numbers(12).prop_map(PartitionCommand::Trim),
         3 => (0..12_i64, numbers(2))
             .prop_map(|(idle_since_ms, producers)| PartitionCommand::ForgetProducers { idle_since_ms, producers }),
         2 => numbers(9).prop_map(PartitionCommand::RewindArrivals),
         1 => partition().prop_map(|it| PartitionCommand::DropTopic(it.topic)),
+        // It removes no mark, since later appends would follow.
+        1 => (0..9_i64, partition())
+            .prop_map(|(now_ms, it)| PartitionCommand::AgeMarks { now_ms, oldest_ms: 0, topics: vec![it.topic] }),
     ]
 }
 
@@ -157,6 +161,26 @@ fn a_snapshot_sends_only_the_batches_that_its_receiver_lacks() {
 }
 
 #[test]
+fn an_old_mark_is_removed_and_a_replica_that_never_saw_it_frees_the_batches() {
+    let (mut leader, (engine, store)) = (Rig::new(KeySpaceOptions::default()), follower());
+    (0..4).for_each(|partition| append(&mut leader, partition, 5));
+    transfer(&leader.reader(), &store, 1, usize::MAX);
+    let topics = vec![id(2).topic];
+    leader.apply(&PartitionCommand::DropTopic(topics[0]).into()).unwrap();
+    let mut age = |now_ms, oldest_ms| {
+        let topics = topics.clone();
+        leader.apply(&PartitionCommand::AgeMarks { now_ms, oldest_ms, topics }.into()).unwrap();
+        [100, 101].map(|oldest_ms| leader.reader().marks_to_age(oldest_ms, 9).unwrap().len())
+    };
+    assert_eq!(age(100, 500), [0, 1], "a mark first gets its time");
+    assert_eq!(age(200, 100), [0, 1], "and keeps it");
+    assert_eq!(age(200, 101), [0, 0]);
+    transfer(&leader.reader(), &store, 2, usize::MAX);
+    open(&engine, 2).collect_garbage(usize::MAX).unwrap();
+    assert_eq!(stored_batches(&engine), 10);
+}
+
+#[test]
 fn a_recovery_removes_the_batches_of_a_snapshot_that_was_not_installed() {
     let (mut leader, (engine, store)) = (Rig::new(KeySpaceOptions::default()), follower());
     append(&mut leader, 0, 2);
@@ -191,6 +215,29 @@ fn the_model_notices_a_producer_that_a_restart_has_forgotten() {
     rig.engine.flush().unwrap();
     rig.take(&Step::Crash).unwrap();
     assert!(rig.apply(&command).is_err());
+}
+
+#[test]
+fn only_a_resumption_admits_an_unknown_producer_and_it_duplicates_nothing() {
+    let mut rig = Rig::new(KeySpaceOptions::default());
+    let mut end_after = |command: fn(Append) -> PartitionCommand, first| {
+        let batches = vec![(id(0), batch(1, Some(Sequence { producer: 1, epoch: 0, first }), b""))];
+        rig.apply(&command(Append { time_ms: 1, batches }).into()).unwrap();
+        rig.reader().partition(id(0)).unwrap().end
+    };
+    assert_eq!(end_after(PartitionCommand::Append, 7), 0);
+    assert_eq!(end_after(PartitionCommand::Resume, 7), 1);
+    assert_eq!(end_after(PartitionCommand::Resume, 7), 1, "a retry");
+    assert_eq!(end_after(PartitionCommand::Resume, 9), 1, "a gap");
+    assert_eq!(end_after(PartitionCommand::Append, 8), 2);
+}
+
+#[test]
+fn the_commands_of_version_4_keep_their_format() {
+    let resume = PartitionCommand::Resume(Append { time_ms: 5, batches: Vec::new() });
+    assert!(Command::from(resume).encode().ends_with(&[21, 6, 10, 0]));
+    let age = PartitionCommand::AgeMarks { now_ms: 2, oldest_ms: 1, topics: vec![id(2).topic] };
+    assert!(Command::from(age).encode().ends_with(&[&[21, 5, 4, 2, 1][..], &[1; 16]].concat()));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use synod_mvcc::KeySpaceFault;
 use synod_sim::{InjectedFault, Property, Scenario, SetupFault, run};
 
 fn clients_are_served(protocol: Protocol) {
-    let mut seen = [0; 7];
+    let mut seen = [0; 8];
     for seed in 0..budget(4, 200) {
         let report = run(Scenario::with_streams(seed, protocol, Scenario::stores_of(seed)));
         if let Some(violation) = report.violation {
@@ -17,6 +17,7 @@ fn clients_are_served(protocol: Protocol) {
         let streams = report.counters.streams;
         let counts = [
             streams.duplicates,
+            streams.resumed,
             streams.dropped_topics,
             streams.partial_snapshots,
             streams.coordinators - 1,
@@ -84,6 +85,11 @@ fn a_sequence_that_is_forgotten_at_a_restart_is_caught() {
 #[test]
 fn a_batch_that_is_missing_after_a_snapshot_is_caught() {
     breaks_partitions(0, KeySpaceFault::SkipBatchInSnapshot);
+}
+
+#[test]
+fn a_batch_that_overtakes_a_lost_first_one_is_caught() {
+    is_caught(0, Property::Partitions, InjectedFault::Nothing, SetupFault::ResumeAtOnce);
 }
 
 #[test]
