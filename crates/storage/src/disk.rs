@@ -26,6 +26,23 @@ pub struct Space {
     pub total_bytes: u64,
 }
 
+/// See [`Space::floor_bytes`]: room for the flushes that are due, and for the log entries of deletions.
+const FLOOR_BYTES_MAX: u64 = 128 << 20;
+
+impl Space {
+    /// The free space that work which can wait must leave, such as merges and snapshots, in bytes.
+    #[must_use]
+    pub fn floor_bytes(self) -> u64 {
+        FLOOR_BYTES_MAX.min(self.total_bytes / 16)
+    }
+
+    /// The free space above [`Space::floor_bytes`].
+    #[must_use]
+    pub fn spare_bytes(self) -> u64 {
+        self.free_bytes.saturating_sub(self.floor_bytes())
+    }
+}
+
 /// A directory tree on one disk.
 pub trait Disk: Send + Sync + std::fmt::Debug {
     /// Creates an empty file. Fails with `AlreadyExists` if the file exists. The new name is

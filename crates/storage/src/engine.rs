@@ -5,11 +5,14 @@
 //! the engine holds the effect of a prefix of the batches, in order. State machines store their
 //! applied index in the same batches and replay the log from there.
 
+mod directory;
 mod lsm;
 mod memory;
 
+pub use directory::EngineDirectory;
 pub use lsm::{
     BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, Compression, LsmEngine, LsmOptions, OPEN_FILES_DEFAULT,
+    OpenEngineError,
 };
 pub use memory::MemoryEngine;
 
@@ -152,6 +155,17 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// At most `live_bytes` remain. So it needs less room than a copy of everything, and does nothing without that room.
     fn reclaim(&self, _removed_bytes: u64, _live_bytes: u64) -> bool {
         false
+    }
+    /// Like [`Engine::reclaim`] for a caller that does not know what was removed: the engine reads its tables to find out.
+    /// Hosts call it every few seconds while the disk is nearly full.
+    fn search_for_garbage(&self) {}
+    /// Returns the most free space that freeing removed data needs, in bytes.
+    fn rewrite_bytes(&self) -> u64 {
+        0
+    }
+    /// Returns the first error that showed a damaged or missing file. The other files may still be readable.
+    fn damage(&self) -> Option<EngineError> {
+        None
     }
     /// Returns the size of what was written and is not durable yet, in bytes of memory.
     fn unflushed_bytes(&self) -> u64;

@@ -65,6 +65,8 @@ pub struct Log {
     synced: LogPosition,
     /// The failure that ended the log.
     stopped: Option<String>,
+    /// See [`Log::set_low_on_space`].
+    is_low_on_space: bool,
     injected_fault: Option<LogFault>,
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
 }
 
 /// The parent of a relative path with one part, such as `n1.etcd`, is the current directory.
-fn parent_of(path: &Path) -> &Path {
+pub(crate) fn parent_of(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
         Some(parent) => parent,

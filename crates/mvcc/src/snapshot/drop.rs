@@ -44,8 +44,8 @@ impl Removal {
             batch.remove(self.layout.state());
         }
         let mut dropped = Dropped::Done;
-        for found in view.scan(self.left.clone()) {
-            let (key, _) = found?;
+        for found in view.scan_keys(self.left.clone()) {
+            let key = found?;
             if batch.changes.len() >= records_max.max(1) {
                 self.left.0 = Bound::Included(key);
                 dropped = Dropped::More;

@@ -25,20 +25,24 @@ mod compaction;
 mod damage;
 mod large_batch;
 mod memtable;
+mod merge;
 mod merge_filter;
 mod overlay;
 mod pacing;
+mod relocation;
 mod rewrite;
 mod tables;
 mod view;
 mod write_behind;
 
 use super::{Engine, EngineError, Rewritten, View, WriteBatch, check_batch};
+use crate::Space;
 use crate::private::create_directory;
 pub use blobs::BLOB_BYTES_MIN;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
+pub use damage::OpenEngineError;
 use large_batch::LARGE_BATCH_CHANGES;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
@@ -46,7 +50,7 @@ use lsm_tree::{
     SequenceNumberCounter, ValueType,
 };
 use memtable::{Direction, Entry, Memtable};
-use merge_filter::{Interrupt, MergeFilters};
+use merge_filter::{MergeControl, MergeFilters};
 use pacing::Pacing;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -86,6 +90,8 @@ pub struct LsmOptions {
     wants_blobs: bool,
     blob_bytes_min: u32,
     compression: Compression,
+    /// Measures the disk. Tests replace it.
+    space: fn(&Path) -> std::io::Result<Space>,
 }
 
 impl LsmOptions {
@@ -103,6 +109,7 @@ impl LsmOptions {
             wants_blobs: false,
             blob_bytes_min: BLOB_BYTES_MIN,
             compression,
+            space: Space::of,
         }
     }
 
@@ -165,11 +172,12 @@ struct Shared {
     replaced: Mutex<Vec<Tables>>,
     /// The size of the writer's tables. The tree knows it only under a lock that is held while its files are synced.
     disk_bytes: AtomicU64,
+    /// The part of that which is not in blob files.
+    table_bytes: AtomicU64,
     pacing: Pacing,
     /// The first error, which ended the engine.
     stopped: Mutex<Option<EngineError>>,
-    /// Ends a merge in progress.
-    interrupt: Interrupt,
+    merges: Arc<MergeControl>,
     /// Whether to delete the directory when the engine closes.
     is_deleted: AtomicBool,
     /// Goes after everything else, with what is on the disk.
@@ -194,8 +202,19 @@ impl LsmEngine {
     /// Opens the engine in `directory`, which is created if it does not exist. The engine holds
     /// what the last complete flush made durable.
     pub fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
-        let shared = Arc::new(Shared::open(directory, options)?);
-        let compactor = Compactor::start(shared.clone())?;
+        Self::open_or_diagnose(directory, options).map_err(|failure| failure.error)
+    }
+
+    /// Like [`LsmEngine::open`], with an error that says whether the files are damaged.
+    pub fn open_or_diagnose(
+        directory: &Path,
+        options: &LsmOptions,
+    ) -> Result<Self, OpenEngineError> {
+        let diagnosis = Arc::new(Diagnosis::new(directory));
+        let failed = |error| OpenEngineError { error, is_damage: diagnosis.damage().is_some() };
+        let shared = Shared::open(directory, options, Arc::clone(&diagnosis)).map_err(failed)?;
+        let shared = Arc::new(shared);
+        let compactor = Compactor::start(shared.clone()).map_err(failed)?;
         Ok(Self { shared, compactor })
     }
 
@@ -207,8 +226,11 @@ impl LsmEngine {
 }
 
 impl Shared {
-    fn open(directory: &Path, options: &LsmOptions) -> Result<Self, EngineError> {
-        let diagnosis = Arc::new(Diagnosis::new(directory));
+    fn open(
+        directory: &Path,
+        options: &LsmOptions,
+        diagnosis: Arc<Diagnosis>,
+    ) -> Result<Self, EngineError> {
         let created = create_directory(directory)
             .and_then(|()| blobs::options(directory, options.wants_blobs, options.blob_bytes_min));
         let blobs = created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;
@@ -216,14 +238,14 @@ impl Shared {
         // The tree advances its own visible sequence number when its files change, even during a
         // batch. The one in `Writer` advances between batches only.
         let unused = SequenceNumberCounter::default();
-        let interrupt = Interrupt::default();
         let pacing = Pacing::new(options.pacer.clone(), options.group, directory);
+        let merges = Arc::new(MergeControl::new(directory, options.space, &pacing));
         let with_blobs = blobs.is_some().then(|| directory.to_owned());
         let filters = MergeFilters {
-            interrupt: interrupt.clone(),
+            control: Arc::clone(&merges),
+            diagnosis: Arc::clone(&diagnosis),
             pacing: pacing.clone(),
             with_blobs,
-            blob_bytes_min: options.blob_bytes_min,
         };
         let compression = CompressionPolicy::all(match options.compression {
             Compression::None => CompressionType::None,
@@ -249,6 +271,7 @@ impl Shared {
         };
         Ok(Self {
             disk_bytes: AtomicU64::new(tree.disk_space()),
+            table_bytes: AtomicU64::new(table_bytes(&tree)),
             tree,
             diagnosis,
             next,
@@ -257,7 +280,7 @@ impl Shared {
             replaced: Mutex::new(Vec::new()),
             pacing,
             stopped: Mutex::new(None),
-            interrupt,
+            merges,
             is_deleted: AtomicBool::new(false),
             is_there: Arc::default(),
         })
@@ -359,7 +382,7 @@ impl Shared {
 
     /// Describes the failure of a merge, which may have read any table.
     fn merge_failed(&self, operation: &str, error: &lsm_tree::Error) -> EngineError {
-        if self.interrupt.is_set() {
+        if self.merges.is_interrupted() {
             return self.diagnosis.describe(operation, error, None);
         }
         let tables: Vec<_> = self.tree.current_version().iter_tables().cloned().collect();
@@ -371,6 +394,7 @@ impl Shared {
         let replaced = std::mem::replace(&mut writer.tables, Tables::of(&self.tree, sealed));
         self.replaced().push(replaced);
         self.disk_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
+        self.table_bytes.store(table_bytes(&self.tree), Ordering::Relaxed);
     }
 
     /// Lets go of the replaced tables that no view reads. Returns whether others are left.
@@ -447,6 +471,10 @@ impl Shared {
     }
 }
 
+fn table_bytes(tree: &AnyTree) -> u64 {
+    tree.current_version().iter_tables().map(|table| table.metadata.file_size).sum()
+}
+
 impl Drop for Shared {
     fn drop(&mut self) {
         if self.is_deleted.load(Ordering::Acquire) {
@@ -495,6 +523,18 @@ impl Engine for LsmEngine {
             self.compactor.reclaim(live_bytes);
         }
         is_worthwhile
+    }
+
+    fn search_for_garbage(&self) {
+        self.compactor.search_for_garbage();
+    }
+
+    fn rewrite_bytes(&self) -> u64 {
+        self.shared.table_bytes() + self.unflushed_bytes()
+    }
+
+    fn damage(&self) -> Option<EngineError> {
+        self.shared.diagnosis.damage()
     }
 
     fn unflushed_bytes(&self) -> u64 {

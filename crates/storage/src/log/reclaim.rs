@@ -114,7 +114,13 @@ impl Log {
 
     fn bound_bytes(&self) -> u64 {
         let slack_bytes = RECLAIM_SLACK_SEGMENTS * self.segments.segment_bytes();
-        RECLAIM_MULTIPLE * self.index.retained_bytes() + slack_bytes
+        let bytes = RECLAIM_MULTIPLE * self.index.retained_bytes() + slack_bytes;
+        if self.is_low_on_space { bytes / 2 } else { bytes }
+    }
+
+    /// Halves the length that reclaiming allows, while the disk is nearly full. Reclaiming then copies more.
+    pub fn set_low_on_space(&mut self, is_low: bool) {
+        self.is_low_on_space = is_low;
     }
 
     /// Records durably that the log begins at `first`, and then removes earlier segments.

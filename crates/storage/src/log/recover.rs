@@ -41,7 +41,10 @@ pub(super) fn open(
     let synced = segments.position();
     let injected_fault = options.injected_fault;
     let copied = (0, GroupId(0), LogIndex::ZERO);
-    Ok((Log { segments, index, first, copied, synced, stopped: None, injected_fault }, groups))
+    let (stopped, is_low_on_space) = (None, false);
+    let log =
+        Log { segments, index, first, copied, synced, stopped, is_low_on_space, injected_fault };
+    Ok((log, groups))
 }
 
 /// See [`Log::stored_identity`].

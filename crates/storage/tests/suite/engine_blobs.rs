@@ -57,6 +57,19 @@ fn a_record_has_the_documented_bytes_and_its_damage_names_the_file() {
     std::fs::write(file, bytes).unwrap();
     let error = engine.view().get(&[9]).unwrap_err().0;
     assert!(error.contains(&format!("{} is damaged", file.display())), "{error}");
+    assert_eq!(engine.damage().unwrap().0, error);
+}
+
+#[test]
+fn small_blob_files_do_not_pile_up() {
+    let directory = tempfile::tempdir().unwrap();
+    let engine = open(directory.path());
+    (0..60).for_each(|key| put(&engine, [key]));
+    rewrite(&engine);
+    drop(engine);
+    assert!(blob_files(directory.path()).len() <= 16);
+    let view = open(directory.path()).view();
+    assert!((0..60).all(|key| view.get(&[key]).unwrap().unwrap() == vec![key; VALUE_BYTES]));
 }
 
 #[test]

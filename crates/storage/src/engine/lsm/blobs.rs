@@ -22,9 +22,6 @@ pub const BLOB_BYTES_MIN: u32 = 32 << 10;
 /// The same for values that gain nothing from the tables' cache and compression. Java's producers send batches of up to 16 KiB.
 pub(super) const SMALL_BLOB_BYTES_MIN: u32 = 4 << 10;
 
-/// A merge copies the rest of a blob file once this share of it is removed.
-pub(super) const GARBAGE_SHARE_MAX: f32 = 0.25;
-
 /// A record of a blob file: `BLOB`, the checksum of key and value, 18 bytes that are not needed here, the key, the value.
 const CHECKSUM: std::ops::Range<usize> = 4..20;
 const HEADER_BYTES: usize = 38;
@@ -42,8 +39,8 @@ pub(super) fn options(
     let options = KvSeparationOptions::default()
         .compression(CompressionType::None)
         .separation_threshold(bytes_min)
-        .staleness_threshold(GARBAGE_SHARE_MAX)
-        .age_cutoff(1.0);
+        // The tree would open all files that it relocates at once. `relocation.rs` does that work instead.
+        .age_cutoff(0.0);
     Ok(blobs.try_exists()?.then_some(options))
 }
 
@@ -57,7 +54,7 @@ pub(super) fn sync_names(directory: &Path) -> io::Result<()> {
 pub(super) struct Pointer {
     pub(super) file: u64,
     offset: u64,
-    length: u32,
+    pub(super) length: u32,
 }
 
 impl Pointer {

@@ -9,13 +9,15 @@
 //! - Dropping the compactor interrupts the thread's work and waits for its end.
 
 use super::super::{EngineError, Rewritten};
-use super::merge_filter::Interrupt;
-use super::{SUPERSEDED, Shared};
+use super::Shared;
+use super::merge::Merged;
+use super::merge_filter::MergeControl;
+use super::relocation::Urgency;
 use lsm_tree::AbstractTree;
-use lsm_tree::compaction::{CompactionStrategy, Leveled};
+use lsm_tree::compaction::Leveled;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Flushes wait while more runs than this are not compacted. The strategy starts merging at four;
 /// reads are still fast with three times as many.
@@ -32,9 +34,12 @@ const MERGES_PER_WAKING_MAX: usize = 16;
 /// How often the thread checks whether views still read tables that were replaced. Most views are replaced within seconds.
 const REPLACED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// After a search for garbage, the next one waits this many times as long as it took.
+const SEARCH_PAUSE_FACTOR: u32 = 10;
+
 pub(super) struct Compactor {
     signal: Arc<Signal>,
-    interrupt: Interrupt,
+    merges: Arc<MergeControl>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -52,6 +57,9 @@ struct State {
     rewrites: Vec<Rewritten>,
     /// The bytes that are live, if space is to be reclaimed.
     reclaim: Option<u64>,
+    /// Whether to search for garbage, and when the next search may begin.
+    searches: bool,
+    next_search: Option<Instant>,
     is_rewriting: bool,
     is_stopping: bool,
     /// The number of uncompacted runs when the thread last checked.
@@ -64,12 +72,12 @@ impl Compactor {
     pub(super) fn start(shared: Arc<Shared>) -> Result<Self, EngineError> {
         let signal = Arc::new(Signal::default());
         let for_thread = signal.clone();
-        let interrupt = shared.interrupt.clone();
+        let merges = Arc::clone(&shared.merges);
         let thread = std::thread::Builder::new()
             .name("engine-compaction".to_owned())
             .spawn(move || work(&shared, &for_thread))
             .map_err(|error| EngineError(format!("cannot start the compaction thread: {error}")))?;
-        Ok(Self { signal, interrupt, thread: Some(thread) })
+        Ok(Self { signal, merges, thread: Some(thread) })
     }
 
     /// Has all tables rewritten, and then calls `done`.
@@ -86,6 +94,15 @@ impl Compactor {
         let mut state = self.signal.lock();
         (state.reclaim, state.has_work) = (Some(live_bytes), true);
         self.signal.changed.notify_all();
+    }
+
+    /// Has the thread search for garbage, unless it has just done so.
+    pub(super) fn search_for_garbage(&self) {
+        let mut state = self.signal.lock();
+        if state.next_search.is_none_or(|next| next <= Instant::now()) {
+            (state.searches, state.has_work) = (true, true);
+            self.signal.changed.notify_all();
+        }
     }
 
     /// Wakes the thread after a flush.
@@ -111,7 +128,7 @@ impl Compactor {
 
 impl Drop for Compactor {
     fn drop(&mut self) {
-        self.interrupt.set();
+        self.merges.interrupt();
         self.signal.lock().is_stopping = true;
         self.signal.changed.notify_all();
         if let Some(thread) = self.thread.take() {
@@ -142,7 +159,7 @@ impl Signal {
         state.has_work = false;
         state.is_merging = true;
         let rewrites = std::mem::take(&mut state.rewrites);
-        state.is_rewriting = !rewrites.is_empty() || state.reclaim.is_some();
+        state.is_rewriting = !rewrites.is_empty() || state.reclaim.is_some() || state.searches;
         (!state.is_stopping).then_some(rewrites)
     }
 
@@ -190,53 +207,90 @@ const PANICKED: &str =
 
 fn work(shared: &Shared, signal: &Signal) {
     let _ending = Ending { shared, signal };
-    let strategy: Arc<dyn CompactionStrategy> = Arc::new(Leveled::default());
+    let mut worker = Worker { shared, signal, too_little_room: None };
     while let Some(rewrites) = signal.take_work(shared) {
-        if !rewrites.is_empty() && rewrite(shared, signal, rewrites).is_err() {
-            return;
-        }
-        let reclaim = signal.lock().reclaim.take();
-        if reclaim
-            .is_some_and(|live_bytes| shared.stop_on_error(shared.reclaim(live_bytes)).is_err())
-        {
-            return;
-        }
-        signal.finish_rewrite();
-        if shared.stop_on_error(merge(shared, signal, &strategy)).is_err() {
+        if shared.stop_on_error(worker.turn(rewrites)).is_err() {
             return;
         }
         signal.finish_work();
     }
 }
 
-/// Rewrites all tables and reports the result. Returns the error that ends the engine.
-fn rewrite(shared: &Shared, signal: &Signal, waiting: Vec<Rewritten>) -> Result<(), EngineError> {
-    let room = shared.check_room();
-    let rewritten = if room.is_ok() { shared.stop_on_error(shared.rewrite()) } else { Ok(()) };
-    if shared.interrupt.is_set() {
-        return rewritten;
-    }
-    signal.finish_rewrite();
-    let result = room.and(rewritten.clone());
-    waiting.into_iter().for_each(|done| done(result.clone()));
-    rewritten
+/// The thread's own state.
+struct Worker<'a> {
+    shared: &'a Shared,
+    signal: &'a Signal,
+    /// The room in which the last merge did not fit, in bytes. Another attempt would fill it again in vain.
+    too_little_room: Option<u64>,
 }
 
-/// Merges until the tree has nothing left to merge.
-fn merge(
-    shared: &Shared,
-    signal: &Signal,
-    strategy: &Arc<dyn CompactionStrategy>,
-) -> Result<(), EngineError> {
-    for _ in 0..MERGES_PER_WAKING_MAX {
-        let before = shared.tree.current_version().id();
-        let merged = shared.tree.compact(strategy.clone(), SUPERSEDED);
-        merged.map_err(|error| shared.merge_failed("compacting", &error))?;
-        shared.refresh_tables();
-        signal.report(shared.count_unmerged_runs());
-        if shared.tree.current_version().id() == before || signal.is_stopping() {
-            break;
+impl Worker<'_> {
+    /// Does all that was asked for. Returns the error that ends the engine.
+    fn turn(&mut self, rewrites: Vec<Rewritten>) -> Result<(), EngineError> {
+        if !rewrites.is_empty() {
+            self.rewrite(rewrites)?;
         }
+        let reclaim = self.signal.lock().reclaim.take();
+        reclaim.map_or(Ok(()), |live_bytes| self.shared.reclaim(live_bytes))?;
+        if self.signal.lock().searches {
+            self.search_for_garbage()?;
+        }
+        self.signal.finish_rewrite();
+        self.merge()?;
+        if self.shared.collect_blob_files(Urgency::Background)? {
+            self.signal.lock().has_work = true;
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Rewrites all tables and reports the result.
+    fn rewrite(&self, waiting: Vec<Rewritten>) -> Result<(), EngineError> {
+        let rewritten = self.shared.stop_on_error(self.shared.rewrite());
+        if !self.shared.merges.is_interrupted() {
+            self.signal.finish_rewrite();
+            waiting.into_iter().for_each(|done| done(rewritten.clone().flatten()));
+        }
+        rewritten.map(drop)
+    }
+
+    fn search_for_garbage(&self) -> Result<(), EngineError> {
+        let begun = Instant::now();
+        self.shared.search_for_garbage()?;
+        let mut state = self.signal.lock();
+        state.searches = false;
+        state.next_search = Some(Instant::now() + begun.elapsed() * SEARCH_PAUSE_FACTOR);
+        Ok(())
+    }
+
+    /// Merges until the tree has nothing left to merge, or there is no room for it.
+    fn merge(&mut self) -> Result<(), EngineError> {
+        let Self { shared, signal, .. } = *self;
+        for _ in 0..MERGES_PER_WAKING_MAX {
+            let before = shared.tree.current_version().id();
+            if self.merge_levels()? == Merged::NoRoom
+                && shared.count_unmerged_runs() >= UNMERGED_RUNS_MAX
+            {
+                // Each run costs the next merge a file descriptor.
+                shared.merge_flushed_runs()?;
+            }
+            signal.report(shared.count_unmerged_runs());
+            if shared.tree.current_version().id() == before || signal.is_stopping() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn merge_levels(&mut self) -> Result<Merged, EngineError> {
+        let room_bytes = self.shared.merges.room_bytes();
+        let is_hopeless = |failed: u64| {
+            room_bytes <= failed + failed / 4 && room_bytes < self.shared.table_bytes()
+        };
+        if self.too_little_room.is_some_and(is_hopeless) {
+            return Ok(Merged::NoRoom);
+        }
+        let merged = self.shared.merge(Arc::new(Leveled::default()))?;
+        self.too_little_room = (merged == Merged::NoRoom).then_some(room_bytes);
+        Ok(merged)
+    }
 }

@@ -1,5 +1,6 @@
 //! Finds the file behind an error of the tree, whose own errors name none.
 
+use super::tables::number_of;
 use super::{EngineError, LsmOptions};
 use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::file::TABLES_FOLDER;
@@ -8,30 +9,59 @@ use rustix::io::Errno;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// Describes the errors of one tree.
+/// Why an engine cannot be opened.
+#[derive(Debug)]
+pub struct OpenEngineError {
+    /// The description.
+    pub error: EngineError,
+    /// Whether files are damaged or missing, so that another attempt would fail, too.
+    pub is_damage: bool,
+}
+
+/// Describes the errors of one tree, and remembers whether one showed damage.
 #[derive(Debug)]
 pub(super) struct Diagnosis {
     directory: PathBuf,
     /// The table that was found to be damaged. A search reads whole files, so repeated errors do not repeat it.
     found: Mutex<Option<Arc<PathBuf>>>,
+    damage: OnceLock<EngineError>,
 }
 
 impl Diagnosis {
     pub(super) fn new(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), found: Mutex::default() }
+        Self { directory: directory.to_owned(), found: Mutex::default(), damage: OnceLock::new() }
+    }
+
+    /// See [`crate::Engine::damage`].
+    pub(super) fn damage(&self) -> Option<EngineError> {
+        self.damage.get().cloned()
+    }
+
+    /// Describes a failure to read.
+    fn of_reading(&self, operation: &str, error: &Error, file: Option<&Path>) -> EngineError {
+        let described = self.describe(operation, error, file);
+        if may_be_damage(error) {
+            self.damage.get_or_init(|| described.clone());
+        }
+        described
+    }
+
+    /// Describes an entry that names no blob file of its tables.
+    pub(super) fn of_pointer(&self) -> EngineError {
+        self.of_reading("finding a large value", &Error::Unrecoverable, None)
     }
 
     /// Describes the failure of an operation that has read some of these tables.
     pub(super) fn of_read(&self, operation: &str, error: &Error, tables: &[Table]) -> EngineError {
         let damaged = may_be_damage(error).then(|| self.search(tables)).flatten();
-        self.describe(operation, error, damaged.as_deref().map(PathBuf::as_path))
+        self.of_reading(operation, error, damaged.as_deref().map(PathBuf::as_path))
     }
 
     /// Describes the failure to read a value from a blob file.
     pub(super) fn of_blob(&self, error: &Error, file: &Path) -> EngineError {
-        self.describe("reading", error, may_be_damage(error).then_some(file))
+        self.of_reading("reading", error, may_be_damage(error).then_some(file))
     }
 
     /// Describes the failure to open the tree, which reads the metadata of every table.
@@ -43,10 +73,10 @@ impl Diagnosis {
             Table::recover(path.clone(), any, 0, 0, blocks, None, true, true)
         };
         // A table that a crash left unfinished fails, too, but is newer than those that count.
-        let number = |path: &PathBuf| path.file_name()?.to_str()?.parse::<u64>().ok();
+        let number = |path: &PathBuf| number_of(path);
         let tables = files.filter(|path| number(path).is_some());
         let damaged = tables.filter(|path| open(path).is_err()).min_by_key(number);
-        self.describe("opening", error, damaged.as_deref())
+        self.of_reading("opening", error, damaged.as_deref())
     }
 
     fn search(&self, tables: &[Table]) -> Option<Arc<PathBuf>> {
@@ -65,8 +95,8 @@ impl Diagnosis {
     ) -> EngineError {
         EngineError(match file {
             Some(file) => format!(
-                "{operation} failed: the table {} is damaged ({error}); check the disk, and replace this \
-                 member: the others have the data",
+                "{operation} failed: the file {} is damaged ({error}); check the disk. If the node does not \
+                 start, replace this member",
                 file.display()
             ),
             None => format!(

@@ -1,70 +1,133 @@
-//! Sees every item of a merge. It paces the merge, and ends it early when the engine closes: merging a large tree takes
-//! minutes. The tree deletes the files of an incomplete merge when it is opened again.
+//! Sees every item of a merge. It paces the merge, relocates large values, and ends the merge early when the engine closes or
+//! the disk is nearly full.
 
 use super::blobs::sync_names;
+use super::damage::Diagnosis;
 use super::pacing::Pacing;
+use super::relocation::Relocation;
+use crate::Space;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Ends merges. Clones share the signal.
-#[derive(Clone, Default)]
-pub(super) struct Interrupt(Arc<AtomicBool>);
+/// A merge measures the disk again after it has written this many bytes: far less than [`Space::floor_bytes`].
+const BYTES_PER_ROOM_CHECK: usize = 256 << 10;
 
-impl Interrupt {
-    /// Lets the merge in progress and all later ones fail.
-    pub(super) fn set(&self) {
-        self.0.store(true, Ordering::Relaxed);
+/// What the engine shares with the filter of its merge. An engine runs one merge at a time.
+pub(super) struct MergeControl {
+    directory: PathBuf,
+    space: fn(&Path) -> io::Result<Space>,
+    unflushed_bytes: Arc<AtomicU64>,
+    is_interrupted: AtomicBool,
+    /// Whether the filter has ended the merge for lack of room.
+    pub(super) ran_out_of_room: AtomicBool,
+    relocation: Mutex<Option<Relocation>>,
+}
+
+impl MergeControl {
+    pub(super) fn new(
+        directory: &Path,
+        space: fn(&Path) -> io::Result<Space>,
+        pacing: &Pacing,
+    ) -> Self {
+        let (is_interrupted, ran_out_of_room, relocation) = Default::default();
+        let (directory, unflushed_bytes) =
+            (directory.to_owned(), Arc::clone(&pacing.unflushed_bytes));
+        Self { directory, space, unflushed_bytes, is_interrupted, ran_out_of_room, relocation }
     }
 
-    pub(super) fn is_set(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+    /// Lets the merge in progress and all later ones fail. The tree deletes their files when it is opened again.
+    pub(super) fn interrupt(&self) {
+        self.is_interrupted.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.is_interrupted.load(Ordering::Relaxed)
+    }
+
+    /// How many bytes a merge may write. Not every file system tells its free space.
+    pub(super) fn room_bytes(&self) -> u64 {
+        let spare = (self.space)(&self.directory).map_or(u64::MAX, Space::spare_bytes);
+        spare.saturating_sub(self.unflushed_bytes.load(Ordering::Relaxed))
+    }
+
+    /// What the next merge relocates.
+    pub(super) fn relocation(&self) -> MutexGuard<'_, Option<Relocation>> {
+        self.relocation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Gives each merge its filter.
 pub(super) struct MergeFilters {
-    pub(super) interrupt: Interrupt,
+    pub(super) control: Arc<MergeControl>,
+    pub(super) diagnosis: Arc<Diagnosis>,
     pub(super) pacing: Pacing,
     /// The engine's directory, if it has blob files.
     pub(super) with_blobs: Option<PathBuf>,
-    pub(super) blob_bytes_min: u32,
 }
 
 impl Factory for MergeFilters {
     fn name(&self) -> &'static str {
-        "pace and interrupt"
+        "pace, relocate and interrupt"
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        let (interrupt, with_blobs) = (self.interrupt.clone(), self.with_blobs.clone());
         Box::new(MergeFilter {
-            interrupt,
+            control: Arc::clone(&self.control),
+            diagnosis: Arc::clone(&self.diagnosis),
             pace: self.pacing.of_merge(),
-            with_blobs,
-            blob_bytes_min: self.blob_bytes_min,
+            with_blobs: self.with_blobs.clone(),
+            relocation: self.control.relocation().take(),
+            unchecked_bytes: 0,
         })
     }
 }
 
 struct MergeFilter<P> {
-    interrupt: Interrupt,
+    control: Arc<MergeControl>,
+    diagnosis: Arc<Diagnosis>,
     pace: P,
     with_blobs: Option<PathBuf>,
-    blob_bytes_min: u32,
+    relocation: Option<Relocation>,
+    /// What was written since the disk was measured.
+    unchecked_bytes: usize,
+}
+
+impl<P> MergeFilter<P> {
+    /// The verdict on an item, and the length of the value that the merge writes for it.
+    fn judge(&self, item: &ItemAccessor<'_>) -> lsm_tree::Result<(Verdict, usize)> {
+        if !item.is_indirection() {
+            return Ok((Verdict::Keep, item.value()?.len()));
+        }
+        let source = self.relocation.as_ref().map(|it| it.source_of(item.key())).transpose()?;
+        let Some(path) = source.flatten() else { return Ok((Verdict::Keep, 0)) };
+        let value = item.value().inspect_err(|error| drop(self.diagnosis.of_blob(error, &path)))?;
+        let bytes = value.len();
+        Ok((Verdict::ReplaceValue(value), bytes))
+    }
+
+    fn has_room_for(&mut self, bytes: usize) -> bool {
+        self.unchecked_bytes += bytes;
+        self.unchecked_bytes < BYTES_PER_ROOM_CHECK
+            || self.control.room_bytes() >= std::mem::take(&mut self.unchecked_bytes) as u64
+    }
 }
 
 impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> lsm_tree::Result<Verdict> {
-        if self.interrupt.is_set() {
+        if self.control.is_interrupted() {
             return Err(lsm_tree::Error::Unrecoverable);
         }
-        // The merge may copy a value in a blob file, whose size only reading it would tell.
-        let bytes =
-            if item.is_indirection() { self.blob_bytes_min as usize } else { item.value()?.len() };
-        (self.pace)(item.key().len() + bytes);
-        Ok(Verdict::Keep)
+        let (verdict, value_bytes) = self.judge(&item)?;
+        let bytes = item.key().len() + value_bytes;
+        if !self.has_room_for(bytes) {
+            self.control.ran_out_of_room.store(true, Ordering::Relaxed);
+            return Err(lsm_tree::Error::Unrecoverable);
+        }
+        (self.pace)(bytes);
+        Ok(verdict)
     }
 
     /// The tree calls this after the last item, before it refers to the new files. Only a panic keeps it from doing so.

@@ -2,17 +2,17 @@
 //! background free it, too, but only after enough has been written.
 
 use super::super::EngineError;
-use super::blobs::GARBAGE_SHARE_MAX;
-use super::{SUPERSEDED, Shared};
-use lsm_tree::AbstractTree;
-use std::collections::BTreeMap;
+use super::blobs::Pointer;
+use super::merge::Merged;
+use super::relocation::Urgency;
+use super::tables::Tables;
+use super::{Sequence, Shared};
+use lsm_tree::{AbstractTree, ValueType};
+use std::ops::Bound;
 use std::sync::atomic::Ordering;
 
-/// The size of the new tables, in bytes: that of merges in the background.
-const TABLE_BYTES: u64 = 64 << 20;
-
 /// Less than this is not worth a flush and two merges.
-const RECLAIMED_BYTES_MIN: u64 = 4 << 20;
+pub(super) const RECLAIMED_BYTES_MIN: u64 = 4 << 20;
 
 /// Reclaiming rewrites the tables, so it waits until this fraction of the engine's size was removed.
 const STORED_PER_RECLAIMED: u64 = 8;
@@ -20,6 +20,13 @@ const STORED_PER_RECLAIMED: u64 = 8;
 /// Or this many times the size of the tables, which are small if most values are in blob files. Its two merges then add half
 /// a byte to each byte that was written.
 const RECLAIMED_PER_TABLES: u64 = 4;
+
+/// The size of the keys and values that were not removed, in bytes.
+#[derive(Clone, Copy, Default, Debug)]
+struct Live {
+    in_tables: u64,
+    in_blob_files: u64,
+}
 
 impl Shared {
     /// Whether enough was removed that merges have not freed already.
@@ -30,95 +37,92 @@ impl Shared {
         removed_bytes >= least && stored.saturating_sub(live_bytes) >= least
     }
 
-    fn table_bytes(&self) -> u64 {
-        self.tree.current_version().iter_tables().map(|table| table.metadata.file_size).sum()
+    pub(super) fn table_bytes(&self) -> u64 {
+        self.table_bytes.load(Ordering::Relaxed)
     }
 
-    /// Like [`Shared::rewrite`], but leaves out a merge for which there is no room.
+    /// Like [`Shared::rewrite`], but leaves out the merges for which there is no room. At most `live_bytes` remain.
     pub(super) fn reclaim(&self, live_bytes: u64) -> Result<(), EngineError> {
         self.flush()?;
-        let merge = |is_needed: bool| {
-            let needed_bytes = self.table_bytes().min(live_bytes) + self.blob_bytes_to_copy()?;
-            if is_needed && self.check_room_for(needed_bytes).is_ok() {
-                self.merge_all()
-            } else {
-                Ok(())
-            }
-        };
-        merge(self.tree.tombstone_count() > 0)?;
-        merge(self.tree.stale_blob_bytes() > 0)
+        self.remove_garbage(live_bytes).map(drop)
     }
 
-    /// The live values in blob files that have enough garbage for a merge to copy them.
-    fn blob_bytes_to_copy(&self) -> Result<u64, EngineError> {
-        let (version, mut live) = (self.tree.current_version(), BTreeMap::new());
-        for table in version.iter_tables() {
-            let links = table
-                .list_blob_file_references()
-                .map_err(|error| self.merge_failed("rewriting", &error))?;
-            links
-                .iter()
-                .flatten()
-                .for_each(|link| *live.entry(link.blob_file_id).or_default() += link.bytes);
+    /// Finds out how much was removed, and reclaims it if that is worthwhile.
+    pub(super) fn search_for_garbage(&self) -> Result<(), EngineError> {
+        self.flush()?;
+        if self.tree.tombstone_count() == 0 {
+            return Ok(());
         }
-        let is_copied = |(id, live): &(u64, u64)| {
-            let file = version.blob_files.get(*id).and_then(|file| file.path().metadata().ok());
-            file.is_some_and(|file| *live as f32 <= file.len() as f32 * (1.0 - GARBAGE_SHARE_MAX))
-        };
-        Ok(live.into_iter().filter(is_copied).map(|(_, live)| live).sum())
+        let Live { in_tables, in_blob_files } = self.measure_live()?;
+        // Compressed tables can be smaller than what is live in them. Then only the tombstones show garbage.
+        let is_much_removed = self.tree.tombstone_count() * STORED_PER_RECLAIMED
+            >= self.tree.approximate_len() as u64
+            && self.table_bytes() >= RECLAIMED_BYTES_MIN;
+        let is_worthwhile =
+            is_much_removed || self.is_worth_reclaiming(u64::MAX, in_tables + in_blob_files);
+        if is_worthwhile && self.table_bytes().min(in_tables) <= self.merges.room_bytes() {
+            self.remove_garbage(in_tables)?;
+        }
+        Ok(())
     }
 
-    /// Flushes, and rewrites the tables if any entry was removed.
-    pub(super) fn rewrite(&self) -> Result<(), EngineError> {
+    /// Flushes, and rewrites the tables if any entry was removed. The inner error is a lack of room, which changes nothing.
+    pub(super) fn rewrite(&self) -> Result<Result<(), EngineError>, EngineError> {
         self.pacing.hurry(|| self.flush())?;
-        if self.tree.tombstone_count() > 0 {
-            self.merge_all()?;
-        }
+        Ok(match self.remove_garbage(u64::MAX)? {
+            Merged::Done => Ok(()),
+            Merged::NoRoom => Err(EngineError(format!(
+                "rewriting the data may take {} bytes, but the disk has only {} to spare; nothing was changed: make room, \
+                 and try again",
+                self.table_bytes(),
+                self.merges.room_bytes()
+            ))),
+        })
+    }
+
+    /// Returns how the merge of the tables ended.
+    fn remove_garbage(&self, live_bytes: u64) -> Result<Merged, EngineError> {
+        let merged = if self.tree.tombstone_count() == 0 {
+            Merged::Done
+        } else if self.has_room_for_tables(live_bytes)? {
+            self.merge_all()?
+        } else {
+            Merged::NoRoom
+        };
         // Only a merge finds out which large values are gone, and only the next one frees them.
-        if self.tree.stale_blob_bytes() > 0 {
-            self.merge_all()?;
+        while self.collect_blob_files(Urgency::Requested)? {}
+        Ok(merged)
+    }
+
+    /// Old and new tables exist at the same time.
+    fn has_room_for_tables(&self, live_bytes: u64) -> Result<bool, EngineError> {
+        let room_bytes = self.merges.room_bytes();
+        Ok(self.table_bytes().min(live_bytes) <= room_bytes
+            || self.measure_live()?.in_tables <= room_bytes)
+    }
+
+    /// Reads all tables, but no blob file.
+    fn measure_live(&self) -> Result<Live, EngineError> {
+        let (tables, mut live) = (Tables::of(&self.tree, None), Live::default());
+        for found in tables.range((Bound::Unbounded, Bound::Unbounded), Sequence::MAX) {
+            let found = if self.merges.is_interrupted() {
+                Err(lsm_tree::Error::Unrecoverable)
+            } else {
+                found
+            };
+            let found = found.map_err(|error| self.merge_failed("rewriting", &error))?;
+            live.in_tables += (found.key.user_key.len() + found.value.len()) as u64;
+            if found.key.value_type == ValueType::Indirection {
+                live.in_blob_files +=
+                    Pointer::decode(found.value.into()).map_or(0, |it| u64::from(it.length));
+            }
         }
-        Ok(())
+        Ok(live)
     }
-
-    fn merge_all(&self) -> Result<(), EngineError> {
-        self.pacing.is_rewriting.store(true, Ordering::Relaxed);
-        let rewritten = self.tree.major_compact(TABLE_BYTES, SUPERSEDED);
-        self.pacing.is_rewriting.store(false, Ordering::Relaxed);
-        rewritten.map_err(|error| self.merge_failed("rewriting", &error))?;
-        self.refresh_tables();
-        self.drop_replaced();
-        Ok(())
-    }
-
-    /// Refuses a rewrite that could fill the disk: old and new tables exist at the same time.
-    pub(super) fn check_room(&self) -> Result<(), EngineError> {
-        self.check_room_for(self.tree.disk_space())
-    }
-
-    fn check_room_for(&self, needed: u64) -> Result<(), EngineError> {
-        match rustix::fs::statvfs(&self.tree.tree_config().path) {
-            Ok(disk) => check_room(needed, disk.f_bavail.saturating_mul(disk.f_frsize)),
-            // Not every file system tells.
-            Err(_) => Ok(()),
-        }
-    }
-}
-
-fn check_room(needed_bytes: u64, free_bytes: u64) -> Result<(), EngineError> {
-    if needed_bytes <= free_bytes {
-        return Ok(());
-    }
-    Err(EngineError(format!(
-        "rewriting the data may take {needed_bytes} bytes, but the disk has only {free_bytes} left; \
-         nothing was changed: make room, and try again"
-    )))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
     fn reclaiming_frees_small_and_large_values_without_further_writes() {
         use crate::{Engine, LsmEngine, LsmOptions, WriteBatch};
@@ -148,11 +152,5 @@ mod tests {
                 bytes
             );
         }
-    }
-
-    #[test]
-    fn a_rewrite_needs_room_for_a_copy() {
-        assert!(check_room(5, 5).is_ok());
-        assert!(check_room(6, 5).unwrap_err().0.contains("make room"));
     }
 }

@@ -5,7 +5,7 @@ use super::memtable::Memtable;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
 use lsm_tree::{AbstractTree, AnyTree, InternalValue, Slice, Table, Tree};
 use std::ops::Bound;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The entries found, in key order.
@@ -73,6 +73,11 @@ impl Tables {
         files
     }
 
+    /// The paths of all tables.
+    pub(super) fn table_paths(&self) -> impl Iterator<Item = PathBuf> {
+        (self.0.files)().into_iter().map(|table| table.path.to_path_buf())
+    }
+
     /// The path of a blob file that these tables refer to.
     pub(super) fn blob_file(&self, number: u64) -> Option<PathBuf> {
         (self.0.blob_file)(number)
@@ -102,4 +107,9 @@ impl Tables {
     ) -> lsm_tree::Result<Option<InternalValue>> {
         (self.0.find_on_disk)(key, sequence)
     }
+}
+
+/// The number of a table or a blob file.
+pub(super) fn number_of(path: &Path) -> Option<u64> {
+    path.file_name()?.to_str()?.parse().ok()
 }

@@ -118,7 +118,7 @@ fn closing_interrupts_a_rewrite() {
     let (directory, engine) = engine();
     fill_and_remove(&engine, 20);
     engine.flush().unwrap();
-    engine.shared.interrupt.set();
+    engine.shared.merges.interrupt();
     let (sender, receiver) = std::sync::mpsc::channel();
     engine.rewrite(Box::new(move |result| sender.send(result).unwrap()));
     drop(engine);
@@ -247,4 +247,127 @@ fn a_view_has_the_newest_write_while_tables_are_refreshed() {
         missed
     });
     assert_eq!(missed, None, "a view lacks the write before it");
+}
+
+/// The size of the disk that [`small_disk`] pretends.
+const SMALL_DISK_BYTES: u64 = 32 << 20;
+
+fn bytes_in(path: &Path) -> u64 {
+    let Ok(files) = std::fs::read_dir(path) else {
+        return path.metadata().map_or(0, |it| it.len());
+    };
+    files.flatten().map(|file| bytes_in(&file.path())).sum()
+}
+
+/// Options for a disk that only the engine uses. Its merges fail the test if they fill it.
+fn small_disk() -> LsmOptions {
+    let space = |path: &Path| {
+        let free_bytes = SMALL_DISK_BYTES.checked_sub(bytes_in(path)).expect("the disk is full");
+        Ok(Space { free_bytes, total_bytes: SMALL_DISK_BYTES })
+    };
+    LsmOptions { space, ..LsmOptions::default() }
+}
+
+/// An engine without its thread, with 200 values of 100 KiB in four runs that overlap: two thirds of the small disk.
+fn crowded(directory: &Path) -> Shared {
+    let shared =
+        Shared::open(directory, &small_disk(), Arc::new(Diagnosis::new(directory))).unwrap();
+    for run in 0..4 {
+        let mut batch = WriteBatch::default();
+        (run..200).step_by(4).for_each(|key| batch.put(vec![key], vec![key; 100 << 10]));
+        shared.write(batch);
+        shared.flush().unwrap();
+    }
+    shared
+}
+
+fn remove(shared: &Shared, keys: std::ops::Range<u8>) {
+    let mut batch = WriteBatch::default();
+    keys.for_each(|key| batch.remove(vec![key]));
+    shared.write(batch);
+}
+
+#[test]
+fn a_merge_without_room_leaves_no_file_and_the_engine_continues() {
+    let directory = tempfile::tempdir().unwrap();
+    let shared = crowded(directory.path());
+    let before = bytes_in(directory.path());
+    assert_eq!(shared.merge_all().unwrap(), merge::Merged::NoRoom);
+    assert_eq!(bytes_in(directory.path()), before);
+    assert!(shared.check_running().is_ok() && shared.diagnosis.damage().is_none());
+    assert_eq!(
+        shared.open_view().scan((Bound::Unbounded, Bound::Unbounded)).flatten().count(),
+        200
+    );
+}
+
+#[test]
+fn a_rewrite_needs_room_only_for_what_is_live() {
+    let directory = tempfile::tempdir().unwrap();
+    let shared = crowded(directory.path());
+    remove(&shared, 0..10);
+    assert!(shared.rewrite().unwrap().unwrap_err().0.contains("make room"));
+    remove(&shared, 10..150);
+    shared.search_for_garbage().unwrap();
+    assert!(bytes_in(directory.path()) < 6 << 20, "{}", bytes_in(directory.path()));
+    assert_eq!(shared.open_view().get(&[150]).unwrap().unwrap(), vec![150; 100 << 10]);
+}
+
+#[test]
+fn merging_only_the_flushed_runs_keeps_removals_and_the_newest_values() {
+    let directory = tempfile::tempdir().unwrap();
+    let diagnosis = Arc::new(Diagnosis::new(directory.path()));
+    let shared = Shared::open(directory.path(), &LsmOptions::default(), diagnosis).unwrap();
+    for round in 0..4 {
+        let mut batch = WriteBatch::default();
+        batch.put(vec![9], vec![round]);
+        batch.changes.push((vec![0].into(), (round == 0).then(Bytes::new)));
+        shared.write(batch);
+        shared.flush().unwrap();
+        if round == 0 {
+            shared.merge_all().unwrap();
+        }
+    }
+    shared.merge_flushed_runs().unwrap();
+    let view = shared.open_view();
+    assert_eq!((shared.count_unmerged_runs(), view.get(&[0]).unwrap()), (1, None));
+    assert_eq!(view.get(&[9]).unwrap().unwrap(), vec![3]);
+}
+
+/// Older releases leave a small blob file for every flush.
+#[cfg(target_os = "linux")]
+#[test]
+fn removing_a_part_of_many_blob_files_opens_few_at_a_time() {
+    static OPEN_MAX: AtomicU64 = AtomicU64::new(0);
+    // Merges measure the disk as they proceed.
+    let space = |directory: &Path| {
+        let open =
+            std::fs::read_dir("/proc/self/fd")?.flatten().flat_map(|it| it.path().read_link());
+        OPEN_MAX.fetch_max(
+            open.filter(|it| it.starts_with(directory)).count() as u64,
+            Ordering::Relaxed,
+        );
+        Space::of(directory)
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let options = LsmOptions { space, ..LsmOptions::new(1 << 20, 8).with_blobs() };
+    let shared =
+        Shared::open(directory.path(), &options, Arc::new(Diagnosis::new(directory.path())))
+            .unwrap();
+    for key in 0..100 {
+        let mut batch = WriteBatch::default();
+        [key, key + 100].into_iter().for_each(|key| batch.put(vec![key], vec![key; 40 << 10]));
+        shared.write(batch);
+        shared.flush().unwrap();
+        if key % 4 == 3 {
+            shared.merge_all().unwrap();
+        }
+    }
+    assert_eq!(shared.tree.blob_file_count(), 100);
+    remove(&shared, 0..100);
+    shared.reclaim(u64::MAX).unwrap();
+    assert_eq!(shared.tree.blob_file_count(), 1);
+    assert!(OPEN_MAX.load(Ordering::Relaxed) < 50, "{OPEN_MAX:?}");
+    let view = shared.open_view();
+    assert!((100..200).all(|key| view.get(&[key]).unwrap().unwrap() == vec![key; 40 << 10]));
 }

@@ -70,11 +70,7 @@ impl LsmView {
         let place =
             Pointer::decode(value).and_then(|it| Some((it, self.tables.blob_file(it.file)?)));
         let Some((pointer, path)) = place else {
-            return Err(self.diagnosis.describe(
-                "finding a large value",
-                &Error::Unrecoverable,
-                None,
-            ));
+            return Err(self.diagnosis.of_pointer());
         };
         let value = pointer.read(&path, &key);
         Ok((key, value.map_err(|error| self.diagnosis.of_blob(&error.into(), &path))?))
