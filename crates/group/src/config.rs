@@ -61,5 +61,6 @@ pub struct StatusMark {
     pub(crate) indexes: [LogIndex; 4],
     pub(crate) settled_at: Option<LogIndex>,
     pub(crate) has_what_it_accepted: bool,
+    pub(crate) is_paused: bool,
     pub(crate) is_stopped: bool,
 }

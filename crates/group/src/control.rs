@@ -116,6 +116,9 @@ impl<C: Consensus> Group<C> {
         if self.transfers.under_way.len() >= TRANSFERS_MAX {
             return self.refuse(request, RefusedReason::Overloaded);
         }
+        if self.is_leader() && self.damage_of(to) > self.damage_of(self.config.consensus.store) {
+            return self.refuse(request, RefusedReason::Control(ControlRefused::NotCaughtUp));
+        }
         if let Err(not_taken) = self.replica.transfer(self.now, to) {
             return self.refuse(request, refused_because(not_taken));
         }

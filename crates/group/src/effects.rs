@@ -73,7 +73,7 @@ pub enum ControlRefused {
     NotVoter,
     /// Another membership change is under way, or may be: ask again when it has ended.
     ChangePending,
-    /// The learner to promote lags too far behind: ask again when it has caught up.
+    /// The learner to promote lags too far behind, or the transfer target is damaged: ask again when it has caught up.
     NotCaughtUp,
     /// The change would give an invalid membership.
     Invalid(InvalidMembership),
@@ -181,6 +181,24 @@ pub enum SnapshotEffect {
     /// with [`crate::Input::Applied`].
     Switch {
         /// The generation that is now current.
+        generation: Generation,
+        /// Index of the last entry that it contains.
+        index: LogIndex,
+    },
+    /// Receiver: like [`SnapshotEffect::Begin`], in a new engine that is to replace a damaged one.
+    BeginRebuild {
+        /// The sender.
+        from: StoreId,
+        /// The session.
+        session: u64,
+        /// Index of the last entry that the snapshot contains.
+        index: LogIndex,
+        /// The generation to write: the one that the log names, so that the switch needs no log record.
+        generation: Generation,
+    },
+    /// Receiver: like [`SnapshotEffect::Switch`], to the new engine. The host also answers with [`crate::Input::Rebuilt`].
+    SwitchToRebuilt {
+        /// The generation in the new engine.
         generation: Generation,
         /// Index of the last entry that it contains.
         index: LogIndex,

@@ -1,6 +1,7 @@
 //! The group: dispatches inputs to its parts and collects their effects.
 
 use crate::control::LeadershipTransfers;
+use crate::damage::Damages;
 use crate::leader_term::LeaderTerm;
 use crate::limits::NUMBERS_PER_STAY;
 use crate::proposals::Proposals;
@@ -16,7 +17,7 @@ use synod_consensus::{
     Ballot, Config, Effects, Entry, GroupId, Instant, LogIndex, LogReadId, Origin, ReadId, Replica,
     Restored, Role, StoreId, WriteId,
 };
-use synod_storage::GroupLog;
+use synod_storage::{Generation, GroupLog};
 
 /// One member of a replicated group. See the [crate documentation](crate).
 #[derive(Clone, Debug)]
@@ -48,6 +49,9 @@ pub struct Group<C = Replica> {
     pub(crate) refused_by: Option<Ballot>,
     pub(crate) outgoing: OutgoingSnapshots,
     pub(crate) incoming: Option<IncomingSnapshot>,
+    /// The generation that the log names.
+    pub(crate) generation: Generation,
+    pub(crate) damages: Damages,
     pub(crate) effects: GroupEffects,
     replica_effects: Effects,
     pub(crate) stopped: Option<&'static str>,
@@ -93,7 +97,7 @@ impl<C: Consensus> Group<C> {
         now: Instant,
         start: impl FnOnce(Config, Restored, Instant) -> C,
     ) -> Self {
-        let GroupLog { hard_state, snapshot, entries, removed_before, .. } = log;
+        let GroupLog { hard_state, snapshot, entries, removed_before, generation } = log;
         let applied = applied.max(snapshot.index);
         let restored = Restored { hard_state, snapshot, entries, applied };
         let mut replica = start(config.consensus.clone(), restored, now);
@@ -126,6 +130,8 @@ impl<C: Consensus> Group<C> {
             refused_by: None,
             outgoing: OutgoingSnapshots::new(incarnation, config.returns),
             incoming: None,
+            generation,
+            damages: Damages::default(),
             effects: GroupEffects::default(),
             replica_effects: Effects::default(),
             stopped: None,
@@ -169,6 +175,8 @@ impl<C: Consensus> Group<C> {
             Input::InstallReady { from, session, generation } => {
                 self.install_ready(from, session, generation);
             }
+            Input::Damaged { damage, repair } => self.state_damaged(damage, repair),
+            Input::Rebuilt => self.state_rebuilt(),
         }
     }
 
@@ -180,10 +188,12 @@ impl<C: Consensus> Group<C> {
         self.asks.expire(self.now, outcomes);
         self.transfers.expire(self.now, outcomes);
         self.tick_snapshots();
+        self.tick_damage();
     }
 
     fn receive(&mut self, from: StoreId, message: GroupMessage) {
         match message {
+            GroupMessage::Consensus(message) if self.drops_during_pause(&message) => {}
             GroupMessage::Consensus(message) => self.replica.step(self.now, from, message),
             GroupMessage::Propose { ballot, incarnation, proposals } => {
                 self.take_forwarded(from, ballot, incarnation, proposals);
@@ -216,12 +226,16 @@ impl<C: Consensus> Group<C> {
                 self.snapshot_ended(from, session, installed);
             }
             GroupMessage::SnapshotGone { session } => self.snapshot_gone(from, session),
+            GroupMessage::StateDamaged { damage, wants_snapshot } => {
+                self.peer_damaged(from, damage, wants_snapshot)
+            }
         }
     }
 
     /// Appends all pending effects to `out`.
     pub fn take_effects(&mut self, out: &mut GroupEffects) {
         if self.stopped.is_none() {
+            self.switch_if_caught_up();
             self.follow_transfers();
             self.submit_proposals();
             self.submit_reads();
@@ -313,7 +327,7 @@ impl<C: Consensus> Group<C> {
     }
 
     fn has_committed(&self) -> bool {
-        !self.is_switching() && self.replica.applicable() > self.last_taken
+        !self.is_switching() && !self.is_paused() && self.replica.applicable() > self.last_taken
     }
 
     /// Returns the next committed entries to apply: at least one if there is any, and about
@@ -376,6 +390,7 @@ impl<C: Consensus> Group<C> {
             .min(self.asks.next_timeout())
             .min(self.transfers.next_deadline())
             .min(self.next_snapshot_timeout())
+            .min(self.next_damage_timeout())
     }
 
     /// Returns the group's status.
@@ -423,6 +438,7 @@ impl<C: Consensus> Group<C> {
             ],
             settled_at: replica.settled_at(),
             has_what_it_accepted: replica.has_what_it_accepted(),
+            is_paused: self.is_paused(),
             is_stopped: self.stopped.is_some(),
         }
     }
@@ -439,6 +455,7 @@ impl<C: Consensus> Group<C> {
     pub fn is_up_to_date(&self) -> bool {
         self.replica.membership().has_full_vote(self.config.consensus.store)
             && self.replica.has_what_it_accepted()
+            && !self.is_paused()
     }
 
     /// Returns how often the process has left the group and returned.

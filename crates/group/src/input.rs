@@ -1,7 +1,7 @@
 //! The inputs of a group. All of them go through [`crate::Group::handle`], so that a recording of
 //! the calls replays the group exactly.
 
-use crate::GroupMessage;
+use crate::{Damage, GroupMessage, Repair};
 use bytes::Bytes;
 use synod_consensus::{Change, Entry, Instant, LogIndex, LogReadId, StoreId, WriteId};
 use synod_storage::Generation;
@@ -142,6 +142,15 @@ pub enum Input {
         /// The generation in the engine; `None` if chunks were missing.
         generation: Option<Generation>,
     },
+    /// The state is damaged. The host repeats this whenever a field changes.
+    Damaged {
+        /// How badly.
+        damage: Damage,
+        /// What the member may do about it.
+        repair: Repair,
+    },
+    /// Answers [`SnapshotEffect::SwitchToRebuilt`](crate::SnapshotEffect::SwitchToRebuilt), after all reports about the old state.
+    Rebuilt,
 }
 
 /// A command proposed by a local client.

@@ -25,6 +25,7 @@
 mod config;
 mod consensus;
 mod control;
+mod damage;
 mod effects;
 mod group;
 mod input;
@@ -42,6 +43,7 @@ mod wire;
 
 pub use config::{GroupConfig, GroupFault, GroupStatus, StatusMark};
 pub use consensus::Consensus;
+pub use damage::{Damage, Repair};
 pub use effects::{
     Committed, ControlRefused, Evaluate, GroupEffects, LogWrite, Outcome, Outgoing, RefusedReason,
     SnapshotEffect, UnknownReason,

@@ -45,3 +45,15 @@ pub const CHUNK_RETRY: Duration = Duration::from_millis(500);
 
 /// The receiver gives a session up after a chunk has failed its checksum this many times.
 pub const CHUNK_ATTEMPTS_MAX: u32 = 3;
+
+/// A member's report of damage counts for this many election timeouts, and a damaged member waits as long for a newer snapshot.
+/// Reports come once in each timeout, and may be lost.
+pub const DAMAGE_ELECTION_TIMEOUTS: u32 = 3;
+
+/// A damaged leader's pause between attempts to hand over doubles this often. A failed attempt holds proposals for one election
+/// timeout in 32.
+pub const HAND_OVER_DOUBLINGS_MAX: u32 = 5;
+
+/// A member that pauses because of damage accepts this many bytes of entries, which stay in memory. Then it lags like a slow
+/// follower.
+pub const PAUSED_APPEND_BYTES_MAX: usize = 64 << 20;

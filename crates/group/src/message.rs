@@ -1,6 +1,7 @@
 //! Messages between the members of a group on different stores: consensus, forwarded requests and
 //! snapshots.
 
+use crate::Damage;
 use bytes::Bytes;
 use synod_consensus::{Ballot, LogIndex, Message, SnapshotMeta};
 
@@ -62,7 +63,7 @@ pub enum GroupMessage {
         /// The answers that are known.
         answers: Vec<ForwardedAnswer>,
     },
-    /// From the leader: a snapshot is ready to be fetched.
+    /// From the leader, or a member that was asked: a snapshot is ready to be fetched.
     SnapshotOffer {
         /// The sender's number for the session, never reused within its incarnation.
         session: u64,
@@ -104,6 +105,13 @@ pub enum GroupMessage {
     SnapshotGone {
         /// The session of the request.
         session: u64,
+    },
+    /// The sender's state is damaged, so it should not lead. Needs cluster version 4.
+    StateDamaged {
+        /// How badly.
+        damage: Damage,
+        /// Whether it asks the receiver for a [`GroupMessage::SnapshotOffer`].
+        wants_snapshot: bool,
     },
 }
 

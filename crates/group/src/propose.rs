@@ -14,6 +14,8 @@ impl<C: Consensus> Group<C> {
         for proposal in proposals {
             if self.stopped.is_some() {
                 self.refuse(proposal.request, RefusedReason::Stopped);
+            } else if self.is_paused() {
+                self.refuse(proposal.request, RefusedReason::NoLeader);
             } else {
                 self.proposals.accept(proposal, &mut self.effects.outcomes);
             }

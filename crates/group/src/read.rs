@@ -16,6 +16,8 @@ impl<C: Consensus> Group<C> {
     pub(crate) fn accept_read(&mut self, request: RequestId, deadline: Instant) {
         if self.stopped.is_some() {
             self.refuse(request, RefusedReason::Stopped);
+        } else if self.is_paused() {
+            self.refuse(request, RefusedReason::NoLeader);
         } else if !self.reads.accept(request, deadline, ()) {
             self.refuse(request, RefusedReason::Overloaded);
         }

@@ -13,8 +13,10 @@ pub use initial_state::InitialState;
 pub use recorded::RecordedGroup;
 pub use replay::{ReplayError, Replayed, replay, replay_with};
 
-use crate::wire::{decode_message, encode_message, get_entries, get_index, get_list, put_entries};
-use crate::{AskId, Input, Proposal, RequestId};
+use crate::wire::{
+    decode_message, encode_message, get_damage, get_entries, get_index, get_list, put_entries,
+};
+use crate::{AskId, Damage, Input, Proposal, Repair, RequestId};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer, checksum, extend_checksum};
 use synod_consensus::{Change, Instant, LogReadId, QuorumSizes, StoreId, WriteId};
@@ -160,6 +162,10 @@ fn put_input(out: &mut Writer, input: &Input) {
             out.u8(14).u64(from.0).varint(*session).bool(generation.is_some());
             out.varint(generation.unwrap_or_default());
         }
+        Input::Damaged { damage, repair } => {
+            out.u8(20).bool(*damage == Damage::Halted).u8(*repair as u8);
+        }
+        Input::Rebuilt => _ = out.u8(21),
     }
 }
 
@@ -264,6 +270,17 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             let entries = get_entries(input)?;
             Input::LogRead { id, entries: known.then_some(entries) }
         }
+        20 => {
+            let (damage, tag) = (get_damage(input)?, input.u8()?);
+            let repair = [Repair::None, Repair::Announce, Repair::Rebuild]
+                .into_iter()
+                .find(|it| *it as u8 == tag);
+            Input::Damaged {
+                damage,
+                repair: repair.ok_or(DecodeError::UnknownTag("repair", tag.into()))?,
+            }
+        }
+        21 => Input::Rebuilt,
         other => return Err(DecodeError::UnknownTag("input", u64::from(other))),
     })
 }

@@ -85,6 +85,8 @@ pub(crate) struct IncomingSnapshot {
     pub(crate) session: u64,
     pub(crate) meta: SnapshotMeta,
     pub(crate) phase: Phase,
+    /// Whether it replaces a damaged state.
+    pub(crate) is_rebuild: bool,
     pub(crate) active_at: Instant,
     number: u64,
     after: Bytes,
@@ -102,6 +104,8 @@ pub(crate) enum Phase {
     Finishing,
     /// The log, which makes the switch durable.
     Installing { generation: Generation, write: Option<WriteId> },
+    /// The log, which stays and must reach the rebuilt state.
+    CatchingUp,
 }
 
 /// The next step after a chunk was verified.
@@ -114,12 +118,19 @@ pub(crate) enum Next {
 }
 
 impl IncomingSnapshot {
-    pub(crate) fn new(from: StoreId, session: u64, meta: SnapshotMeta, now: Instant) -> Self {
+    pub(crate) fn new(
+        from: StoreId,
+        session: u64,
+        meta: SnapshotMeta,
+        is_rebuild: bool,
+        now: Instant,
+    ) -> Self {
         Self {
             from,
             session,
             meta,
             phase: Phase::Fetching { retry_at: now.after(CHUNK_RETRY) },
+            is_rebuild,
             active_at: now,
             number: 0,
             after: Bytes::new(),
@@ -134,7 +145,7 @@ impl IncomingSnapshot {
     /// Returns whether the snapshot can no longer be replaced by another, because the host or the
     /// log is finishing it.
     pub(crate) fn is_finishing(&self) -> bool {
-        matches!(self.phase, Phase::Finishing | Phase::Installing { .. })
+        matches!(self.phase, Phase::Finishing | Phase::Installing { .. } | Phase::CatchingUp)
     }
 
     /// Returns the number and start key of the chunk to request, and restarts its timeout.
@@ -176,7 +187,10 @@ impl IncomingSnapshot {
     pub(crate) fn retry_at(&self) -> Instant {
         match self.phase {
             Phase::Fetching { retry_at } => retry_at,
-            Phase::Writing { .. } | Phase::Finishing | Phase::Installing { .. } => Instant::NEVER,
+            Phase::Writing { .. }
+            | Phase::Finishing
+            | Phase::Installing { .. }
+            | Phase::CatchingUp => Instant::NEVER,
         }
     }
 

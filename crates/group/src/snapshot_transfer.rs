@@ -2,7 +2,7 @@
 
 use crate::limits::SNAPSHOT_IDLE_ELECTION_TIMEOUTS;
 use crate::snapshot_sessions::{IncomingSnapshot, Next, Phase};
-use crate::{Consensus, Group, GroupMessage, SnapshotEffect};
+use crate::{Consensus, Damage, Group, GroupMessage, SnapshotEffect};
 use bytes::Bytes;
 use std::time::Duration;
 use synod_consensus::{Instant, LogIndex, SnapshotMeta, StoreId, WriteId};
@@ -87,9 +87,17 @@ impl<C: Consensus> Group<C> {
     // The receiver's side.
 
     pub(crate) fn snapshot_offered(&mut self, from: StoreId, session: u64, meta: SnapshotMeta) {
-        if meta.index <= self.replica.committed() {
+        let (is_rebuild, index) = (self.wants_rebuild(), meta.index);
+        if is_rebuild && index < self.last_taken {
+            self.await_newer_snapshot();
+            return self.send(from, GroupMessage::SnapshotEnded { session, installed: false });
+        }
+        if !is_rebuild && index <= self.replica.committed() {
             let ended = GroupMessage::SnapshotEnded { session, installed: true };
             return self.send(from, ended);
+        }
+        if !is_rebuild && self.damage_of(self.config.consensus.store) == Some(Damage::Halted) {
+            return;
         }
         let idle_limit = self.idle_limit();
         if let Some(incoming) = &self.incoming {
@@ -99,8 +107,12 @@ impl<C: Consensus> Group<C> {
             }
             self.abandon();
         }
-        self.snapshot_effect(SnapshotEffect::Begin { from, session, meta: meta.clone() });
-        self.incoming = Some(IncomingSnapshot::new(from, session, meta, self.now));
+        self.snapshot_effect(if is_rebuild {
+            SnapshotEffect::BeginRebuild { from, session, index, generation: self.generation }
+        } else {
+            SnapshotEffect::Begin { from, session, meta: meta.clone() }
+        });
+        self.incoming = Some(IncomingSnapshot::new(from, session, meta, is_rebuild, self.now));
         self.fetch();
     }
 
@@ -156,7 +168,7 @@ impl<C: Consensus> Group<C> {
         }
     }
 
-    fn give_up(&mut self) {
+    pub(crate) fn give_up(&mut self) {
         if let Some(incoming) = &self.incoming {
             let (from, session) = (incoming.from, incoming.session);
             self.send(from, GroupMessage::SnapshotEnded { session, installed: false });
@@ -180,11 +192,16 @@ impl<C: Consensus> Group<C> {
         let Some(generation) = generation else { return self.give_up() };
         let meta = incoming.meta.clone();
         incoming.phase = Phase::Installing { generation, write: None };
-        if !self.replica.install_snapshot(self.now, meta) {
-            let installed = self.replica.committed() >= self.incoming_index();
-            self.send(from, GroupMessage::SnapshotEnded { session, installed });
-            self.abandon();
+        if self.replica.install_snapshot(self.now, meta) {
+            return;
         }
+        if let Some(rebuild) = self.incoming.as_mut().filter(|incoming| incoming.is_rebuild) {
+            rebuild.phase = Phase::CatchingUp;
+            return;
+        }
+        let installed = self.replica.committed() >= self.incoming_index();
+        self.send(from, GroupMessage::SnapshotEnded { session, installed });
+        self.abandon();
     }
 
     fn incoming_index(&self) -> LogIndex {
@@ -198,6 +215,7 @@ impl<C: Consensus> Group<C> {
             unreachable!("the log is replaced only by a snapshot that is being installed")
         };
         *write = Some(id);
+        self.generation = *generation;
         *generation
     }
 
@@ -210,17 +228,40 @@ impl<C: Consensus> Group<C> {
 
     pub(crate) fn switch_if_durable(&mut self, persisted: WriteId) {
         let phase = self.incoming.as_ref().map(|incoming| &incoming.phase);
-        let Some(Phase::Installing { generation, write: Some(write) }) = phase else { return };
-        if *write > persisted {
-            return;
+        if matches!(phase, Some(Phase::Installing { write: Some(write), .. }) if *write <= persisted)
+        {
+            self.switch();
         }
-        let generation = *generation;
-        let Some(IncomingSnapshot { from, session, meta, .. }) = self.incoming.take() else {
+    }
+
+    /// Switches to a rebuilt state once all its entries are durable in the log, as a restart requires.
+    pub(crate) fn switch_if_caught_up(&mut self) {
+        let is_reached = |it: &IncomingSnapshot| {
+            it.phase == Phase::CatchingUp && it.index() <= self.replica.applicable()
+        };
+        if self.incoming.as_ref().is_some_and(is_reached) {
+            self.switch();
+        }
+    }
+
+    fn switch(&mut self) {
+        let Some(IncomingSnapshot { from, session, meta, is_rebuild, .. }) = self.incoming.take()
+        else {
             return;
         };
-        self.last_taken = self.last_taken.max(meta.index);
-        self.proposals.behind_snapshot(meta.index, meta.ballot, &mut self.effects.outcomes);
-        self.snapshot_effect(SnapshotEffect::Switch { generation, index: meta.index });
+        let (generation, index) = (self.generation, meta.index);
+        assert!(
+            !is_rebuild || index >= self.last_taken,
+            "a rebuilt state has all that was applied"
+        );
+        self.last_taken = self.last_taken.max(index);
+        self.proposals.behind_snapshot(index, meta.ballot, &mut self.effects.outcomes);
+        if is_rebuild {
+            self.end_damage();
+            self.snapshot_effect(SnapshotEffect::SwitchToRebuilt { generation, index });
+        } else {
+            self.snapshot_effect(SnapshotEffect::Switch { generation, index });
+        }
         self.send(from, GroupMessage::SnapshotEnded { session, installed: true });
     }
 

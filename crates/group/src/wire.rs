@@ -5,7 +5,7 @@
 //! Decoding never panics and never allocates more than a small multiple of its input, whatever the
 //! bytes are. Entry payloads share the input's memory.
 
-use crate::{ForwardedAnswer, ForwardedProposal, ForwardedQuestion, GroupMessage};
+use crate::{Damage, ForwardedAnswer, ForwardedProposal, ForwardedQuestion, GroupMessage};
 use bytes::Bytes;
 use std::time::Duration;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -94,7 +94,14 @@ fn put_message(out: &mut Writer, message: &GroupMessage) {
         GroupMessage::SnapshotGone { session } => {
             out.u8(12).varint(*session);
         }
+        GroupMessage::StateDamaged { damage, wants_snapshot } => {
+            out.u8(13).bool(*damage == Damage::Halted).bool(*wants_snapshot);
+        }
     }
+}
+
+pub(crate) fn get_damage(input: &mut Reader) -> Result<Damage, DecodeError> {
+    Ok(if input.bool()? { Damage::Halted } else { Damage::Degraded })
 }
 
 fn get_message(input: &mut Reader) -> Result<GroupMessage, DecodeError> {
@@ -150,6 +157,9 @@ fn get_message(input: &mut Reader) -> Result<GroupMessage, DecodeError> {
         },
         11 => GroupMessage::SnapshotEnded { session: input.varint()?, installed: input.bool()? },
         12 => GroupMessage::SnapshotGone { session: input.varint()? },
+        13 => {
+            GroupMessage::StateDamaged { damage: get_damage(input)?, wants_snapshot: input.bool()? }
+        }
         other => return Err(DecodeError::UnknownTag("message kind", u64::from(other))),
     })
 }

@@ -1,6 +1,9 @@
 //! Operator requests: each has one outcome, a leadership transfer neither loses nor refuses a
 //! client's proposal, and a recording of all of it replays exactly.
 
+#[path = "operators/damage.rs"]
+mod damage;
+
 use bytes::Bytes;
 use std::time::Duration;
 use synod_consensus::{
@@ -10,7 +13,7 @@ use synod_consensus::{
 use synod_group::recording::{InitialState, RecordedGroup, replay};
 use synod_group::{
     ControlRefused, GroupConfig, GroupEffects, GroupMessage, Input, Outcome, Proposal,
-    RefusedReason, RequestId, UnknownReason,
+    RefusedReason, RequestId, SnapshotEffect, UnknownReason,
 };
 use synod_storage::GroupLog;
 
@@ -25,6 +28,8 @@ struct World {
     /// Requests answered by applying their entry.
     applied: Vec<RequestId>,
     committed: Vec<Vec<Bytes>>,
+    /// The snapshot work that members have asked for.
+    snapshots: Vec<(usize, SnapshotEffect)>,
 }
 
 impl World {
@@ -65,6 +70,7 @@ impl World {
             outcomes: Vec::new(),
             applied: Vec::new(),
             committed: vec![Vec::new(); 3],
+            snapshots: Vec::new(),
         };
         world.pass(Duration::from_secs(3), |_, _, _| true);
         world
@@ -97,6 +103,7 @@ impl World {
             let to = |it: &synod_group::Outgoing| it.to.0 as usize - 1;
             self.pool.extend(sent.into_iter().map(|it| (place, to(&it), it.message)));
             self.outcomes.append(&mut effects.outcomes);
+            self.snapshots.extend(effects.snapshots.into_iter().map(|effect| (place, effect)));
         }
     }
 

@@ -148,6 +148,9 @@ fn message() -> impl Strategy<Value = GroupMessage> {
         (any::<u64>(), any::<bool>())
             .prop_map(|(session, installed)| GroupMessage::SnapshotEnded { session, installed }),
         any::<u64>().prop_map(|session| GroupMessage::SnapshotGone { session }),
+        (prop::sample::select(vec![Damage::Degraded, Damage::Halted]), any::<bool>()).prop_map(
+            |(damage, wants_snapshot)| GroupMessage::StateDamaged { damage, wants_snapshot }
+        ),
     ]
 }
 
