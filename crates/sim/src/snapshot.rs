@@ -49,6 +49,9 @@ impl Sim {
             SnapshotEffect::Switch { generation, index } => {
                 self.switch(place, group, generation, index)
             }
+            SnapshotEffect::BeginRebuild { .. } | SnapshotEffect::SwitchToRebuilt { .. } => {
+                unreachable!("the simulator reports no damaged state")
+            }
         }
     }
 
