@@ -7,7 +7,7 @@
 //! - A withdrawal of rights is flushed at the next check, without pauses, and before the node stops. A node that starts without a majority
 //!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
-use crate::engines::{BOOTSTRAP_GROUPS, Engines};
+use crate::engines::{Engines, groups_of};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::{
@@ -146,7 +146,7 @@ impl FlushThread {
                 match is_large.then(|| self.begin_flush(scope, group, Arc::clone(&engine))) {
                     Some(Ok(flush)) => drop(running.insert(group, flush)),
                     // Also if the operating system has no thread for it.
-                    _ => self.flush(group, || engine.flush())?,
+                    _ => self.flush(group, &engine, || engine.flush())?,
                 }
                 flushed_at.insert(group, Instant::now());
                 applied_at_flush.insert(group, applied);
@@ -164,7 +164,9 @@ impl FlushThread {
         engine: Arc<dyn Engine>,
     ) -> io::Result<ScopedJoinHandle<'s, Result<(), EngineError>>> {
         let thread = std::thread::Builder::new().name("synod-flush".to_owned());
-        thread.spawn_scoped(scope, move || self.flush(group, || engine.flush_in_background()))
+        thread.spawn_scoped(scope, move || {
+            self.flush(group, &engine, || engine.flush_in_background())
+        })
     }
 
     fn applied_bytes(&self, group: Option<GroupId>) -> u64 {
@@ -181,13 +183,17 @@ impl FlushThread {
     fn flush(
         &self,
         group: Option<GroupId>,
+        engine: &Arc<dyn Engine>,
         flush: impl FnOnce() -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        let applied = match group {
-            Some(group) => self.status.applied_in(&[group]),
-            None => self.status.applied_in(&BOOTSTRAP_GROUPS),
-        };
-        flush()?;
+        let mut applied = self.status.applied_in(groups_of(&group));
+        match flush() {
+            // The next write fails, too, and the state machine decides whether the node continues.
+            Err(_) if engine.damage().is_some() => return Ok(()),
+            flushed => flushed?,
+        }
+        // A group may have switched to a rebuilt state, which this flush does not cover.
+        applied.retain(|group, _| self.engines.is_in_use(*group, engine));
         self.inbox.flushed(&applied);
         Ok(())
     }

@@ -151,6 +151,18 @@ impl HostHandle {
         NodeSize { engine_bytes: engines.map_or(0, |engines| engines.bytes()) }
     }
 
+    /// What the node has accepted and will soon write to its disk, in bytes. An entry goes to the log and to an engine.
+    #[must_use]
+    pub fn unwritten_bytes(&self) -> u64 {
+        let queued_bytes = 2 * self.shared.log.bytes() + self.shared.apply.bytes();
+        queued_bytes as u64 + self.engines().map_or(0, |engines| engines.unflushed_bytes())
+    }
+
+    /// See [`synod_storage::Log::set_low_on_space`].
+    pub fn set_low_on_space(&self, is_low: bool) {
+        self.shared.log.push(LogTask::LowOnSpace(is_low), 0);
+    }
+
     /// What a group takes on disk and in memory, in bytes. The groups of every cluster count together.
     pub fn size_of(&self, group: GroupId) -> u64 {
         self.shared.engines.upgrade().map_or(0, |engines| engines.bytes_of(group))

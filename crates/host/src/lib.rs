@@ -23,12 +23,14 @@
 //! Each module has its own, and `module_cycles.rs` checks that the modules import each other in no
 //! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/node/tests/` runs hosts in whole nodes.
 
+mod admission;
 mod apply;
 mod auto_compaction;
 mod clock;
 mod config;
 mod core;
 mod core_group;
+mod damage;
 mod defragment;
 mod departure;
 mod engines;
@@ -68,10 +70,12 @@ mod transactions;
 mod tuning;
 mod turns;
 
+pub use admission::Admission;
 pub use auto_compaction::compact_automatically;
 pub use clock::Clock;
 pub use config::HostConfig;
 pub use core::CoreThread;
+pub use damage::{DamagedReplica, Obstacle};
 pub use engines::{BOOTSTRAP_GROUPS, Engines};
 pub use error::HostError;
 pub use failure::StopReason;

@@ -101,6 +101,10 @@ pub const FULL_ENGINE_DELAY: Duration = Duration::from_millis(5);
 /// busy group, which is cheaper than a snapshot.
 pub const TRAILING_BYTES: usize = 32 << 20;
 
+/// On a small disk, a group's trailing entries take at most this fraction, since the log may be four times as long as those of
+/// all groups.
+pub const DISK_PER_TRAILING_BYTES: u64 = 128;
+
 /// At most about this many bytes of a group's applied entries stay in memory: seconds of a busy
 /// group, so that only followers that really were away cost reads of the disk.
 pub const LOG_MEMORY_BYTES: usize = 8 << 20;

@@ -40,13 +40,15 @@ pub(crate) enum LogTask {
     /// Read entries that are no longer in memory. A group reads one part at a time for each
     /// follower, so there are few of these.
     Read { group: GroupId, read: LogRead },
+    /// See [`Log::set_low_on_space`].
+    LowOnSpace(bool),
 }
 
 impl LogTask {
     fn bytes(&self) -> usize {
         match self {
             Self::Write { bytes, .. } => *bytes,
-            Self::Install { .. } | Self::Read { .. } => 0,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => 0,
         }
     }
 
@@ -60,7 +62,7 @@ impl LogTask {
             Self::Write { write, bytes, .. } => {
                 *bytes >= BULK_BYTES && write.records.iter().any(has_large)
             }
-            Self::Install { .. } | Self::Read { .. } => false,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => false,
         }
     }
 
@@ -68,7 +70,7 @@ impl LogTask {
     fn awaited_since(&self) -> Option<Instant> {
         match self {
             Self::Write { write, queued, .. } => write.must_sync.then_some(*queued),
-            Self::Install { .. } | Self::Read { .. } => None,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => None,
         }
     }
 
@@ -77,6 +79,7 @@ impl LogTask {
             Self::Write { group, .. } | Self::Install { group, .. } | Self::Read { group, .. } => {
                 *group
             }
+            Self::LowOnSpace(_) => GroupId::META,
         }
     }
 }
@@ -218,6 +221,11 @@ impl LogThread {
                     batch.extend(records);
                     unsynced.installed.push(installed);
                     unsynced.must_sync = true;
+                    unsynced.reclaim_at.get_or_insert_with(Instant::now);
+                    continue;
+                }
+                LogTask::LowOnSpace(is_low) => {
+                    self.log.set_low_on_space(is_low);
                     unsynced.reclaim_at.get_or_insert_with(Instant::now);
                     continue;
                 }

@@ -4,17 +4,17 @@ use crate::apply::StateMachine;
 use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::core_group::CoreGroup;
-use crate::engines::Engines;
+use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::error::HostError;
 use crate::random;
 use crate::recording::Recording;
 use crate::shared_status::CoreStatus;
 use std::sync::Arc;
-use synod_consensus::{Config, GroupId};
+use synod_consensus::{Config, GroupId, LogIndex, StoreId};
 use synod_group::GroupConfig;
 use synod_group::recording::{InitialState, RecordedGroup};
 use synod_mvcc::{Keeper, KeySpace};
-use synod_storage::{Generation, GroupLog};
+use synod_storage::{Engine, EngineError, Generation, GroupLog, MemoryEngine};
 
 /// A group that is ready to run, in the parts that the node's threads own.
 pub(crate) struct OpenGroup {
@@ -34,15 +34,13 @@ impl OpenGroup {
         log: GroupLog,
         returns: u64,
     ) -> Result<Self, HostError> {
-        let engine = engines.of(group).map_err(HostError::Engine)?;
         let keeper = Keeper::new(config.store, config.incarnation);
         let generation = log.generation;
-        let key_space = KeySpace::open(Arc::clone(&engine), group, generation);
-        let key_space = key_space.map_err(HostError::State)?;
-        let (applied, first) = (key_space.applied(), log.snapshot.index);
-        if applied < first {
-            return Err(HostError::EngineLost { group, engine: applied, log: first });
-        }
+        let (is_lost, (engine, key_space)) = match open_state(engines, group, &log) {
+            Ok(state) => (false, state),
+            Err(error) => (true, stand_in(engines, config.store, group, &log, error)?),
+        };
+        let applied = key_space.applied();
         let recording = config.journal.as_deref();
         let recording = recording.map(|at| Recording::begin(at, config.incarnation, group));
         let recording = recording.transpose().map_err(HostError::Recording)?;
@@ -51,9 +49,60 @@ impl OpenGroup {
         let recorded = RecordedGroup::begin(&opening, recording.is_some());
         let status = CoreStatus::of(recorded.group());
         let machine = StateMachine::new(group, (engine, generation), key_space, keeper, status);
+        let machine = if is_lost { machine.halted() } else { machine };
         let core = CoreGroup::new(recorded, recording, machine.shared());
         Ok(Self { generation, machine, core })
     }
+}
+
+/// A key space with its engine.
+type State = (Arc<dyn Engine>, KeySpace);
+
+fn open_key_space(
+    engine: Arc<dyn Engine>,
+    group: GroupId,
+    log: &GroupLog,
+) -> Result<State, HostError> {
+    let key_space = KeySpace::open(Arc::clone(&engine), group, log.generation);
+    Ok((engine, key_space.map_err(HostError::State)?))
+}
+
+fn open_state(engines: &Engines, group: GroupId, log: &GroupLog) -> Result<State, HostError> {
+    let state = open_key_space(engines.of(group).map_err(HostError::Engine)?, group, log)?;
+    let (applied, first) = (state.1.applied(), log.snapshot.index);
+    if applied < first {
+        return Err(HostError::EngineLost { group, engine: applied, log: first });
+    }
+    Ok(state)
+}
+
+/// The state to publish until a damaged or lost one is rebuilt. Returns `error` if the node must not start like that.
+fn stand_in(
+    engines: &Engines,
+    store: StoreId,
+    group: GroupId,
+    log: &GroupLog,
+    error: HostError,
+) -> Result<State, HostError> {
+    let is_damaged = engines.damage_of(group).is_some();
+    if log.snapshot.membership.stores().all(|member| member == store) {
+        return Err(error);
+    }
+    if BOOTSTRAP_GROUPS.contains(&group) {
+        // The node needs its members and rights. After an interrupted rebuild, it has older ones.
+        return match error {
+            HostError::EngineLost { engine, .. } if is_damaged && engine > LogIndex::ZERO => {
+                open_key_space(engines.of(group).map_err(HostError::Engine)?, group, log)
+            }
+            error => Err(error),
+        };
+    }
+    if !is_damaged && !matches!(error, HostError::EngineLost { .. }) {
+        return Err(error);
+    }
+    engines
+        .note_lost(group, EngineError("its files are missing, or older than its log".to_owned()));
+    open_key_space(Arc::new(MemoryEngine::new()), group, log)
 }
 
 fn group_config(config: &HostConfig, group: GroupId) -> Result<GroupConfig, HostError> {

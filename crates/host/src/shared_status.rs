@@ -1,5 +1,6 @@
 //! The status that the node's threads share: role and leader, state and revision of each group.
 
+use crate::admission::Admission;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -61,6 +62,9 @@ pub struct SharedGroup {
     leader_changes: AtomicU64,
     /// Whether clients may use it: not while it is being founded.
     serves: AtomicBool,
+    /// Whether the reader shows the group's state: not if that was lost before the start.
+    has_state: AtomicBool,
+    admission: RwLock<Admission>,
     /// The size of the entries that the state machine has and has not applied yet.
     bytes_to_apply: AtomicUsize,
     /// The size of all entries that it has applied since the node's start.
@@ -175,6 +179,8 @@ impl SharedGroup {
             leader,
             leader_changes,
             serves,
+            has_state: AtomicBool::new(true),
+            admission: RwLock::default(),
             bytes_to_apply,
             applied_bytes,
             quota,
@@ -184,6 +190,24 @@ impl SharedGroup {
     /// Sets whether clients may use the group on this node.
     pub fn set_serving(&self, serves: bool) {
         self.serves.store(serves, Ordering::Release);
+    }
+
+    /// Whether the reader shows the group's state. An empty one stands in for a lost state until that is rebuilt.
+    pub fn has_state(&self) -> bool {
+        self.has_state.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_has_state(&self, has_state: bool) {
+        self.has_state.store(has_state, Ordering::Release);
+    }
+
+    /// Sets which commands this node proposes to the group.
+    pub fn set_admission(&self, admission: Admission) {
+        *self.admission.write().unwrap_or_else(PoisonError::into_inner) = admission;
+    }
+
+    pub(crate) fn admission(&self) -> Admission {
+        *self.admission.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// See [`Group::is_up_to_date`].

@@ -5,7 +5,7 @@
 //! - A generation is reported as ready only when it is complete and durable.
 //! - The generation in use is neither written nor dropped here.
 
-use crate::engines::{BOOTSTRAP_GROUPS, Engines, state_store};
+use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::{
@@ -20,7 +20,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{Input, SnapshotEffect};
-use synod_storage::{Engine, EngineError, Generation, StateError, StateView, StateWriter};
+use synod_mvcc::KeySpaceStore;
+use synod_storage::{
+    Engine, EngineError, Generation, StateError, StateStore, StateView, StateWriter,
+};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
@@ -43,6 +46,7 @@ struct Receiving {
     from: StoreId,
     session: u64,
     index: LogIndex,
+    engine: Arc<dyn Engine>,
     generation: Generation,
     writer: Box<dyn StateWriter>,
 }
@@ -87,7 +91,8 @@ impl Work {
             for task in tasks {
                 match task {
                     SnapshotTask::Effect { group, effect, bytes } => {
-                        self.effect(group, effect)?;
+                        let done = self.effect(group, effect);
+                        self.survive_damage(group, done)?;
                         self.thread.queue.release(bytes);
                     }
                     SnapshotTask::Host(group, generation) => {
@@ -98,9 +103,29 @@ impl Work {
                         // The caller may have given up.
                         let _ = removed.map(|removed| removed.send(()));
                     }
-                    SnapshotTask::Drop(group, generation) => self.drop_all(group, generation)?,
+                    SnapshotTask::Drop(group, generation) => {
+                        let dropped = self.drop_all(group, generation);
+                        self.survive_damage(group, dropped)?;
+                    }
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Ends only the snapshot that a group receives if its damaged engine has failed. That engine is replaced as a whole.
+    fn survive_damage(
+        &mut self,
+        group: GroupId,
+        result: Result<(), StateError>,
+    ) -> Result<(), StateError> {
+        let Err(error) = result else { return Ok(()) };
+        if self.thread.engines.damage_of(group).is_none() {
+            return Err(error);
+        }
+        warn!(%group, "cannot write a snapshot, or remove an old one: {error}");
+        if let Some(Receiving { from, session, .. }) = self.receiving.remove(&group) {
+            self.complete(group, Input::InstallReady { from, session, generation: None });
         }
         Ok(())
     }
@@ -122,7 +147,8 @@ impl Work {
     /// left.
     fn sweep(&mut self) -> Result<(), StateError> {
         for (group, newest) in self.thread.newest.clone() {
-            self.drop_around(group, newest)?;
+            let dropped = self.drop_around(group, newest);
+            self.survive_damage(group, dropped)?;
         }
         for (group, generation) in std::mem::take(&mut self.thread.left) {
             self.leave(group, generation)?;
@@ -137,8 +163,7 @@ impl Work {
     }
 
     fn drop_all(&self, group: GroupId, generation: Generation) -> Result<(), StateError> {
-        let (states, engine) = (state_store(&self.thread.engines, group)?, self.engine(group)?);
-        states.remove(generation, DROP_RECORDS, &mut || keep_memory_bounded(&*engine))
+        remove(&self.engine(group)?, group, generation)
     }
 
     fn engine(&self, group: GroupId) -> Result<Arc<dyn Engine>, StateError> {
@@ -149,13 +174,18 @@ impl Work {
         match effect {
             SnapshotEffect::Open { session } => self.open(group, session),
             SnapshotEffect::ReadChunk { session, number, after } => {
-                self.read_chunk(group, session, number, &after)?;
+                self.read_chunk(group, session, number, &after);
             }
             SnapshotEffect::Close { session } => {
                 self.sending.remove(&(group, session));
             }
             SnapshotEffect::Begin { from, session, meta } => {
-                self.begin(group, from, session, meta.index)?;
+                let generation = self.thread.newest.get(&group).map_or(1, |newest| newest + 1);
+                self.begin(group, (from, session), meta.index, self.engine(group)?, generation)?;
+            }
+            SnapshotEffect::BeginRebuild { from, session, index, generation } => {
+                let engine = self.thread.engines.replacement_of(group)?;
+                self.begin(group, (from, session), index, engine, generation)?;
             }
             SnapshotEffect::WriteChunk { from, session, number, chunk } => {
                 self.write_chunk(group, from, session, number, chunk)?;
@@ -163,7 +193,7 @@ impl Work {
             SnapshotEffect::Finish { from, session } => self.finish(group, from, session)?,
             SnapshotEffect::Abandon { from, session } => self.abandon(group, from, session)?,
             // The core sends it to the state machine.
-            SnapshotEffect::Switch { .. } => {}
+            SnapshotEffect::Switch { .. } | SnapshotEffect::SwitchToRebuilt { .. } => {}
         }
         Ok(())
     }
@@ -181,37 +211,37 @@ impl Work {
         self.complete(group, Input::SnapshotOpened { session, index });
     }
 
-    fn read_chunk(
-        &mut self,
-        group: GroupId,
-        session: u64,
-        number: u64,
-        after: &Bytes,
-    ) -> Result<(), StateError> {
-        let Some(state) = self.sending.get(&(group, session)) else { return Ok(()) };
+    fn read_chunk(&mut self, group: GroupId, session: u64, number: u64, after: &Bytes) {
+        let Some(state) = self.sending.get(&(group, session)) else { return };
         let after = Some(after).filter(|after| !after.is_empty());
-        let part = state.part(after, SNAPSHOT_CHUNK_BYTES)?;
+        let part = match state.part(after, SNAPSHOT_CHUNK_BYTES) {
+            Ok(part) => part,
+            Err(error) => {
+                // Its receiver gets no more chunks, and asks again.
+                self.sending.remove(&(group, session));
+                return warn!(%group, "cannot read a snapshot: {error}");
+            }
+        };
         let last = part.resume_after.is_none();
         let resume = part.resume_after.unwrap_or_default();
         let chunk = part.bytes;
         self.complete(group, Input::ChunkRead { session, number, chunk, resume, last });
-        Ok(())
     }
 
     fn begin(
         &mut self,
         group: GroupId,
-        from: StoreId,
-        session: u64,
+        (from, session): (StoreId, u64),
         index: LogIndex,
+        engine: Arc<dyn Engine>,
+        generation: Generation,
     ) -> Result<(), StateError> {
         self.receiving.remove(&group);
-        let generation = self.thread.newest.get(&group).map_or(1, |newest| newest + 1);
-        self.drop_all(group, generation)?;
-        match state_store(&self.thread.engines, group)?.write(generation) {
+        remove(&engine, group, generation)?;
+        match KeySpaceStore::new(Arc::clone(&engine), group).write(generation) {
             Ok(writer) => {
                 info!(%group, %from, %index, generation, "receiving a snapshot");
-                let receiving = Receiving { from, session, index, generation, writer };
+                let receiving = Receiving { from, session, index, engine, generation, writer };
                 self.receiving.insert(group, receiving);
                 Ok(())
             }
@@ -233,8 +263,14 @@ impl Work {
         number: u64,
         chunk: Bytes,
     ) -> Result<(), StateError> {
-        keep_memory_bounded(&*self.engine(group)?)?;
+        let spare_bytes = self.thread.engines.space().map_or(u64::MAX, |space| space.spare_bytes());
         let Some(receiving) = self.session(group, from, session) else { return Ok(()) };
+        keep_memory_bounded(&*receiving.engine)?;
+        if spare_bytes < receiving.engine.unflushed_bytes() + chunk.len() as u64 {
+            // The group gives the session up when it gets no answer, and begins again.
+            warn!(%group, "the disk has no room for a snapshot; make room, or enlarge the disk");
+            return self.abandon(group, from, session);
+        }
         let written = receiving.writer.add(chunk);
         let (accepted, request) = (written.is_ok(), receiving.writer.next_request());
         if let Err(error) = written {
@@ -249,27 +285,11 @@ impl Work {
             return Ok(());
         }
         let receiving = self.receiving.remove(&group).expect("the session was just found");
-        let (generation, expected) = (receiving.generation, receiving.index);
-        let whole = match receiving.writer.finish() {
-            Ok(index) if index == expected => true,
-            Ok(index) => {
-                warn!(%group, %index, %expected, "a received snapshot ends at another entry");
-                false
-            }
-            Err(error) => {
-                warn_unless_fatal(group, error)?;
-                false
-            }
-        };
-        if whole {
-            self.engine(group)?.flush()?;
-            self.thread.newest.insert(group, generation);
-        } else {
-            self.drop_all(group, generation)?;
-        }
-        let generation = whole.then_some(generation);
+        let (generation, whole) = (receiving.generation, receiving.finish(group));
+        let generation = (whole == Ok(true)).then_some(generation);
+        self.thread.newest.extend(generation.map(|generation| (group, generation)));
         self.complete(group, Input::InstallReady { from, session, generation });
-        Ok(())
+        whole.map(drop)
     }
 
     fn abandon(&mut self, group: GroupId, from: StoreId, session: u64) -> Result<(), StateError> {
@@ -277,12 +297,37 @@ impl Work {
             return Ok(());
         }
         let receiving = self.receiving.remove(&group).expect("the session was just found");
-        self.drop_all(group, receiving.generation)
+        remove(&receiving.engine, group, receiving.generation)
     }
 
     fn complete(&self, group: GroupId, input: Input) {
         self.thread.inbox.completion(group, input);
     }
+}
+
+impl Receiving {
+    /// Makes the generation durable, or drops it. Returns whether it is complete.
+    fn finish(self, group: GroupId) -> Result<bool, StateError> {
+        let expected = self.index;
+        match self.writer.finish() {
+            Ok(index) if index == expected => return Ok(self.engine.flush().map(|()| true)?),
+            Ok(index) => {
+                warn!(%group, %index, %expected, "a received snapshot ends at another entry")
+            }
+            Err(error) => warn_unless_fatal(group, error)?,
+        }
+        remove(&self.engine, group, self.generation).map(|()| false)
+    }
+}
+
+/// Removes a generation that is not in use.
+fn remove(
+    engine: &Arc<dyn Engine>,
+    group: GroupId,
+    generation: Generation,
+) -> Result<(), StateError> {
+    let states = KeySpaceStore::new(Arc::clone(engine), group);
+    states.remove(generation, DROP_RECORDS, &mut || keep_memory_bounded(&**engine))
 }
 
 /// Flushes an engine if it holds too much in memory: nothing else slows a snapshot down.

@@ -10,7 +10,7 @@ use crate::error::HostError;
 use crate::flush_thread::{FlushThread, FlushThresholds};
 use crate::handle::{HostHandle, HostShared};
 use crate::host::Host;
-use crate::limits::REQUESTS_IN_FLIGHT_MAX;
+use crate::limits::{DISK_PER_TRAILING_BYTES, REQUESTS_IN_FLIGHT_MAX};
 use crate::log_thread::LogThread;
 use crate::open_group::OpenGroup;
 use crate::peer_sender::PeerSender;
@@ -52,6 +52,11 @@ impl OpenHost {
         logs: BTreeMap<GroupId, GroupLog>,
     ) -> Result<Self, HostError> {
         let clock = Clock::start();
+        let trailing_bytes_max =
+            engines.space().map_or(u64::MAX, |it| it.total_bytes / DISK_PER_TRAILING_BYTES);
+        let trailing_bytes =
+            config.trailing_bytes.min(trailing_bytes_max.try_into().unwrap_or(usize::MAX));
+        let config = HostConfig { trailing_bytes, ..config };
         let left = |(group, log): (&GroupId, &GroupLog)| Some((*group, LeftGroup::in_log(log)?));
         let left: BTreeMap<GroupId, LeftGroup> = logs.iter().filter_map(left).collect();
         let (mut newest, mut shared) = (BTreeMap::new(), BTreeMap::new());

@@ -53,7 +53,8 @@ impl HostHandle {
         let hosted = self.hosted(group)?;
         let permit = self.permit()?;
         // Group 0 stays small, and withdrawing rights must work on a full disk.
-        if group != GroupId::META && adds_data(command) && self.is_over_quota(group) {
+        let is_over_quota = || adds_data(command) && self.is_over_quota(group);
+        if group != GroupId::META && (!hosted.admission().admits(command) || is_over_quota()) {
             return Err(Failure::Refused(Refused::DiskFull));
         }
         let payload = command.encode_checked(check_to_state(context, &hosted));

@@ -144,6 +144,9 @@ impl Transactions {
             match sweeper.look(Config::default(), seed, clock.now(), (group, &shared.reader())) {
                 Ok(Some(task)) => drop(self.spawn(None, task)),
                 Ok(None) => {}
+                // Another member takes over the leadership, and with it this work.
+                Err(_) if self.host().engines().is_some_and(|it| it.damage_of(group).is_some()) => {
+                }
                 Err(fatal) => self.host().stop_signal().send(StopReason::State(fatal.to_string())),
             }
             if sweeper.is_idle() {

@@ -20,8 +20,12 @@ use synod_host::{BOOTSTRAP_GROUPS, Engines, random};
 use synod_pacer::Pacer;
 use synod_storage::{
     Compression, DirectoryLock, Disk, GroupLog, Log, LogIdentity, LogOptions, LsmOptions, RealDisk,
+    Space,
 };
 use synod_transport::ClusterId;
+
+/// On a small disk, a segment of the log takes at most this fraction, since several unneeded ones may wait for their removal.
+const DISK_PER_SEGMENT: u64 = 64;
 
 /// An open data directory.
 pub(crate) struct Data {
@@ -43,7 +47,12 @@ impl Data {
         let identity = IdentityFile::start(Arc::clone(&disk), &config.name, config.consensus, draw)
             .map_err(StartErrorCause::Identity)?;
         let seed = random::draw().map_err(StartErrorCause::System)?;
-        let options = LogOptions { segment_bytes: config.segment_bytes, ..LogOptions::default() };
+        let disk_bytes = Space::of(root).map_or(0, |space| space.total_bytes);
+        let segment_bytes = match disk_bytes / DISK_PER_SEGMENT {
+            0 => config.segment_bytes,
+            bytes_max => config.segment_bytes.min(bytes_max),
+        };
+        let options = LogOptions { segment_bytes, ..LogOptions::default() };
         let log_identity = LogIdentity { store: identity.identity().store, seed };
         let (log, groups) =
             Log::open(disk, LOG_DIRECTORY, options, log_identity).map_err(StartErrorCause::Log)?;

@@ -14,10 +14,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant as Monotonic;
 use synod_consensus::{GroupId, Instant, LogIndex};
-use synod_group::{Committed, Outcome, UnknownReason};
+use synod_group::{Committed, Damage, Input, Outcome, Repair, UnknownReason};
 use synod_mvcc::{Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
 use synod_storage::{Engine, Generation};
 use tokio::sync::oneshot;
+use tracing::{info, warn};
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -39,6 +40,8 @@ pub(crate) struct StateMachine {
     /// What the engine held in memory when all engines together last had room, in bytes.
     bytes_with_room: u64,
     refresh_at: Instant,
+    /// Whether damage keeps entries from being applied. They are dropped until a rebuilt state includes them.
+    is_halted: bool,
 }
 
 impl StateMachine {
@@ -63,7 +66,14 @@ impl StateMachine {
             is_counting: false,
             bytes_with_room: 0,
             refresh_at: Instant::default(),
+            is_halted: false,
         }
+    }
+
+    /// The same for a state that the log cannot continue, and which has to be rebuilt.
+    pub(crate) fn halted(self) -> Self {
+        self.shared.set_has_state(false);
+        Self { is_halted: true, ..self }
     }
 
     pub(super) fn group(&self) -> GroupId {
@@ -86,6 +96,35 @@ impl StateMachine {
         new: impl Iterator<Item = ApplyTask>,
     ) -> Result<Next, Fatal> {
         self.backlog.extend(new);
+        if !self.is_halted {
+            match self.work(threads) {
+                Err(fatal) => self.halt(threads, fatal)?,
+                next => return next,
+            }
+        }
+        self.carry_out_backlog(threads)?;
+        self.history_waiters.clear();
+        Ok(if self.is_halted && self.backlog.is_empty() {
+            Next::At(Instant::NEVER)
+        } else {
+            Next::Again
+        })
+    }
+
+    /// Stops applying entries if the cause is damage, and another member may have the state. Other errors stop the node.
+    fn halt(&mut self, threads: &ApplyThreads, fatal: Fatal) -> Result<(), Fatal> {
+        let has_peers = self
+            .shared
+            .with_status(|it| it.group.membership.stores().any(|store| store != threads.store));
+        if !has_peers || self.engine.damage().is_none() {
+            return Err(fatal);
+        }
+        warn!(group = %self.group, "this replica applies no entries until it is rebuilt: {fatal}");
+        self.is_halted = true;
+        Ok(())
+    }
+
+    fn work(&mut self, threads: &ApplyThreads) -> Result<Next, Fatal> {
         let is_idle = self.backlog.is_empty();
         let must_wait = (!is_idle || self.has_background_work) && self.is_full(threads);
         if must_wait {
@@ -93,6 +132,9 @@ impl StateMachine {
             threads.flush.ask();
         } else {
             self.carry_out_backlog(threads)?;
+            if self.is_halted {
+                return Ok(Next::Again);
+            }
             if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
                 self.has_background_work = self.work_in_background()?;
             } else if !is_idle {
@@ -122,7 +164,9 @@ impl StateMachine {
         if own <= threads.tuning.flush_bytes || had_room || self.group == GroupId::META {
             return false;
         }
-        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX;
+        // A damaged engine may never flush again.
+        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX
+            && self.engine.damage().is_none();
         self.bytes_with_room = if is_full { 0 } else { own };
         is_full
     }
@@ -144,14 +188,25 @@ impl StateMachine {
         match task {
             ApplyTask::Committed(committed, bytes) => {
                 let begun = Monotonic::now();
-                self.apply(threads, committed)?;
+                self.apply_unless_halted(threads, committed)?;
                 threads.timings.applies.add(begun.elapsed());
                 // The core may wait for this room, and looks when it gets the report.
                 self.shared.applied(bytes);
                 threads.queues.release(bytes);
-                threads.inbox.applied(self.group, self.key_space.applied());
+                if !self.is_halted {
+                    threads.inbox.applied(self.group, self.key_space.applied());
+                }
             }
-            ApplyTask::Switch(generation, index) => self.switch(threads, generation, index)?,
+            ApplyTask::Switch(..) if self.is_halted => {}
+            ApplyTask::Switch(generation, index) => {
+                let before = self.generation;
+                self.switch(threads, Arc::clone(&self.engine), generation, index)?;
+                threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
+            }
+            ApplyTask::SwitchToRebuilt(generation, index) => {
+                self.switch_to_rebuilt(threads, generation, index)?
+            }
+            ApplyTask::ReportDamage(repair) => self.report_damage(threads, repair),
             ApplyTask::KeeperFailed(request) => self.keeper.failed(threads.clock.now(), request),
             ApplyTask::Leave(leftover, left) => {
                 threads.queues.forget(self.group);
@@ -159,6 +214,30 @@ impl StateMachine {
                 let _ = left.send(Some(Leftover { generation: self.generation, ..leftover }));
             }
             ApplyTask::RemoveHistory(waiter) => self.history_waiters.push(waiter),
+        }
+        Ok(())
+    }
+
+    fn report_damage(&self, threads: &ApplyThreads, repair: Repair) {
+        // The task may be older than the switch to a rebuilt state.
+        if threads.engines.damage_of(self.group).is_some() {
+            let damage = if self.is_halted { Damage::Halted } else { Damage::Degraded };
+            threads.inbox.completion(self.group, Input::Damaged { damage, repair });
+        }
+    }
+
+    fn apply_unless_halted(
+        &mut self,
+        threads: &ApplyThreads,
+        committed: Vec<Committed>,
+    ) -> Result<(), Fatal> {
+        let requests: Vec<_> = committed.iter().filter_map(|it| it.request).collect();
+        if !self.is_halted {
+            self.apply(threads, committed).or_else(|fatal| self.halt(threads, fatal))?;
+        }
+        for request in requests.into_iter().filter(|_| self.is_halted) {
+            let _ =
+                threads.requests.finish(request, Outcome::Unknown(UnknownReason::BehindSnapshot));
         }
         Ok(())
     }
@@ -205,17 +284,35 @@ impl StateMachine {
     fn switch(
         &mut self,
         threads: &ApplyThreads,
+        engine: Arc<dyn Engine>,
         generation: Generation,
         index: LogIndex,
     ) -> Result<(), Fatal> {
-        self.key_space = KeySpace::open(Arc::clone(&self.engine), self.group, generation)?;
+        self.key_space = KeySpace::open(Arc::clone(&engine), self.group, generation)?;
         let applied = self.key_space.applied();
         assert!(applied >= index, "an installed generation holds what it was to hold");
-        let before = std::mem::replace(&mut self.generation, generation);
         self.shared.set_reader(self.key_space.reader());
+        (self.engine, self.generation) = (engine, generation);
         self.keeper.state_replaced(threads.clock.now(), applied);
-        threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
         threads.inbox.applied(self.group, applied);
+        Ok(())
+    }
+
+    fn switch_to_rebuilt(
+        &mut self,
+        threads: &ApplyThreads,
+        generation: Generation,
+        index: LogIndex,
+    ) -> Result<(), Fatal> {
+        let engine = threads.engines.replacement_of(self.group)?;
+        // From here on, a failure is one of the new engine.
+        let _old = std::mem::replace(&mut self.engine, Arc::clone(&engine));
+        threads.engines.switch_to_replacement(self.group)?;
+        self.switch(threads, engine, generation, index)?;
+        self.is_halted = false;
+        self.shared.set_has_state(true);
+        threads.inbox.completion(self.group, Input::Rebuilt);
+        info!(group = %self.group, %index, "the replica is rebuilt");
         Ok(())
     }
 

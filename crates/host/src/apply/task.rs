@@ -2,7 +2,7 @@
 
 use crate::departure::Leftover;
 use synod_consensus::{LogIndex, SoftState};
-use synod_group::{Committed, Evaluate, RequestId};
+use synod_group::{Committed, Evaluate, Repair, RequestId};
 use synod_mvcc::Revision;
 use synod_storage::Generation;
 use tokio::sync::oneshot;
@@ -17,6 +17,10 @@ pub(crate) enum ApplyTask {
     Committed(Vec<Committed>, usize),
     /// Continue from another generation, which contains everything up to this entry.
     Switch(Generation, LogIndex),
+    /// The same in the engine that replaces a damaged one.
+    SwitchToRebuilt(Generation, LogIndex),
+    /// Tell the core if the state is damaged, and that it may do this about it.
+    ReportDamage(Repair),
     /// The keeper's own command was refused, or its outcome is not known.
     KeeperFailed(RequestId),
     /// Forget the group. The `Leftover` says how far this node's log of it went.

@@ -86,6 +86,9 @@ impl EffectRouter {
             SnapshotEffect::Switch { generation, index } => {
                 self.apply.push(group, ApplyTask::Switch(generation, index));
             }
+            SnapshotEffect::SwitchToRebuilt { generation, index } => {
+                self.apply.push(group, ApplyTask::SwitchToRebuilt(generation, index));
+            }
             SnapshotEffect::WriteChunk { ref chunk, .. } => {
                 let bytes = chunk.len();
                 self.snapshots.push(SnapshotTask::Effect { group, effect, bytes }, bytes);

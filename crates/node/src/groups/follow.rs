@@ -1,6 +1,8 @@
 //! Does what group 0 asks of this node: begins to host groups, confirms them, and leaves them. Runs the tasks of every
 //! hosted group.
 
+mod damage;
+
 use crate::accounts::{follow_accounts, require_rights};
 use crate::cluster_version::ClusterVersion;
 use crate::error::{StartError, StartErrorCause};
@@ -35,19 +37,21 @@ enum Followed {
 pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>) {
     let mut changed = node.host().status().meta().revision_changed();
     let (mut tasks, mut foundings) = (BTreeMap::new(), BTreeMap::new());
-    // The state of group 0 that asks for nothing more, and whether this node led then.
+    // The state of group 0 that asks for nothing more, whether this node led then, and which replicas were usable.
     let (mut done, mut moves) = (None, false);
     let (mut told, mut realms) = (None, BTreeMap::new());
+    let mut watcher = JoinSet::new();
+    watcher.spawn(node.host().stop_signal().guard("damage", damage::watch_damage(node.clone())));
     loop {
         changed.mark_unchanged();
         let leads = node.host().status().meta().leader() == Some(node.store());
-        let state = (node.host().status().meta().reader().revision(), leads);
+        let state = (node.host().status().meta().reader().revision(), leads, node.usable_groups());
         if told != Some(state.0) {
             // Members that do not store a key space have a port for it, too.
             node.tell_key_spaces();
             told = Some(state.0);
         }
-        if done != Some(state) {
+        if done.as_ref() != Some(&state) {
             tasks.retain(|group, _| node.host().status().group(*group).is_some());
             for group in node.host().groups() {
                 tasks.entry(group).or_insert_with(|| begin_tasks(&node, group, retention));
@@ -212,12 +216,21 @@ impl NodeHandle {
         Ok(if waits { Followed::Waits } else { Followed::Everything })
     }
 
+    /// The groups whose replicas here are whole and up to date. Damage changes them without a change in group 0.
+    fn usable_groups(&self) -> Vec<GroupId> {
+        let status = self.host().status();
+        let is_usable = |group: &GroupId| {
+            status.group(*group).is_some_and(|it| it.has_state() && it.is_up_to_date())
+        };
+        self.host().groups().into_iter().filter(is_usable).collect()
+    }
+
     /// Lets clients use the groups whose data this node has. Returns whether a group is on its way from or to this node.
     fn serve_clients(&self, records: &GroupRecords) -> bool {
         let (mut has_changed, mut moves) = (false, false);
         for (group, record) in records.iter().filter(|(_, it)| it.state == GroupState::Running) {
             let Some(shared) = self.host().status().group(group) else { continue };
-            let serves = record.hosts.is_none() || shared.is_up_to_date();
+            let serves = shared.has_state() && (record.hosts.is_none() || shared.is_up_to_date());
             has_changed |= shared.serves() != serves;
             let awaits_vote = || !serves && self.should_vote(group);
             moves |= record.is_moving() || awaits_vote();

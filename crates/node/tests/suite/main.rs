@@ -9,6 +9,7 @@ mod cluster;
 mod cluster_version;
 mod compaction;
 mod copies;
+mod damage;
 mod etcd_clients;
 mod groups;
 mod identity_crash;

@@ -268,6 +268,55 @@ async fn a_full_disk_stops_the_leader_and_the_others_serve() {
     }
 }
 
+/// Writes a key, waiting until the members have room or no longer count on one that has none.
+async fn put_once_there_is_room(node: &mut Clients, written: &mut Written, key: &str) {
+    let trying = async {
+        while let Err(status) = node.try_put(key, "room").await {
+            assert!(
+                matches!(status.code(), Code::Unavailable | Code::ResourceExhausted),
+                "{status}"
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    within_timeout("for room", trying).await;
+    written.insert(key.to_owned(), "room".to_owned());
+}
+
+/// Only one member has a small disk, and the writes go to another one.
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_are_refused_before_a_disk_is_full_and_deleting_them_makes_room() {
+    let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1", "n2", "n3"]);
+    let Some(_disk) = SmallDisk::mount(&cluster.nodes[0].data, 128) else { return };
+    cluster.start_all();
+    cluster.leader().await;
+    let (mut node, value) = (cluster.clients(1).await, "v".repeat(100 << 10));
+    for number in 0.. {
+        assert!(number < 1280, "the disk cannot hold so much");
+        match node.try_put(&format!("fill-{number}"), value.clone()).await {
+            Err(status) if status.code() == Code::ResourceExhausted => break,
+            Err(status) => assert_eq!(status.code(), Code::Unavailable, "{status}"),
+            Ok(_) => {}
+        }
+    }
+    let all =
+        pb::DeleteRangeRequest { key: "f".into(), range_end: "g".into(), ..Default::default() };
+    let revision = node.kv.delete_range(all).await.unwrap().into_inner().header.unwrap().revision;
+    node.kv.compact(pb::CompactionRequest { revision, physical: false }).await.unwrap();
+    let freeing = async {
+        let tables =
+            || fs::read_dir(cluster.nodes[0].data.join("engine/tables")).unwrap().flatten();
+        while tables().flat_map(|it| it.metadata()).map(|it| it.len()).sum::<u64>() > 8 << 20 {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    within_timeout("for the space of the keys", freeing).await;
+    let mut written = Written::new();
+    put_once_there_is_room(&mut node, &mut written, "afterwards").await;
+    holds(&mut cluster.clients(0).await, &written).await;
+    drop(cluster);
+}
+
 /// Room for a founded cluster and some megabytes.
 const SMALL_DISK_MEBIBYTES: u32 = 8;
 
@@ -289,29 +338,27 @@ async fn fill_a_disk(protocol: &str, of_leader: bool) {
         }
     }
     let mut written = Written::new();
-    let (value, begun) = ("v".repeat(200 << 10), Instant::now());
     let mut node = cluster.clients((victim + 1) % 3).await;
-    let mut number = 0;
+    write(&mut node, &mut written, "before", &"v".repeat(200 << 10)).await;
+    // Clients' data is refused in time, so another program fills the disk. Deletions are still accepted, and need the log.
+    let mut ballast = fs::File::create(disks[victim].0.join("ballast")).unwrap();
+    let begun = Instant::now();
     while cluster.nodes[victim].process().is_running() {
         assert!(begun.elapsed() < TIMEOUT, "{}", cluster.nodes[victim].process().said());
-        let key = format!("fill-{number}");
-        number += 1;
-        match node.try_put(&key, value.clone()).await {
-            Ok(_) => drop(written.insert(key, value.clone())),
-            // The leader is gone: what became of the write is not known, so it is written over.
-            Err(status) if status.code() == Code::Unavailable => {
-                write(&mut node, &mut written, &key, &value).await;
-            }
-            Err(status) => panic!("{status}"),
+        while ballast.write_all(&[0; 4096]).is_ok() {}
+        let absent =
+            pb::DeleteRangeRequest { key: vec![b'k'; 8 << 10].into(), ..Default::default() };
+        if let Err(status) = node.kv.delete_range(absent).await {
+            assert_eq!(status.code(), Code::Unavailable, "{status}");
         }
     }
-    assert!(!written.is_empty());
     let ended = cluster.nodes[victim].end();
     ended_with(
         &ended,
         DISK,
         &["the disk", "Everything acknowledged is safe", "start the node again"],
     );
+    put_once_there_is_room(&mut node, &mut written, "without the victim").await;
     serve_on(&cluster, Some(victim), &mut written).await;
     disks[victim].grow(256);
     cluster.restart(victim);
