@@ -43,6 +43,8 @@ pub enum LackOfRoom {
     Quota,
     /// Its disk is nearly full.
     Disk,
+    /// Its disk is so full that it takes no other data either.
+    Full,
 }
 
 /// Where the requests to a group should go.

@@ -34,6 +34,7 @@ impl NodeFacts {
             None => 0,
             Some(LackOfRoom::Quota) => 1,
             Some(LackOfRoom::Disk) => 2,
+            Some(LackOfRoom::Full) => 3,
         });
         out.into_bytes()
     }
@@ -51,6 +52,7 @@ impl NodeFacts {
         let lacks_room = match if fields.remaining() > 0 { fields.u8()? } else { 0 } {
             0 => None,
             1 => Some(LackOfRoom::Quota),
+            3 => Some(LackOfRoom::Full),
             _ => Some(LackOfRoom::Disk),
         };
         Ok(Self { name, zone, release, load_percent, unreached, lacks_room })
@@ -67,7 +69,7 @@ mod tests {
         fn facts_survive_a_round_trip(
             name: String, zone: String, release: String, load_percent: u32,
             unreached in proptest::collection::btree_set(any::<u64>().prop_map(StoreId), 0..5),
-            lacks_room in prop::sample::select(vec![None, Some(LackOfRoom::Quota), Some(LackOfRoom::Disk)]),
+            lacks_room in prop::sample::select(vec![None, Some(LackOfRoom::Quota), Some(LackOfRoom::Disk), Some(LackOfRoom::Full)]),
         ) {
             let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_room };
             let older = facts.encode().slice(..facts.encode().len() - 1);

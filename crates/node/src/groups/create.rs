@@ -149,7 +149,8 @@ impl NodeHandle {
         }
         let (_, mut reachable) = self.voters(Replicas::Few)?;
         // A new replica would fill the rest of such a disk, and stop its node.
-        reachable.retain(|store| self.lack_of_room(*store) != Some(LackOfRoom::Disk));
+        reachable
+            .retain(|store| matches!(self.lack_of_room(*store), None | Some(LackOfRoom::Quota)));
         Ok(self.group_records()?.repair(group, &members, &reachable, in_group))
     }
 

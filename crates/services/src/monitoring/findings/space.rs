@@ -70,7 +70,7 @@ pub(super) fn messages(cluster: &Observation) -> Vec<Finding> {
                 "its messages exceed the quota",
                 "Delete topics, shorten their retention, or raise --streams-quota-bytes.",
             ),
-            LackOfRoom::Disk => (
+            LackOfRoom::Disk | LackOfRoom::Full => (
                 "its disk is nearly full",
                 "Delete topics, shorten their retention, or enlarge the disk.",
             ),
