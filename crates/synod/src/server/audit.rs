@@ -7,6 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::thread;
 use synod_backend::{Audit, AuditEvent, AuditEvents, AuditResult};
+use synod_storage::Space;
 use tracing::error;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
@@ -18,10 +19,15 @@ const FILE: &str = "audit.log";
 /// so the log must not fill the disk.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
+/// On a small disk, a file takes at most this fraction, so that both fit into the reserve.
+const DISK_PER_FILE: u64 = 64;
+
 /// Starts the thread that writes the log. It ends with the last clone of what is returned.
 pub(super) fn open(data_directory: &Path) -> Audit {
     let (audit, events) = Audit::channel();
-    let log = AuditFile { path: data_directory.join(FILE), file: None, bytes_max: FILE_BYTES_MAX };
+    let disk_bytes = Space::of(data_directory).ok().map(|it| it.total_bytes).filter(|it| *it > 0);
+    let bytes_max = disk_bytes.map_or(FILE_BYTES_MAX, |it| FILE_BYTES_MAX.min(it / DISK_PER_FILE));
+    let log = AuditFile { path: data_directory.join(FILE), file: None, bytes_max };
     let thread = thread::Builder::new().name("audit-log".to_owned());
     let started = thread.spawn(move || write_all(events, log));
     if let Err(error) = started {
