@@ -48,6 +48,7 @@ pub enum ClusterVersion {
     V3 = 3,
     /// - Peers must speak version 4 of the peer protocol, which keeps older releases out.
     /// - Bootstrap records that say how the cluster began (`ClusterKind`).
+    /// - `GroupMessage::StateDamaged`, and the engines that replace damaged ones.
     V4 = 4,
 }
 
