@@ -37,6 +37,8 @@ pub(crate) struct StateMachine {
     has_background_work: bool,
     /// Whether counting keys was not complete the last time.
     is_counting: bool,
+    /// Whether counting keys has met damage. It only makes reads faster, so the state machine continues without it.
+    cannot_count: bool,
     /// What the engine held in memory when all engines together last had room, in bytes.
     bytes_with_room: u64,
     refresh_at: Instant,
@@ -64,6 +66,7 @@ impl StateMachine {
             history_waiters: Vec::new(),
             has_background_work: true,
             is_counting: false,
+            cannot_count: false,
             bytes_with_room: 0,
             refresh_at: Instant::default(),
             is_halted: false,
@@ -292,7 +295,7 @@ impl StateMachine {
         let applied = self.key_space.applied();
         assert!(applied >= index, "an installed generation holds what it was to hold");
         self.shared.set_reader(self.key_space.reader());
-        (self.engine, self.generation) = (engine, generation);
+        (self.engine, self.generation, self.cannot_count) = (engine, generation, false);
         self.keeper.state_replaced(threads.clock.now(), applied);
         threads.inbox.applied(self.group, applied);
         Ok(())
@@ -322,13 +325,20 @@ impl StateMachine {
             return Ok(true);
         }
         self.report_removed_history();
-        let more = self.key_space.count_keys(BACKGROUND_STEPS)? == KeyCounting::More;
+        let more = !self.cannot_count && self.count_keys()?;
         if self.is_counting && !more {
             // Reads gain from the counts at once.
             self.refresh();
         }
         self.is_counting = more;
         Ok(more)
+    }
+
+    /// Returns whether keys are left to count.
+    fn count_keys(&mut self) -> Result<bool, Fatal> {
+        let counted = self.key_space.count_keys(BACKGROUND_STEPS);
+        self.cannot_count = counted.is_err() && self.engine.damage().is_some();
+        Ok(!self.cannot_count && counted? == KeyCounting::More)
     }
 
     /// Answers the requests that wait for the end of the garbage collection.

@@ -27,8 +27,12 @@ fn forgetful(config: &mut NodeConfig) {
 
 /// Writes [`value`] to a group, and waits until every member has dropped it from its log.
 async fn store_value(nodes: &Nodes, group: GroupId) {
-    let (handle, command) = (nodes["a"].handle(), put_command("large", &value()));
-    until_done(|| handle.propose(&Context::new(group), &command)).await;
+    let (handle, padding) = (nodes["a"].handle(), "-".repeat(8000));
+    // The padding keeps the records that a start reads out of the value's block.
+    for (key, value) in [("la", &padding), ("large", &value()), ("lz", &padding)] {
+        let command = put_command(key, value);
+        until_done(|| handle.propose(&Context::new(group), &command)).await;
+    }
     let index: LogIndex = handle.reader(&Context::new(group)).unwrap().applied();
     write(&nodes["a"], group, "before").await;
     for node in nodes.values() {
