@@ -217,7 +217,7 @@ fn the_last_view_of_a_table_does_not_delete_its_file() {
     let mut batch = WriteBatch::default();
     batch.remove("a");
     engine.write(batch).unwrap();
-    engine.shared.rewrite().unwrap();
+    engine.shared.rewrite().unwrap().unwrap();
     assert!(engine.shared.drop_replaced(), "a view reads it");
     drop(view);
     assert_eq!(files(), 1);
