@@ -49,6 +49,7 @@ pub enum ClusterVersion {
     /// - Peers must speak version 4 of the peer protocol, which keeps older releases out.
     /// - Bootstrap records that say how the cluster began (`ClusterKind`).
     /// - The record of the cluster time in group 0 (`time.rs`), and the command that rewinds times of arrival.
+    /// - `GroupMessage::StateDamaged`, and the engines that replace damaged ones.
     V4 = 4,
 }
 

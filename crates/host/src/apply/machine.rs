@@ -14,10 +14,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant as Monotonic;
 use synod_consensus::{GroupId, Instant, LogIndex};
-use synod_group::{Committed, Outcome, UnknownReason};
+use synod_group::{Committed, Damage, Input, Outcome, Repair, UnknownReason};
 use synod_mvcc::{Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
 use synod_storage::{Engine, Generation};
 use tokio::sync::oneshot;
+use tracing::{info, warn};
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -36,9 +37,13 @@ pub(crate) struct StateMachine {
     has_background_work: bool,
     /// Whether counting keys was not complete the last time.
     is_counting: bool,
+    /// Whether counting keys has met damage. It only makes reads faster, so the state machine continues without it.
+    cannot_count: bool,
     /// What the engine held in memory when all engines together last had room, in bytes.
     bytes_with_room: u64,
     refresh_at: Instant,
+    /// Whether damage keeps entries from being applied. They are dropped until a rebuilt state includes them.
+    is_halted: bool,
 }
 
 impl StateMachine {
@@ -61,9 +66,17 @@ impl StateMachine {
             history_waiters: Vec::new(),
             has_background_work: true,
             is_counting: false,
+            cannot_count: false,
             bytes_with_room: 0,
             refresh_at: Instant::default(),
+            is_halted: false,
         }
+    }
+
+    /// The same for a state that the log cannot continue, and which has to be rebuilt.
+    pub(crate) fn halted(self) -> Self {
+        self.shared.set_has_state(false);
+        Self { is_halted: true, ..self }
     }
 
     pub(super) fn group(&self) -> GroupId {
@@ -86,6 +99,35 @@ impl StateMachine {
         new: impl Iterator<Item = ApplyTask>,
     ) -> Result<Next, Fatal> {
         self.backlog.extend(new);
+        if !self.is_halted {
+            match self.work(threads) {
+                Err(fatal) => self.halt(threads, fatal)?,
+                next => return next,
+            }
+        }
+        self.carry_out_backlog(threads)?;
+        self.history_waiters.clear();
+        Ok(if self.is_halted && self.backlog.is_empty() {
+            Next::At(Instant::NEVER)
+        } else {
+            Next::Again
+        })
+    }
+
+    /// Stops applying entries if the cause is damage, and another member may have the state. Other errors stop the node.
+    fn halt(&mut self, threads: &ApplyThreads, fatal: Fatal) -> Result<(), Fatal> {
+        let has_peers = self
+            .shared
+            .with_status(|it| it.group.membership.stores().any(|store| store != threads.store));
+        if !has_peers || self.engine.damage().is_none() {
+            return Err(fatal);
+        }
+        warn!(group = %self.group, "this replica applies no entries until it is rebuilt: {fatal}");
+        self.is_halted = true;
+        Ok(())
+    }
+
+    fn work(&mut self, threads: &ApplyThreads) -> Result<Next, Fatal> {
         let is_idle = self.backlog.is_empty();
         let must_wait = (!is_idle || self.has_background_work) && self.is_full(threads);
         if must_wait {
@@ -93,6 +135,9 @@ impl StateMachine {
             threads.flush.ask();
         } else {
             self.carry_out_backlog(threads)?;
+            if self.is_halted {
+                return Ok(Next::Again);
+            }
             if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
                 self.has_background_work = self.work_in_background()?;
             } else if !is_idle {
@@ -122,7 +167,9 @@ impl StateMachine {
         if own <= threads.tuning.flush_bytes || had_room || self.group == GroupId::META {
             return false;
         }
-        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX;
+        // A damaged engine may never flush again.
+        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX
+            && self.engine.damage().is_none();
         self.bytes_with_room = if is_full { 0 } else { own };
         is_full
     }
@@ -144,14 +191,25 @@ impl StateMachine {
         match task {
             ApplyTask::Committed(committed, bytes) => {
                 let begun = Monotonic::now();
-                self.apply(threads, committed)?;
+                self.apply_unless_halted(threads, committed)?;
                 threads.timings.applies.add(begun.elapsed());
                 // The core may wait for this room, and looks when it gets the report.
                 self.shared.applied(bytes);
                 threads.queues.release(bytes);
-                threads.inbox.applied(self.group, self.key_space.applied());
+                if !self.is_halted {
+                    threads.inbox.applied(self.group, self.key_space.applied());
+                }
             }
-            ApplyTask::Switch(generation, index) => self.switch(threads, generation, index)?,
+            ApplyTask::Switch(..) if self.is_halted => {}
+            ApplyTask::Switch(generation, index) => {
+                let before = self.generation;
+                self.switch(threads, Arc::clone(&self.engine), generation, index)?;
+                threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
+            }
+            ApplyTask::SwitchToRebuilt(generation, index) => {
+                self.switch_to_rebuilt(threads, generation, index)?
+            }
+            ApplyTask::ReportDamage(repair) => self.report_damage(threads, repair),
             ApplyTask::KeeperFailed(request) => self.keeper.failed(threads.clock.now(), request),
             ApplyTask::Leave(leftover, left) => {
                 threads.queues.forget(self.group);
@@ -159,6 +217,30 @@ impl StateMachine {
                 let _ = left.send(Some(Leftover { generation: self.generation, ..leftover }));
             }
             ApplyTask::RemoveHistory(waiter) => self.history_waiters.push(waiter),
+        }
+        Ok(())
+    }
+
+    fn report_damage(&self, threads: &ApplyThreads, repair: Repair) {
+        // The task may be older than the switch to a rebuilt state.
+        if threads.engines.damage_of(self.group).is_some() {
+            let damage = if self.is_halted { Damage::Halted } else { Damage::Degraded };
+            threads.inbox.completion(self.group, Input::Damaged { damage, repair });
+        }
+    }
+
+    fn apply_unless_halted(
+        &mut self,
+        threads: &ApplyThreads,
+        committed: Vec<Committed>,
+    ) -> Result<(), Fatal> {
+        let requests: Vec<_> = committed.iter().filter_map(|it| it.request).collect();
+        if !self.is_halted {
+            self.apply(threads, committed).or_else(|fatal| self.halt(threads, fatal))?;
+        }
+        for request in requests.into_iter().filter(|_| self.is_halted) {
+            let _ =
+                threads.requests.finish(request, Outcome::Unknown(UnknownReason::BehindSnapshot));
         }
         Ok(())
     }
@@ -205,17 +287,35 @@ impl StateMachine {
     fn switch(
         &mut self,
         threads: &ApplyThreads,
+        engine: Arc<dyn Engine>,
         generation: Generation,
         index: LogIndex,
     ) -> Result<(), Fatal> {
-        self.key_space = KeySpace::open(Arc::clone(&self.engine), self.group, generation)?;
+        self.key_space = KeySpace::open(Arc::clone(&engine), self.group, generation)?;
         let applied = self.key_space.applied();
         assert!(applied >= index, "an installed generation holds what it was to hold");
-        let before = std::mem::replace(&mut self.generation, generation);
         self.shared.set_reader(self.key_space.reader());
+        (self.engine, self.generation, self.cannot_count) = (engine, generation, false);
         self.keeper.state_replaced(threads.clock.now(), applied);
-        threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);
         threads.inbox.applied(self.group, applied);
+        Ok(())
+    }
+
+    fn switch_to_rebuilt(
+        &mut self,
+        threads: &ApplyThreads,
+        generation: Generation,
+        index: LogIndex,
+    ) -> Result<(), Fatal> {
+        let engine = threads.engines.replacement_of(self.group)?;
+        // From here on, a failure is one of the new engine.
+        let _old = std::mem::replace(&mut self.engine, Arc::clone(&engine));
+        threads.engines.switch_to_replacement(self.group)?;
+        self.switch(threads, engine, generation, index)?;
+        self.is_halted = false;
+        self.shared.set_has_state(true);
+        threads.inbox.completion(self.group, Input::Rebuilt);
+        info!(group = %self.group, %index, "the replica is rebuilt");
         Ok(())
     }
 
@@ -225,13 +325,20 @@ impl StateMachine {
             return Ok(true);
         }
         self.report_removed_history();
-        let more = self.key_space.count_keys(BACKGROUND_STEPS)? == KeyCounting::More;
+        let more = !self.cannot_count && self.count_keys()?;
         if self.is_counting && !more {
             // Reads gain from the counts at once.
             self.refresh();
         }
         self.is_counting = more;
         Ok(more)
+    }
+
+    /// Returns whether keys are left to count.
+    fn count_keys(&mut self) -> Result<bool, Fatal> {
+        let counted = self.key_space.count_keys(BACKGROUND_STEPS);
+        self.cannot_count = counted.is_err() && self.engine.damage().is_some();
+        Ok(!self.cannot_count && counted? == KeyCounting::More)
     }
 
     /// Answers the requests that wait for the end of the garbage collection.
