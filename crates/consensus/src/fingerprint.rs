@@ -85,7 +85,7 @@ impl Replica {
     fn hash_durable_part(&self, hasher: &mut impl Hasher) {
         (self.promised, &self.log, self.committed, self.applied).hash(hasher);
         (self.verified, self.bound_to, self.is_stopped(), self.returned_after).hash(hasher);
-        self.soft_state().hash(hasher);
+        (self.soft_state(), self.declines).hash(hasher);
         self.writer.hash_untimed(hasher);
         self.reader.hash(hasher);
     }
@@ -114,7 +114,7 @@ impl Leadership {
         (self.ballot, self.noop_index, self.uncommitted_bytes).hash(hasher);
         (self.round, &self.rounds, &self.waiting_reads).hash(hasher);
         self.transfer.as_ref().map(|transfer| (transfer.to, transfer.requested)).hash(hasher);
-        self.campaign_requested.hash(hasher);
+        (self.campaign_requested, &self.asked_to_succeed).hash(hasher);
         for (store, progress) in self.progress.iter() {
             store.hash(hasher);
             progress.hash_untimed(hasher);

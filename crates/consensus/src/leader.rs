@@ -43,6 +43,8 @@ pub(crate) struct Leadership {
     pub(crate) transfer: Option<Transfer>,
     /// Whether a store was asked to campaign: it may do so whenever the request arrives.
     pub(crate) campaign_requested: bool,
+    /// The voters to which a leader that declines has begun a transfer.
+    pub(crate) asked_to_succeed: Vec<StoreId>,
     pub(crate) sent_rounds: SentRounds,
     /// When the leader last looked for a store with a higher priority, or took over.
     pub(crate) priority_checked_at: Instant,
@@ -67,7 +69,7 @@ pub enum NotTaken {
     NotCaughtUp,
     /// The change leads to no valid membership.
     Invalid(InvalidMembership),
-    /// The named store is not a voter in the membership in force.
+    /// The named store is not a voter in the membership in force, or declines leadership.
     NotVoter,
     /// The replica has stopped permanently.
     Stopped,
@@ -82,7 +84,7 @@ impl fmt::Display for NotTaken {
             Self::ChangePending => "another membership change may be in progress",
             Self::NotCaughtUp => "the learner to promote lacks too much of the log",
             Self::Invalid(why) => why.0,
-            Self::NotVoter => "the store is not a voter",
+            Self::NotVoter => "the store is not a voter, or declines leadership",
             Self::Stopped => "the replica has stopped permanently",
         })
     }
@@ -109,6 +111,7 @@ impl Leadership {
             checks_due: now,
             transfer: None,
             campaign_requested: false,
+            asked_to_succeed: Vec::new(),
             sent_rounds: SentRounds::default(),
             priority_checked_at: now,
             simple_majority: false,
@@ -229,6 +232,7 @@ impl Replica {
             "the cached kind of quorum is up to date"
         );
         leadership.checks_due = due;
+        self.hand_over();
         self.leave_stalled_disk();
         self.retry_snapshots();
         self.promote_caught_up();

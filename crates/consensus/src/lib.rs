@@ -22,6 +22,7 @@
 mod change;
 mod config;
 mod coverage;
+mod decline;
 mod effects;
 mod election;
 mod entries;

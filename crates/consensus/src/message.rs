@@ -125,11 +125,17 @@ pub enum Body {
 /// What a follower reports in every heartbeat reply.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Standing {
-    /// Its [`crate::Config::priority`].
+    /// Its [`crate::Config::priority`], or [`Standing::DECLINES`].
     pub priority: u8,
     /// For how long after the heartbeat's arrival the follower supports no other leader, by its own
     /// clock; zero without leases ([`crate::Config::lease`]).
     pub bound_for: Duration,
+}
+
+impl Standing {
+    /// The priority that a store reports after [`crate::Replica::decline_leadership`]. Releases
+    /// without that call read it as the highest.
+    pub const DECLINES: u8 = u8::MAX;
 }
 
 impl Default for Standing {

@@ -22,7 +22,8 @@ const PRIORITY_CHECK_ELECTION_TIMEOUTS: u32 = 10;
 impl Replica {
     /// How much longer this store waits before it campaigns than one with the highest priority.
     pub(crate) fn priority_delay(&self) -> Duration {
-        let below = PRIORITY_HIGHEST.saturating_sub(self.config.priority);
+        let priority = if self.declines { 0 } else { self.config.priority };
+        let below = PRIORITY_HIGHEST.saturating_sub(priority);
         if below == 0 {
             return Duration::ZERO;
         }
@@ -49,7 +50,7 @@ impl Replica {
     fn higher_priority_voter(&self) -> Option<StoreId> {
         let leadership = self.leadership()?;
         let rank = |store: &StoreId| {
-            let progress = leadership.progress.get(store)?;
+            let progress = leadership.progress.get(store).filter(|it| !it.declines())?;
             Some((progress.standing?.priority.min(PRIORITY_HIGHEST), progress.matched))
         };
         let better = |store: &StoreId| {

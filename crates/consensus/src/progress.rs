@@ -70,6 +70,11 @@ impl Progress {
         }
     }
 
+    /// Whether the follower has reported that it declines leadership.
+    pub(crate) fn declines(&self) -> bool {
+        self.standing.is_some_and(|it| it.priority == Standing::DECLINES)
+    }
+
     /// Whether appends are pipelined.
     pub(crate) fn is_pipelined(&self) -> bool {
         matches!(self.mode, Mode::Replicate { .. })

@@ -159,7 +159,8 @@ impl Replica {
     fn retire(&mut self) {
         let Some(leadership) = self.leadership() else { return };
         let matched = |store: &StoreId| leadership.progress.get(store).map(|it| it.matched);
-        let successor = self.log.membership().voters.iter().copied().max_by_key(matched);
+        let rank = |store: &StoreId| (!self.is_declined_by(*store), matched(store));
+        let successor = self.log.membership().voters.iter().copied().max_by_key(rank);
         let successor = successor.expect("a membership has a voter");
         self.reach(CoverageMark::LeaderRetired);
         self.begin_transfer(successor);

@@ -55,6 +55,8 @@ pub struct Replica {
     beats_aligned: bool,
     /// See [`Replica::returned_after`].
     pub(crate) returned_after: LogIndex,
+    /// See [`Replica::decline_leadership`].
+    pub(crate) declines: bool,
 }
 
 /// The role of a replica, with the state that only this role has.
@@ -119,6 +121,7 @@ impl Replica {
             dirty: true,
             beats_aligned: false,
             returned_after: LogIndex::ZERO,
+            declines: false,
             config,
         };
         replica.bound_memory();

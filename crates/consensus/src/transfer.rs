@@ -37,6 +37,7 @@ impl Replica {
             Some(_) => return Err(NotTaken::Transferring),
             None if to == self.config.store => return Ok(()),
             None if !self.log.membership().voters.contains(&to) => return Err(NotTaken::NotVoter),
+            None if self.is_declined_by(to) => return Err(NotTaken::NotVoter),
             None => {}
         }
         self.begin_transfer(to);
@@ -118,13 +119,14 @@ impl Replica {
         let timeout = self.config.election_timeout;
         let others = progress.iter().filter(|(store, _)| voters.contains(store));
         let heard = others.filter(|(_, it)| self.now.since(it.heard_at) < timeout);
-        heard.max_by_key(|(_, it)| it.matched).map(|(store, _)| *store)
+        heard.max_by_key(|(_, it)| (!it.declines(), it.matched)).map(|(store, _)| *store)
     }
 
     /// Handles the leader's request to campaign. The ballot identifies a request of an earlier
     /// leadership; the log, which has grown since, identifies one of a transfer that was given up.
     pub(crate) fn on_campaign(&mut self, from: StoreId, ballot: Ballot, last: LogIndex) {
-        if !self.accept_leader(from, ballot) || !self.may_campaign() || self.log.last() != last {
+        let is_followed = self.accept_leader(from, ballot);
+        if !is_followed || self.declines || !self.may_campaign() || self.log.last() != last {
             self.reach(CoverageMark::OrderIgnored);
             return;
         }
@@ -135,6 +137,7 @@ impl Replica {
 
     /// What this store reports to its leader in every heartbeat reply.
     pub(crate) fn standing(&self) -> Standing {
-        Standing { priority: self.config.priority, bound_for: self.binds_for() }
+        let priority = if self.declines { Standing::DECLINES } else { self.config.priority };
+        Standing { priority, bound_for: self.binds_for() }
     }
 }

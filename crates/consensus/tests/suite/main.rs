@@ -5,6 +5,7 @@ mod random;
 mod script;
 
 mod counter;
+mod decline;
 mod directed_faults;
 mod figure_eight;
 mod forgotten_vote;
