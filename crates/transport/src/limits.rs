@@ -87,6 +87,10 @@ pub const OBSERVED_PING_INTERVAL: Duration = Duration::from_millis(100);
 /// so that a short stall does not close a connection.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A peer counts as lost after this long without a connection. Its byte streams outlast a
+/// reconnection, and deliver what a peer has sent before it stopped.
+pub const LOST_AFTER: Duration = Duration::from_secs(1);
+
 /// The first delay before a reconnection. It is short, because a restarted peer is usually back
 /// soon.
 pub const RECONNECT_DELAY_MIN: Duration = Duration::from_millis(20);

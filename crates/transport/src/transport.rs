@@ -2,7 +2,7 @@
 
 use crate::accept::accept_all;
 use crate::dial::keep_connected;
-use crate::limits::{FRAME_BODY_BYTES_MAX, INBOUND_STREAMS_MAX};
+use crate::limits::{FRAME_BODY_BYTES_MAX, INBOUND_STREAMS_MAX, LOST_AFTER};
 use crate::links::{LinkMetrics, Links};
 use crate::open::open_stream;
 use crate::outbox::{Outbox, PushResult};
@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::AbortHandle;
+use tokio::time::timeout;
 use tracing::error;
 
 /// A peer's configured name and addresses.
@@ -99,6 +100,8 @@ pub(crate) struct Shared<L> {
     pub(crate) links: Links,
     pub(crate) hello_changes: watch::Sender<u64>,
     routes: RwLock<BTreeMap<StoreId, Arc<Outbox>>>,
+    /// Notified after every change of `routes`.
+    route_changes: watch::Sender<()>,
     peers: Mutex<BTreeMap<String, (Arc<Peer>, AbortHandle)>>,
     dropped_full: AtomicU64,
     dropped_unconnected: AtomicU64,
@@ -110,6 +113,8 @@ impl<L> Shared<L> {
     pub(crate) fn add_route(&self, store: StoreId, outbox: &Arc<Outbox>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.insert(store, Arc::clone(outbox));
+        drop(routes);
+        self.route_changes.send_replace(());
     }
 
     pub(crate) fn remove_route(&self, store: StoreId, outbox: &Arc<Outbox>) {
@@ -117,12 +122,16 @@ impl<L> Shared<L> {
         if routes.get(&store).is_some_and(|current| Arc::ptr_eq(current, outbox)) {
             routes.remove(&store);
         }
+        drop(routes);
+        self.route_changes.send_replace(());
     }
 
     fn remove_routes_to(&self, outbox: &Arc<Outbox>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.retain(|_, current| !Arc::ptr_eq(current, outbox));
         outbox.close();
+        drop(routes);
+        self.route_changes.send_replace(());
     }
 
     /// Returns the peer that identified itself as `store`, if it is connected.
@@ -213,6 +222,7 @@ impl<L: LocalPeer> Transport<L> {
             links: Links::default(),
             hello_changes: watch::Sender::new(0),
             routes: RwLock::default(),
+            route_changes: watch::Sender::new(()),
             peers: Mutex::default(),
             dropped_full: AtomicU64::new(0),
             dropped_unconnected: AtomicU64::new(0),
@@ -329,6 +339,28 @@ impl<L: LocalPeer> Transport<L> {
     pub fn is_connected(&self, store: StoreId) -> bool {
         let routes = self.shared.routes.read().unwrap_or_else(PoisonError::into_inner);
         routes.contains_key(&store)
+    }
+
+    /// Returns a receiver that is notified whenever an outgoing connection begins or ends.
+    #[must_use]
+    pub fn connections_changed(&self) -> watch::Receiver<()> {
+        self.shared.route_changes.subscribe()
+    }
+
+    /// Completes once this node has had no connection to `store` for [`LOST_AFTER`]. Byte streams
+    /// have no pings, so this is how their users notice a peer that is paused or cut off.
+    pub fn lost(&self, store: StoreId) -> impl Future<Output = ()> + Send + 'static + use<L> {
+        let (transport, mut changes) = (self.clone(), self.connections_changed());
+        async move {
+            loop {
+                // The sender lives as long as `transport`.
+                _ = changes.wait_for(|()| !transport.is_connected(store)).await;
+                let back = changes.wait_for(|()| transport.is_connected(store));
+                if timeout(LOST_AFTER, back).await.is_err() {
+                    return;
+                }
+            }
+        }
     }
 
     /// Returns the counters since the start.

@@ -176,3 +176,16 @@ async fn another_version_is_told_so() {
     assert_eq!(refusal.code, RefusalCode::Version);
     assert!(refusal.text.contains("version 99"), "{refusal}");
 }
+
+#[tokio::test]
+async fn a_peer_is_lost_only_while_there_is_no_connection() {
+    let (a, mut b) = (start("a", 1).await, start("b", 2).await);
+    a.transport.set_peers(&[at("b", b.address)]);
+    send_until_seen(&a, &mut b, 2, "hello").await;
+    let mut lost = tokio::spawn(a.transport.lost(StoreId(2)));
+    a.transport.renew_hello();
+    let wait = 2 * synod_transport::limits::LOST_AFTER;
+    assert!(timeout(wait, &mut lost).await.is_err(), "a reconnection is no loss");
+    b.transport.close();
+    timeout(PATIENCE, lost).await.unwrap().unwrap();
+}
