@@ -125,6 +125,14 @@ pub trait Consensus: fmt::Debug {
     /// [`Replica::align_heartbeats`]. Others need not do it: it only saves processor time.
     fn align_heartbeats(&mut self) {}
 
+    /// [`Replica::decline_leadership`]. An implementation without it leads until it stops.
+    fn decline_leadership(&mut self, _now: Instant) {}
+
+    /// [`Replica::is_handing_over`].
+    fn is_handing_over(&self) -> bool {
+        false
+    }
+
     /// [`Replica::has_what_it_accepted`].
     fn has_what_it_accepted(&self) -> bool {
         true
@@ -231,6 +239,14 @@ impl Consensus for Replica {
         Replica::align_heartbeats(self);
     }
 
+    fn decline_leadership(&mut self, now: Instant) {
+        Replica::decline_leadership(self, now);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        Replica::is_handing_over(self)
+    }
+
     fn has_what_it_accepted(&self) -> bool {
         Replica::has_what_it_accepted(self)
     }
@@ -265,6 +281,14 @@ impl Consensus for Box<dyn Consensus> {
 
     fn align_heartbeats(&mut self) {
         (**self).align_heartbeats();
+    }
+
+    fn decline_leadership(&mut self, now: Instant) {
+        (**self).decline_leadership(now);
+    }
+
+    fn is_handing_over(&self) -> bool {
+        (**self).is_handing_over()
     }
 
     fn has_what_it_accepted(&self) -> bool {

@@ -21,7 +21,8 @@ use synod_consensus::{Ballot, Change, Instant, NotTaken, Role, SoftState, StoreI
 #[derive(Clone, Debug)]
 struct LeadershipTransfer {
     request: RequestId,
-    to: StoreId,
+    /// `None` for a hand-over, in which the replica chooses.
+    to: Option<StoreId>,
     deadline: Instant,
     /// The ballot of the leader that hands over.
     ballot: Ballot,
@@ -122,6 +123,21 @@ impl<C: Consensus> Group<C> {
         if to == self.config.consensus.store {
             return self.effects.outcomes.push((request, Outcome::Done));
         }
+        self.await_transfer(request, Some(to), deadline);
+    }
+
+    pub(crate) fn accept_hand_over(&mut self, request: RequestId, deadline: Instant) {
+        if self.stopped.is_some() {
+            return self.effects.outcomes.push((request, Outcome::Done));
+        }
+        self.replica.decline_leadership(self.now);
+        if self.transfers.under_way.len() >= TRANSFERS_MAX {
+            return self.refuse(request, RefusedReason::Overloaded);
+        }
+        self.await_transfer(request, None, deadline);
+    }
+
+    fn await_transfer(&mut self, request: RequestId, to: Option<StoreId>, deadline: Instant) {
         let ballot = self.replica.soft_state().ballot;
         self.transfers.under_way.push(LeadershipTransfer { request, to, deadline, ballot });
     }
@@ -146,7 +162,10 @@ impl<C: Consensus> Group<C> {
     pub(crate) fn follow_transfers(&mut self) {
         let state = self.replica.soft_state();
         let target = self.replica.transfer_target();
-        let ended = |it: &LeadershipTransfer| transfer_outcome(it, state, target);
+        let ended = |it: &LeadershipTransfer| match it.to {
+            Some(to) => transfer_outcome(to, it.ballot, state, target),
+            None => (!self.replica.is_handing_over()).then_some(Outcome::Done),
+        };
         self.transfers.end(&mut self.effects.outcomes, ended);
         if target.is_none() {
             for held in self.transfers.release() {
@@ -156,19 +175,20 @@ impl<C: Consensus> Group<C> {
     }
 }
 
-/// Returns the outcome of a transfer, if it is known. `state` names the current leader, `target`
-/// the store that this one is handing over to.
+/// Returns the outcome of a transfer to `to` that began under `ballot`, if it is known. `state`
+/// names the current leader, `target` the store that this one is handing over to.
 fn transfer_outcome(
-    transfer: &LeadershipTransfer,
+    to: StoreId,
+    ballot: Ballot,
     state: SoftState,
     target: Option<StoreId>,
 ) -> Option<Outcome> {
-    if state.ballot > transfer.ballot && state.leader.is_some() {
-        let arrived = state.leader == Some(transfer.to);
+    if state.ballot > ballot && state.leader.is_some() {
+        let arrived = state.leader == Some(to);
         let elsewhere = Outcome::Refused(RefusedReason::LeaderChanged);
         return Some(if arrived { Outcome::Done } else { elsewhere });
     }
     // The transfer was given up, but a message to the target may still be under way.
-    let stays = state.role == Role::Leader && target != Some(transfer.to);
+    let stays = state.role == Role::Leader && target != Some(to);
     stays.then_some(Outcome::Unknown(UnknownReason::TimedOut))
 }

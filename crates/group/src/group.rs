@@ -149,6 +149,7 @@ impl<C: Consensus> Group<C> {
             Input::Transfer { request, to, deadline } => {
                 self.accept_transfer(request, to, deadline);
             }
+            Input::HandOver { request, deadline } => self.accept_hand_over(request, deadline),
             Input::ChangeMembership { request, change, deadline } => {
                 self.accept_change(request, change, deadline);
             }

@@ -62,6 +62,14 @@ pub enum Input {
         /// When the operator stops waiting. The outcome is then *unknown*.
         deadline: Instant,
     },
+    /// The host is about to stop: the store declines leadership from now on. The request is done
+    /// once it does not lead, or has found no store that takes over.
+    HandOver {
+        /// The host's id of the request.
+        request: RequestId,
+        /// When the host stops waiting. The outcome is then *unknown*.
+        deadline: Instant,
+    },
     /// An operator requests a membership change. Refused unless this store leads. The request is
     /// done when the change, or the joint membership that leads to it, is committed: any later
     /// leader then completes it.
@@ -165,6 +173,7 @@ impl Input {
             | Self::ReadByLease { request, .. }
             | Self::Ask { request, .. }
             | Self::Transfer { request, .. }
+            | Self::HandOver { request, .. }
             | Self::ChangeMembership { request, .. } => vec![*request],
             _ => Vec::new(),
         }

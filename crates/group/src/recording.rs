@@ -129,6 +129,9 @@ fn put_input(out: &mut Writer, input: &Input) {
         Input::Transfer { request, to, deadline } => {
             out.u8(15).varint(request.0).u64(to.0).varint(deadline.0);
         }
+        Input::HandOver { request, deadline } => {
+            out.u8(20).varint(request.0).varint(deadline.0);
+        }
         Input::ChangeMembership { request, change, deadline } => {
             out.u8(16).varint(request.0).varint(deadline.0);
             put_change(out, *change);
@@ -264,6 +267,10 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             let entries = get_entries(input)?;
             Input::LogRead { id, entries: known.then_some(entries) }
         }
+        20 => Input::HandOver {
+            request: RequestId(input.varint()?),
+            deadline: Instant(input.varint()?),
+        },
         other => return Err(DecodeError::UnknownTag("input", u64::from(other))),
     })
 }

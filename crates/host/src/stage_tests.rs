@@ -111,6 +111,9 @@ impl GroupLocator for NoOtherGroups {
     fn connect(&self, _host: StoreId) -> Opening {
         unreachable!("no host is named")
     }
+    fn lost(&self, _host: StoreId) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send>> {
+        unreachable!("no host is named")
+    }
 }
 
 type Handles = Arc<OnceLock<BTreeMap<StoreId, HostHandle>>>;

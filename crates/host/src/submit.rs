@@ -157,6 +157,21 @@ impl HostHandle {
         proposal_result(receiver).await
     }
 
+    /// Declines the leadership of `group` until the node ends. Completes once this node does not lead it, or has found no
+    /// member that takes over.
+    ///
+    /// # Errors
+    /// The hand-over did not end in time, or the node has stopped or left the group.
+    pub async fn hand_over(&self, group: GroupId) -> Result<(), Failure> {
+        // An overloaded node must hand over, too.
+        let permit = Arc::clone(&self.shared.in_flight).acquire_owned().await;
+        let permit = permit.map_err(|_| Failure::Refused(Refused::Stopped))?;
+        let (sender, receiver) = oneshot::channel();
+        let request = self.add_request(Waiter::Control(sender, permit), Timeline::begin())?;
+        self.shared.inbox.control(group, Input::HandOver { request, deadline: self.deadline() });
+        proposal_result(receiver).await
+    }
+
     /// Changes the membership of a group that this node leads.
     ///
     /// # Errors

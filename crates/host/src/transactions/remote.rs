@@ -12,6 +12,7 @@ use crate::limits::{GROUP_MESSAGE_BYTES_MAX, GROUP_REQUESTS_IN_PROGRESS_MAX};
 use crate::shared_status::SharedStatus;
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
@@ -29,6 +30,9 @@ pub trait GroupLocator: fmt::Debug + Send + Sync + 'static {
 
     /// Opens a byte stream to [`Transactions::answer_other_nodes`] on `host`.
     fn connect(&self, host: StoreId) -> Opening;
+
+    /// Completes once `host` cannot be reached. One that is paused or cut off closes no stream.
+    fn lost(&self, host: StoreId) -> Pin<Box<dyn Future<Output = ()> + Send>>;
 }
 
 /// The connections to hosts of other groups.
@@ -69,7 +73,7 @@ impl Waiting {
 }
 
 impl Remote {
-    fn over(stream: Stream) -> Self {
+    fn over(stream: Stream, lost: impl Future<Output = ()> + Send + 'static) -> Self {
         let (read_half, write_half) = stream.into_split();
         let (requests, to_send) = mpsc::unbounded_channel();
         let waiting = Arc::new(Waiting::open());
@@ -78,6 +82,7 @@ impl Remote {
             let ended = tokio::select! {
                 ended = write_all(write_half, to_send) => ended,
                 ended = read_all(read_half, |id, answer| answers.answer(id, answer)) => ended,
+                () = lost => Err(io::ErrorKind::NotConnected.into()),
             };
             debug!("the connection to the host of a group ended: {ended:?}");
             // Ends every request that is still in it.
@@ -163,7 +168,7 @@ impl Transactions {
             return Some(known);
         }
         let stream = self.shared.locator.connect(host).await.ok()?;
-        let remote = Arc::new(Remote::over(stream));
+        let remote = Arc::new(Remote::over(stream, self.shared.locator.lost(host)));
         let remotes = &self.shared.remotes.0;
         let mut remotes = remotes.lock().unwrap_or_else(PoisonError::into_inner);
         remotes.insert(host, Arc::clone(&remote));

@@ -4,6 +4,8 @@ use crate::bootstrap::BootstrapRecord;
 use crate::peer_admission::PeerAdmission;
 use crate::roster::Roster;
 use crate::streams::open_stream;
+use std::future::pending;
+use std::pin::Pin;
 use synod_backend::{Opening, Service};
 use synod_catalog::{GroupRecord, learners_vote};
 use synod_consensus::{GroupId, StoreId};
@@ -30,6 +32,10 @@ impl GroupLocator for MemberLocator {
 
     fn connect(&self, host: StoreId) -> Opening {
         Box::pin(open_stream(self.transport.clone(), self.store, host, Service::GROUP))
+    }
+
+    fn lost(&self, host: StoreId) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        if host == self.store { Box::pin(pending()) } else { Box::pin(self.transport.lost(host)) }
     }
 }
 
