@@ -12,7 +12,7 @@ use tokio::io::copy_bidirectional;
 
 /// Passes each client on to the connection that `connect` opens for it, until `closing`. Then open connections have
 /// [`DRAIN_TIMEOUT`](crate::limits::DRAIN_TIMEOUT) to end. `connect` gets the client's address, and the common name of its
-/// certificate. What it returns beside the connection lives as long as that.
+/// certificate. The future that it returns beside the connection lives as long as that, and ends it by completing.
 pub fn relay<C, F, G>(
     port: ClientPort,
     connect: C,
@@ -21,14 +21,17 @@ pub fn relay<C, F, G>(
 where
     C: Fn(Option<IpAddr>, Option<String>) -> F + Send + 'static,
     F: Future<Output = io::Result<(Stream, G)>> + Send + 'static,
-    G: Send + 'static,
+    G: Future<Output = ()> + Send + 'static,
 {
     let pass_on = move |mut client: Accepted| {
         let Peer { address, certified_name, .. } = client.peer();
         let connecting = connect(address, certified_name.map(|name| name.to_string()));
         async move {
-            let (mut host, _in_use) = connecting.await?;
-            copy_bidirectional(&mut client.stream, &mut host).await.map(drop)
+            let (mut host, lost) = connecting.await?;
+            tokio::select! {
+                copied = copy_bidirectional(&mut client.stream, &mut host) => copied.map(drop),
+                () = lost => Err(io::Error::other("the node that served it cannot be reached")),
+            }
         }
     };
     port.accept("clients", pass_on, closing.signal())

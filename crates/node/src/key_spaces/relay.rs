@@ -2,7 +2,8 @@
 //! nodes. `docs/format/peer.md` has its first bytes.
 //!
 //! # Invariants
-//! - A connection of a client belongs to one host. If it breaks, the client decides what to repeat.
+//! - A connection of a client belongs to one host. If it breaks, or the host cannot be reached any more, the connection ends,
+//!   and the client decides what to repeat.
 //! - Only members introduce clients. What they say of a client was verified by them.
 
 use crate::handle::NodeHandle;
@@ -54,7 +55,7 @@ impl Balance {
 
 /// A host has a client as long as this lives.
 #[derive(Debug)]
-pub struct HostInUse {
+struct HostInUse {
     balance: Arc<Balance>,
     host: StoreId,
 }
@@ -115,7 +116,8 @@ impl KeySpaceRelay {
         &self.hosts
     }
 
-    /// Connects a client with a member that stores the key space. The second value is to be kept as long as the connection.
+    /// Connects a client with a member that stores the key space. The second value is to be kept as long as the connection,
+    /// and completes if that member is lost.
     ///
     /// # Errors
     /// No such member can be reached.
@@ -123,7 +125,7 @@ impl KeySpaceRelay {
         &self,
         address: Option<IpAddr>,
         certified_name: Option<String>,
-    ) -> io::Result<(Stream, HostInUse)> {
+    ) -> io::Result<(Stream, impl Future<Output = ()> + Send + use<>)> {
         let introduction = Introduction { group: self.group, address, certified_name }.encode();
         let mut tried = Vec::new();
         let mut last_error = io::Error::from(io::ErrorKind::NotConnected);
@@ -138,11 +140,19 @@ impl KeySpaceRelay {
             let now = self.balance.begun.elapsed();
             self.balance.lock().answered(now, host.0, now - begun, connected.is_ok());
             match connected {
-                Ok(stream) => return Ok((stream, in_use)),
+                Ok(stream) => return Ok((stream, self.until_lost(in_use))),
                 Err(error) => last_error = error,
             }
         }
         Err(last_error)
+    }
+
+    fn until_lost(&self, in_use: HostInUse) -> impl Future<Output = ()> + Send + use<> {
+        let lost = self.node.shared.transport.lost(in_use.host);
+        async move {
+            lost.await;
+            drop(in_use);
+        }
     }
 
     async fn open(&self, host: StoreId, introduction: &[u8]) -> io::Result<Stream> {
