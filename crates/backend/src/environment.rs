@@ -1,6 +1,6 @@
 //! What every service of a node shares, whichever group it uses.
 
-use crate::MemberProblems;
+use crate::{Availability, MemberProblems};
 use synod_clock::ClusterClock;
 
 /// How a cluster began. It never changes.
@@ -24,4 +24,6 @@ pub struct Environment {
     pub clock: ClusterClock,
     /// What is wrong with this member.
     pub problems: MemberProblems,
+    /// Whether clients should use this node.
+    pub availability: Availability,
 }

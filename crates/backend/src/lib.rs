@@ -22,6 +22,7 @@ mod accounts;
 mod administration;
 mod alarms;
 mod audit;
+mod availability;
 mod backups;
 mod broadcasts;
 mod confirmations;
@@ -55,6 +56,7 @@ pub use alarms::{
     ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
 };
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
+pub use availability::Availability;
 pub use backups::{
     BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedState,
     PinnedStreams, StateChunks, chunks_of,

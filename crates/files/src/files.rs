@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_auth::{FileNeed, Need};
-use synod_backend::Access;
+use synod_backend::{Access, Failure, Refused};
 use synod_objects::limits::PAGE_RESULTS_MAX;
 use synod_objects::{
     Algorithm, Blob, Bucket, ChecksumType, Completion, Conditions, Decision, Headers, ListRequest,
@@ -74,6 +74,12 @@ impl Files {
     /// Whether this node serves files, without asking others.
     pub fn ready(&self) -> Result<(), Error> {
         self.shared.cluster.node().map(drop)
+    }
+
+    /// Fails if this node is cut off, so that a client tries another node instead of waiting for a leader.
+    pub fn require_majority(&self) -> Result<(), Error> {
+        let is_cut_off = self.shared.cluster.meta.environment().availability.is_cut_off();
+        if is_cut_off { Err(Failure::Refused(Refused::NoLeader).into()) } else { Ok(()) }
     }
 
     /// The buckets in which the caller has a right, by name.

@@ -70,7 +70,7 @@ impl Service {
         let mut response = reply.send(result);
         response.headers_mut().extend(cors);
         response.headers_mut().insert(header::VARY, VARY);
-        if !body.keeps_connection() {
+        if !body.keeps_connection() || self.files.require_majority().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -96,6 +96,7 @@ impl Service {
     ) -> Result<Response> {
         *cors = cors_headers(&self.files, &head).await?;
         check_support(operation, &head)?;
+        self.files.require_majority()?;
         let sender = authenticate(&self.frontend, parts, &head, operation).await?;
         // While authentication is disabled, any page could otherwise write to a node that its user can reach. Browsers skip
         // the preflight request for some posts, and after DNS rebinding.

@@ -71,7 +71,7 @@ impl Service {
         };
         let is_read = body.is_end_stream() || matches!(result, Ok(Content::Created));
         let mut response = reply::send(result, running);
-        if !is_read {
+        if !is_read || self.files.require_majority().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -84,6 +84,7 @@ impl Service {
                 .because("web pages cannot write through WebHDFS: use S3, with CORS rules"));
         }
         self.files.ready()?;
+        self.files.require_majority()?;
         let peer = parts.extensions.get::<Peer>().expect("the port adds it to every request");
         let access = authenticate(&self.frontend, peer, head).await?;
         Call { files: &self.files, access, head, parts, is_encrypted: peer.is_encrypted }

@@ -1,4 +1,4 @@
-//! gRPC's health service. A member is serving while it knows a leader and reports no error.
+//! gRPC's health service. A member is serving while it knows a leader, reports no error, and is not stopping.
 //!
 //! A member that is cut off from the others loses its leader, and is then not serving. It still
 //! answers serializable reads.
@@ -56,6 +56,7 @@ fn is_known(service: &str) -> bool {
 
 fn now(node: &Access) -> ServingStatus {
     let serves = node.leadership().leader.is_some() && node.status().errors.is_empty();
+    let serves = serves && !node.environment().availability.is_stopping();
     if serves { ServingStatus::Serving } else { ServingStatus::NotServing }
 }
 

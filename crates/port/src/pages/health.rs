@@ -106,6 +106,10 @@ pub(super) async fn probe(
             Err(status) => format!("[-]{} failed: {}\n", check.name(), status.message()),
         };
     }
+    if path == "/readyz" && member.node.environment().availability.is_stopping() {
+        failed = true;
+        report += "[-]shutdown failed: the node is stopping\n";
+    }
     if failed {
         return Some(reply::error(StatusCode::SERVICE_UNAVAILABLE, &report));
     }
