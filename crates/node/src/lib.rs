@@ -19,6 +19,7 @@
 
 mod accounts;
 mod alarms;
+mod availability;
 mod backend;
 mod backup_records;
 pub mod bootstrap;

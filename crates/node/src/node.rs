@@ -1,6 +1,7 @@
 //! A running node: its background tasks, and how it stops them and its host.
 
 use crate::accounts::follow_accounts;
+use crate::availability::watch_majority;
 use crate::cluster_version::Support;
 use crate::config::NodeConfig;
 use crate::gossip::{NodeFacts, run_gossip};
@@ -78,6 +79,7 @@ impl Node {
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
             tasks.spawn("room", watch_room(handle.clone(), config.streams)),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
+            tasks.spawn("majority", watch_majority(handle.clone())),
             tasks.spawn("events", handle.clone().tell_events()),
         ];
         if let Some(host) = &config.key_space_host {
