@@ -163,7 +163,7 @@ impl Backend for NodeHandle {
     }
 
     fn leadership(&self, context: &Context) -> Leadership {
-        self.host().leadership(context.group())
+        self.known_leadership(context.group())
     }
 
     fn status(&self, context: &Context) -> Status {

@@ -29,6 +29,14 @@ use tracing::{info, warn};
 /// once.
 const READY_RETRY_DELAY: Duration = Duration::from_millis(20);
 
+/// How long a node that stops may take to hand over its leadership. That takes milliseconds, and an election timeout more for each
+/// successor that fails.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The same after the clients have left, for groups that the node has begun to lead since. With the 5 s for open requests, a stop
+/// stays below the 10 s after which Docker kills.
+const LAST_HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The servers of a node's ports. One that ends stops the node.
 type Servers = JoinSet<Result<(), String>>;
 
@@ -74,7 +82,9 @@ pub(super) async fn serve_clients(
 ) -> Result<StopReason, Failed> {
     let (closer, closing) = watch::channel(false);
     let mut servers = Servers::new();
-    // They end with this function.
+    // They end with this function, so that open requests and probes are served while the node stops.
+    let (_open, never_closing) = watch::channel(false);
+    let mut probes = Servers::new();
     let mut tasks = JoinSet::new();
     if let Some(tls) = ports.tls.clone() {
         tasks.spawn(tls.watch_files("clients"));
@@ -111,7 +121,8 @@ pub(super) async fn serve_clients(
     frontend.extensions.insert(ports.advertised);
     frontend.extensions.insert(super::sagas::SITE);
     for port in ports.metrics {
-        servers.spawn(never_fails(synod_etcd::pages(frontend.clone(), &plan.limits).serve(port)));
+        let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
+        probes.spawn(never_fails(synod_etcd::pages(frontend, &plan.limits).serve(port)));
     }
     let secured = async {
         let Some(password) = ports.root_password else { return Ok(()) };
@@ -122,7 +133,7 @@ pub(super) async fn serve_clients(
     };
     let early_end = tokio::select! {
         biased;
-        reason = next_stop(node, requests, &mut servers) => Some(reason),
+        reason = next_stop(node, requests, &mut servers, &mut probes) => Some(reason),
         secured = secured => secured.map(|()| None)?,
     };
     let reason = match early_end {
@@ -140,19 +151,38 @@ pub(super) async fn serve_clients(
                 servers.spawn(async { served.await.map_err(|failure| failure.to_string()) });
             }
             tasks.spawn(announce_ready(node.clone(), ports.client_urls, ports.peer_urls));
-            next_stop(node, requests, &mut servers).await
+            next_stop(node, requests, &mut servers, &mut probes).await
         }
     };
-    drop(tasks);
-    if reason == StopReason::Requested {
-        info!("stopping: closing client connections");
+    if reason != StopReason::Requested {
+        // They need a node that works.
+        tasks.abort_all();
     }
-    closer.send_replace(true);
     tokio::select! {
-        () = drain(&mut servers) => {}
+        () = wind_down(node, &reason, &closer, &mut servers) => {}
         () = requests.next_signal() => warn!("second signal: not waiting for clients any longer"),
     }
     Ok(reason)
+}
+
+/// Hands over the leadership before the ports close, so that clients that lose their connection find the new leaders at once.
+async fn wind_down(
+    node: &NodeHandle,
+    reason: &StopReason,
+    closer: &watch::Sender<bool>,
+    servers: &mut Servers,
+) {
+    let is_requested = *reason == StopReason::Requested;
+    if is_requested {
+        info!("stopping: handing over the leadership");
+        node.hand_over_leadership(HAND_OVER_TIMEOUT).await;
+        info!("stopping: closing client connections");
+    }
+    closer.send_replace(true);
+    while servers.join_next().await.is_some() {}
+    if is_requested {
+        node.hand_over_leadership(LAST_HAND_OVER_TIMEOUT).await;
+    }
 }
 
 async fn never_fails(server: impl Future<Output = ()>) -> Result<(), String> {
@@ -165,11 +195,13 @@ async fn next_stop(
     node: &NodeHandle,
     requests: &mut StopRequests,
     servers: &mut Servers,
+    probes: &mut Servers,
 ) -> StopReason {
     tokio::select! {
         reason = node.stopped() => reason,
         () = requests.next() => StopReason::Requested,
         Some(ended) = servers.join_next() => server_ended(ended),
+        Some(ended) = probes.join_next() => server_ended(ended),
     }
 }
 
@@ -180,10 +212,6 @@ fn server_ended(ended: Result<Result<(), String>, tokio::task::JoinError>) -> St
         // It also ends if the task that accepts its TLS connections panicked.
         Ok(Ok(())) | Err(_) => StopReason::Panicked("client listener"),
     }
-}
-
-async fn drain(servers: &mut Servers) {
-    while servers.join_next().await.is_some() {}
 }
 
 /// Prints the `ready` line and notifies systemd after the first linearizable read.
