@@ -16,6 +16,7 @@ use futures::future::{BoxFuture, ready};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_backend::AuditedRequest;
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
 use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
@@ -23,7 +24,7 @@ use synod_port::{Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId}
 use synod_tls::Stream;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 /// What the connections of a node share.
@@ -46,12 +47,31 @@ struct Connection {
     client_id: Option<String>,
 }
 
-/// Serves a client until it leaves or the node stops.
+/// How long a request that waits on purpose may go on once the node stops: what a fetch waits by default, and a margin.
+const LONG_POLL_GRACE: Duration = Duration::from_millis(600);
+
+/// How long a node that stops discards requests after its last response. Closing a socket with unread bytes resets it, and the
+/// client could lose responses.
+const LINGER_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Serves a client until it leaves, or the node stops or is cut off.
+///
+/// Clients keep asking a broker for metadata as long as it responds, even if it never names a leader. So a node that is cut off
+/// acts like a broker that has failed.
 pub(crate) async fn serve(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
+    let streams = port.streams.clone();
+    tokio::select! {
+        biased;
+        () = streams.until_cut_off() => Err(io::Error::other("this node reaches no majority")),
+        served = serve_requests(port, accepted) => served,
+    }
+}
+
+async fn serve_requests(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
     let _counted = port.counters.connect();
     let (peer, address) = (accepted.peer(), accepted.stream.socket().peer_addr()?);
     let (input, output) = tokio::io::split(accepted.stream);
-    let (frames, closing) =
+    let (mut frames, closing) =
         (Frames::new(input, port.memory.clone()), port.frontend.closing.clone());
     let login = Login::new(&port.frontend, &peer);
     let mut connection =
@@ -59,14 +79,16 @@ pub(crate) async fn serve(port: Arc<Port>, accepted: Accepted) -> io::Result<()>
     let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT_MAX);
     let mut writing = std::pin::pin!(write_responses(output, receiver));
     let (result, is_writing) = tokio::select! {
-        read = connection.read_requests(frames, sender) => (read, true),
-        () = closing.signal() => (Ok(()), true),
+        read = connection.read_requests(&mut frames, sender) => (read, true),
         written = &mut writing => (written, false),
     };
     connection.report(address, &result);
     if is_writing {
         // A client may close right after its last commit.
         _ = timeout(CLOSED_GRACE, writing).await;
+    }
+    if closing.is_given() {
+        _ = timeout(LINGER_TIMEOUT, frames.discard()).await;
     }
     result
 }
@@ -83,12 +105,18 @@ impl Connection {
 
     async fn read_requests(
         &mut self,
-        mut frames: Frames,
+        frames: &mut Frames,
         responses: mpsc::Sender<(Pending, Reservation)>,
     ) -> io::Result<()> {
+        let mut closed = std::pin::pin!(self.port.frontend.closing.clone().signal());
         loop {
             let bytes_max = self.login.frame_bytes_max();
-            let Some((frame, reservation)) = frames.next(bytes_max).await? else { return Ok(()) };
+            let next = tokio::select! {
+                biased;
+                () = &mut closed => None,
+                next = frames.next(bytes_max) => next?,
+            };
+            let Some((frame, reservation)) = next else { return Ok(()) };
             let pending = self.begin(frame).await?;
             if responses.send((pending, reservation)).await.is_err() || self.login.has_failed() {
                 return Ok(());
@@ -133,14 +161,24 @@ impl Connection {
                 }
             }));
         }
+        let closing = self.port.frontend.closing.clone();
         Ok(Box::pin(async move {
             // These wait on purpose, which says nothing about the cluster's speed.
-            if matches!(request, Request::Fetch(_) | Request::JoinGroup(_) | Request::SyncGroup(_))
-            {
+            let is_long_poll = matches!(
+                request,
+                Request::Fetch(_) | Request::JoinGroup(_) | Request::SyncGroup(_)
+            );
+            if is_long_poll {
                 running.measure(ready(())).await;
             }
             let (is_change, group) = (audit::is_change(&request), audit::group_of(&request));
-            let response = dispatch(&call, request).await?;
+            let response = tokio::select! {
+                biased;
+                response = dispatch(&call, request) => response?,
+                () = closing.signal().then(|()| sleep(LONG_POLL_GRACE)), if is_long_poll => {
+                    return Err(io::Error::other("the node stops"));
+                }
+            };
             if is_change {
                 audit::log(&call, &group, &response).await;
             }

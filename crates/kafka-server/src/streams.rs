@@ -9,7 +9,7 @@ use crate::limits::{
 };
 use crate::lock;
 use crate::wakeups::Wakeups;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use synod_backend::{Access, AccessControl, Context, Failure, GroupRoute, Refused};
 use synod_catalog::StreamGroups;
@@ -185,6 +185,19 @@ impl Streams {
         self.leads(group) || self.needs_substitute(group)
     }
 
+    /// Waits until this node is cut off and serves no partition. A data group can have its majority among a minority of the members.
+    pub(crate) async fn until_cut_off(&self) {
+        loop {
+            self.0.meta.environment().availability.until_cut_off().await;
+            let topics = self.topics().unwrap_or_default();
+            let groups: BTreeSet<_> = topics.iter().flat_map(|it| &it.partitions).collect();
+            if !groups.into_iter().any(|group| self.serves(*group)) {
+                return;
+            }
+            sleep(ELECTION_WAIT).await;
+        }
+    }
+
     /// Whether this node coordinates the consumer groups.
     #[must_use]
     pub fn coordinates(&self) -> bool {
@@ -233,12 +246,16 @@ impl Streams {
         brokers.broker(server?, is_encrypted)
     }
 
-    /// Notes who coordinates, and returns the members that can be reached or have coordinated a moment ago.
+    /// Notes who coordinates, and returns the members that can be reached or have coordinated a moment ago. A node that
+    /// reaches no majority returns all: clients forget brokers that are not listed, and would not find the others.
     pub(crate) async fn members_to_list(&self) -> Vec<StoreId> {
         let Some(service) = self.stream_groups().ok().and_then(|it| it.service) else {
             return Vec::new();
         };
         let route = self.0.meta.route(service).await.unwrap_or_default();
+        if 2 * route.reachable.len() <= route.hosts.len() {
+            return route.hosts;
+        }
         let server = self.brokers().ok().and_then(|brokers| Self::server(&route, &brokers));
         let mut recent = lock(&self.0.coordinators);
         recent.retain(|_, seen| seen.elapsed() < FORMER_COORDINATOR_LISTED);

@@ -20,7 +20,8 @@ impl ShutdownSignal {
     }
 
     /// Whether the server stops or is gone.
-    pub(crate) fn is_given(&self) -> bool {
+    #[must_use]
+    pub fn is_given(&self) -> bool {
         *self.0.borrow() || self.0.has_changed().is_err()
     }
 
