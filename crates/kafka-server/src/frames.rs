@@ -80,6 +80,11 @@ impl Frames {
         Ok(Some((frame?, reservation)))
     }
 
+    /// Reads and drops whatever the client still sends.
+    pub(crate) async fn discard(&mut self) -> io::Result<u64> {
+        tokio::io::copy_buf(&mut self.input, &mut tokio::io::sink()).await
+    }
+
     async fn read(&mut self, length: usize) -> io::Result<Bytes> {
         let mut frame = Vec::with_capacity(length).limit(length);
         while frame.has_remaining_mut() {
