@@ -74,7 +74,16 @@ pub(crate) async fn serve(
     let conversation = Conversation::new(id, Arc::clone(&node.options), identities, drawn);
 
     let (sender, frames) = mpsc::unbounded_channel();
-    let reading = tokio::spawn(read_frames(input, first, sender, (peer, bytes_max)));
+    let closing = shared.closing.clone().signal();
+    let reading = tokio::spawn(async move {
+        tokio::select! {
+            biased;
+            () = read_frames(&mut input, first, sender, (peer, bytes_max)) => return,
+            () = closing => {}
+        }
+        // Closing a socket with unread bytes resets it, and the client could lose responses.
+        _ = tokio::io::copy(&mut input, &mut tokio::io::sink()).await;
+    });
     let writing = line.clone();
     let mut writing = tokio::spawn(async move { writing.write_all(outgoing, output).await });
     let connection = Connection {
@@ -138,7 +147,7 @@ async fn read_frame(
 
 /// Reads frames until the connection ends.
 async fn read_frames(
-    input: ReadHalf,
+    input: &mut ReadHalf,
     first: Bytes,
     frames: mpsc::UnboundedSender<Frame>,
     (peer, bytes_max): (SocketAddr, usize),

@@ -10,15 +10,19 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_backend::{AccessControl, Context, Failure};
-use synod_port::{Accepted, ClientPort, Frontend, Metrics, Opened, Protocol};
+use synod_port::{Accepted, ClientPort, Frontend, Metrics, Opened, Protocol, ShutdownSignal};
 use synod_zookeeper::Options;
 use synod_zookeeper::monitor::Process;
 use tokio::io::AsyncReadExt;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// A client that sends nothing at first is none.
 pub(crate) const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long open requests may take once the node stops. They take milliseconds unless the leader has stopped, too.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// ZooKeeper's protocol on a node. All its ports share their sessions, watches and counters.
 #[derive(Clone, Debug)]
@@ -45,13 +49,15 @@ pub struct OpenPorts {
     shared: Arc<Shared>,
     options: Options,
     compacts: bool,
-    tasks: JoinSet<Result<(), Failure>>,
+    ports: JoinSet<()>,
+    closer: watch::Sender<bool>,
 }
 
 /// What connections find.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) process: Process,
+    pub(crate) closing: ShutdownSignal,
     node: OnceLock<Arc<Node>>,
 }
 
@@ -74,12 +80,10 @@ impl Zookeeper {
             Some(port.address().ok()?.port())
         };
         let process = process(port(false), port(true), self.data_directory.clone());
-        let shared = Arc::new(Shared { process, node: OnceLock::new() });
-        let mut tasks = JoinSet::new();
-        for port in ports {
-            tasks.spawn(serve_port(port, Arc::clone(&shared)));
-        }
-        OpenPorts { shared, options: self.options.clone(), compacts: self.compacts, tasks }
+        let (closer, closing) = watch::channel(false);
+        let shared = Arc::new(Shared { process, closing: closing.into(), node: OnceLock::new() });
+        let ports = ports.into_iter().map(|port| serve_port(port, Arc::clone(&shared))).collect();
+        OpenPorts { shared, options: self.options.clone(), compacts: self.compacts, ports, closer }
     }
 }
 
@@ -93,7 +97,7 @@ impl Protocol for Zookeeper {
 }
 
 impl OpenPorts {
-    /// Serves clients from now on, until `closing`.
+    /// Serves clients from now on, until `closing`. Then it responds to the requests that it has read, and closes the connections.
     ///
     /// # Errors
     /// The node cannot continue.
@@ -104,7 +108,8 @@ impl OpenPorts {
         metrics: Metrics,
         closing: C,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
-        let Self { shared, options, compacts, mut tasks } = self;
+        let Self { shared, options, compacts, mut ports, closer } = self;
+        let mut tasks = JoinSet::new();
         let node = Arc::new(Node::new(access_control, context, options, &metrics));
         shared.node.set(Arc::clone(&node)).expect("this call has taken the ports");
         tasks.spawn(renew_all(Arc::clone(&node)));
@@ -116,7 +121,14 @@ impl OpenPorts {
         tasks.spawn(sweep(node));
         async move {
             tokio::select! {
-                () = closing => Ok(()),
+                () = closing => {
+                    closer.send_replace(true);
+                    _ = timeout(DRAIN_TIMEOUT, ports.join_all()).await;
+                    Ok(())
+                }
+                Some(_) = ports.join_next() => {
+                    Err(Failure::Fatal("the port for ZooKeeper's clients accepts no more connections".into()))
+                }
                 Some(ended) = tasks.join_next() => {
                     ended.map_err(|error| Failure::Fatal(error.to_string()))?
                 }
@@ -125,11 +137,10 @@ impl OpenPorts {
     }
 }
 
-/// Sessions outlive their connections, so these are not drained: they end with the task.
-async fn serve_port(port: ClientPort, shared: Arc<Shared>) -> Result<(), Failure> {
+async fn serve_port(port: ClientPort, shared: Arc<Shared>) {
+    let closing = shared.closing.clone().signal();
     let serve = move |accepted| dispatch(Arc::clone(&shared), accepted);
-    port.without_http2().accept("ZooKeeper's clients", serve, std::future::pending()).await;
-    Err(Failure::Fatal("the port for ZooKeeper's clients accepts no more connections".into()))
+    port.without_http2().accept("ZooKeeper's clients", serve, closing).await;
 }
 
 /// The first four bytes tell an HTTP request, a four-letter word and the length of a frame apart.

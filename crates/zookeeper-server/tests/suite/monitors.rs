@@ -1,6 +1,6 @@
 //! What monitors are told. `clients/zookeeper.py monitors` compares every command with a real server.
 
-use crate::client::{Client, children, get, set};
+use crate::client::{Client, children, create, get, set};
 use crate::servers::{self, Server};
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr};
@@ -179,5 +179,21 @@ fn the_operator_sets_the_limit_for_requests() {
     let longest = Request::SetData(SetData { path: "/".into(), data, version: -1 });
     assert_eq!(client.ask(&longest).error(), None);
     client.send_frame(&u32::try_from(request_bytes_max + 1).unwrap().to_be_bytes());
+    assert!(client.is_closed());
+}
+
+#[test]
+fn a_server_that_stops_responds_to_the_requests_that_it_has_read() {
+    let mut server = Server::open(Options::default());
+    let (stop, stopped) = tokio::sync::oneshot::channel();
+    server.serve_until(async { stopped.await.unwrap() });
+    let (mut client, mut idle) = (Client::new(server.address), Client::new(server.address));
+    server.backend.fail_with(Some(Failure::Refused(Refused::TooManyRequests)));
+    client.send(&create("/open", "", 0));
+    until(server.address, "srvr", "Outstanding: 1\n");
+    stop.send(()).unwrap();
+    assert!(idle.is_closed());
+    server.backend.fail_with(None);
+    assert_eq!(client.receive().unwrap().error(), None);
     assert!(client.is_closed());
 }

@@ -52,10 +52,14 @@ impl Server {
     }
 
     pub(crate) fn serve(&mut self) {
+        self.serve_until(std::future::pending());
+    }
+
+    pub(crate) fn serve_until(&mut self, closing: impl Future<Output = ()> + Send + 'static) {
         let _entered = RUNTIME.enter();
         let (ports, access_control) = (self.ports.take().unwrap(), self.access_control.clone());
         let (context, metrics) = (MemoryBackend::CONTEXT, self.metrics.clone());
-        RUNTIME.spawn(ports.serve(access_control, context, metrics, std::future::pending()));
+        RUNTIME.spawn(ports.serve(access_control, context, metrics, closing));
     }
 
     pub(crate) fn start(options: Options) -> Self {
