@@ -43,7 +43,11 @@ impl NodeHandle {
     /// Prepares the node's stop: it fails readiness and declines leadership from now on, and transfers every group that it
     /// leads to a member that does not stop. Returns when that is done or cannot be done, and after `limit` at the latest.
     pub async fn hand_over_leadership(&self, limit: Duration) {
-        self.shared.environment.availability.set_stopping();
+        let availability = &self.shared.environment.availability;
+        // Leaders learn from a heartbeat's reply that this node declines. Otherwise one that stops, too, could wait for it.
+        let heartbeats = if availability.is_stopping() { 0 } else { 2 };
+        let told = sleep((heartbeats * self.host().config().heartbeat_interval).min(limit / 2));
+        availability.set_stopping();
         let mut hand_overs = JoinSet::new();
         for group in self.host().groups() {
             let host = self.host().clone();
@@ -56,7 +60,7 @@ impl NodeHandle {
         let mut connections = self.shared.transport.connections_changed();
         let ended = async {
             tokio::select! {
-                () = async { while hand_overs.join_next().await.is_some() {} } => {}
+                () = async { while hand_overs.join_next().await.is_some() {} told.await } => {}
                 // The groups would need an election timeout to notice that the others have ended.
                 _ = connections.wait_for(|()| !self.reaches_another_member()) => {}
             }
