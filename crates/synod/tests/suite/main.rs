@@ -11,6 +11,7 @@ mod dev;
 mod doctor;
 mod etcdctl_cluster;
 mod events;
+mod failover;
 mod files_commands;
 mod from_etcd;
 mod guards;
