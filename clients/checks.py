@@ -134,6 +134,7 @@ CHECKS = (
         (sys.executable, "clients/streams.py", "--resume"),
         (sys.executable, "clients/streams_cluster.py", "--resume"),
         (sys.executable, "clients/streams_rights.py", "--resume"),
+        (sys.executable, "clients/failover.py", "--resume"),
     ), sources=(*EVERYTHING_IN_RUST, "clients")),
     Check("console", "the web console in Chromium: every page, awkward names, logins, and members that fail", (
         ("cargo", "build", "--locked", "--release", "--package", "synod"),
