@@ -98,11 +98,11 @@ async fn restart_one_after_another(protocol: &str) {
     await_leaders(&cluster, 0, "");
     let load = Load::new(cluster.endpoints());
     let writers = [0, 1, 2].map(|writer| tokio::spawn(load.clone().write(writer)));
-    for node in 0..NAMES.len() {
+    for (node, name) in NAMES.into_iter().enumerate() {
         load.wait_for_writes(20).await;
         cluster.nodes[node].process().signal(Signal::TERM);
         assert_eq!(cluster.nodes[node].end().code, Some(0));
-        await_leaders(&cluster, (node + 1) % NAMES.len(), NAMES[node]);
+        await_leaders(&cluster, (node + 1) % NAMES.len(), name);
         load.wait_for_writes(20).await;
         launch(&mut cluster, node, &[SLOW_ELECTIONS]);
         cluster.nodes[node].process().wait_for("ready ");
