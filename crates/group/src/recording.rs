@@ -131,6 +131,9 @@ fn put_input(out: &mut Writer, input: &Input) {
         Input::Transfer { request, to, deadline } => {
             out.u8(15).varint(request.0).u64(to.0).varint(deadline.0);
         }
+        Input::HandOver { request, deadline } => {
+            out.u8(20).varint(request.0).varint(deadline.0);
+        }
         Input::ChangeMembership { request, change, deadline } => {
             out.u8(16).varint(request.0).varint(deadline.0);
             put_change(out, *change);
@@ -281,6 +284,10 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             }
         }
         21 => Input::Rebuilt,
+        22 => Input::HandOver {
+            request: RequestId(input.varint()?),
+            deadline: Instant(input.varint()?),
+        },
         other => return Err(DecodeError::UnknownTag("input", u64::from(other))),
     })
 }
