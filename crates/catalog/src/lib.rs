@@ -4,7 +4,8 @@
 //! its own log, and does what they ask of it. Whatever crashes, the comparison shows what is left to do.
 //!
 //! Start with [`GroupRecords`], which decides on changes, and [`GroupRecord::duty`], which decides for one store.
-//! [`next_step`] brings a group to the members that it should have.
+//! [`next_step`] brings a group to the members that it should have. [`Survey::verdicts`] says which members
+//! are complete, may stop, and may be destroyed.
 //!
 //! # Invariants
 //! - A group is founded once: its id is never used again, and a founder that has confirmed its first record never writes
@@ -31,6 +32,7 @@ mod reach;
 mod record;
 mod records;
 mod replica_log;
+mod safety;
 mod service_groups;
 mod sizes;
 mod slots;
@@ -53,6 +55,10 @@ pub use reach::Reach;
 pub use record::{Duty, GroupRecord, GroupState, Holding};
 pub use records::{GROUPS_MAX, GroupRecords, NewGroup, NoNewGroup, PutIfUnchanged, Replicas};
 pub use replica_log::{LeftGroup, first_record, new_log};
+pub use safety::{
+    ChunkLayout, Gap, GroupFacts, MemberFacts, ReplicaFacts, Replicated, Risk, StoreFacts, Survey,
+    Verdict,
+};
 pub use service_groups::Service;
 pub use sizes::{group_size, group_sizes, note_size};
 pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
