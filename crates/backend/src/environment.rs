@@ -1,6 +1,6 @@
 //! What every service of a node shares, whichever group it uses.
 
-use crate::MemberProblems;
+use crate::{MemberProblems, SharedJudge};
 use synod_clock::ClusterClock;
 
 /// How a cluster began. It never changes.
@@ -24,4 +24,6 @@ pub struct Environment {
     pub clock: ClusterClock,
     /// What is wrong with this member.
     pub problems: MemberProblems,
+    /// Says whether members are complete, and may be removed.
+    pub judge: SharedJudge,
 }

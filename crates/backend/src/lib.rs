@@ -42,6 +42,7 @@ mod peers;
 mod placement;
 mod problems;
 mod proxies;
+mod safety;
 mod status;
 mod tokens;
 mod transactions;
@@ -80,6 +81,7 @@ pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use problems::{MemberProblem, MemberProblems};
 pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
+pub use safety::{Judge, SharedJudge};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,
     StateMetrics, Status,

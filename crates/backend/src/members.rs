@@ -35,6 +35,11 @@ pub enum MemberChange {
         /// The member.
         id: u64,
     },
+    /// Removes a member for good, even if it may have the last copy of some data.
+    ForceRemove {
+        /// The member.
+        id: u64,
+    },
     /// Gives a learner a vote once it has caught up.
     Promote {
         /// The member.
@@ -73,11 +78,11 @@ pub enum MemberRefusal {
     NotInSync,
     /// The cluster's version is too old: members may run a release whose members cannot change.
     OldCluster,
-    /// The other members do not have all of the member's chunks of files yet.
+    /// The other members do not have all of the member's data yet.
     HandOver(HandOverRefusal),
 }
 
-/// Why a member with chunks of files cannot be removed yet.
+/// Why a member with data cannot be removed yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HandOverRefusal {
     /// It does not know yet what the others lack.
@@ -86,11 +91,16 @@ pub enum HandOverRefusal {
     Unconfirmed(u64),
     /// It became unreachable while the request waited.
     Interrupted,
+    /// Too few others are known to have some of its data.
+    Needed,
 }
 
 impl HandOverRefusal {
     /// Begins the text of a refusal that passes by itself, so that clients can recognize it.
     pub const IN_PROGRESS: &str = "the member is handing its files over";
+
+    /// Begins the text of [`Self::Needed`].
+    pub const NEEDED: &str = "too few other members are known to have the member's data";
 }
 
 impl fmt::Display for HandOverRefusal {
@@ -103,6 +113,10 @@ impl fmt::Display for HandOverRefusal {
                     "the member became unreachable while it handed its files over: start it, and \
                      repeat the command. Repeating it now removes the member with its copies",
                 );
+            }
+            Self::Needed => {
+                let advice = "see `synod member check`, and repeat the command later";
+                return write!(f, "{}: {advice}", Self::NEEDED);
             }
         };
         write!(f, "{} to the others, and {state}; repeat the command", Self::IN_PROGRESS)

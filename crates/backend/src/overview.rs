@@ -121,6 +121,12 @@ pub struct LocalReplica {
     pub leadership: Leadership,
     /// The members that vote, by its log.
     pub voters: Vec<u64>,
+    /// The former voters, while a change needs their majority, too.
+    pub outgoing: Vec<u64>,
+    /// Its commit index.
+    pub committed: u64,
+    /// Whether it runs, has a full vote, and has every entry that it has ever accepted.
+    pub is_up_to_date: bool,
     /// Its size in bytes.
     pub bytes: u64,
     /// The size from which on the node refuses writes that add data.

@@ -56,9 +56,11 @@ impl pb::cluster_server::Cluster for Cluster {
         &self,
         request: Request<pb::MemberRemoveRequest>,
     ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
+        let forces = request.metadata().get(synod_api::FORCE_KEY).is_some_and(|it| it == "true");
         let (call, pb::MemberRemoveRequest { id }) = self.0.admit(request)?;
-        let Changed { header, members, .. } =
-            change_members(&call, MemberChange::Remove { id }).await?;
+        let change =
+            if forces { MemberChange::ForceRemove { id } } else { MemberChange::Remove { id } };
+        let Changed { header, members, .. } = change_members(&call, change).await?;
         Ok(Response::new(pb::MemberRemoveResponse { header, members }))
     }
 

@@ -5,10 +5,10 @@
 //! - A member confirms a copy only while it is in the row, by the version of the row that the asker goes by. The asker frees
 //!   its own only while it knows no newer version. So no two members ever rely on each other's copy.
 
-use std::collections::BTreeSet;
-use synod_catalog::{REPLICAS, SlotTable};
+use std::collections::{BTreeMap, BTreeSet};
+use synod_catalog::{ChunkLayout, REPLICAS, SlotTable, StoreNote};
 use synod_consensus::StoreId;
-use synod_mvcc::Revision;
+use synod_mvcc::{ReadError, Reader, Revision};
 
 /// The slot table and the members, as of one state of group 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -61,6 +61,20 @@ impl Placement {
     #[must_use]
     pub fn holders(&self, slot: u16) -> &[StoreId] {
         self.rows.get(usize::from(slot)).map_or(&[], |row| &row.holders)
+    }
+
+    /// What a verdict on the members needs to know, with their notes as of `meta`, a state of group 0.
+    ///
+    /// # Errors
+    /// A note is damaged, or the state cannot be read.
+    pub fn layout(&self, meta: &Reader) -> Result<ChunkLayout, ReadError> {
+        let mut notes = BTreeMap::new();
+        for member in &self.members {
+            notes.extend(StoreNote::read(meta, *member)?.map(|(it, _)| (*member, it.fetched_rows)));
+        }
+        let distinct: BTreeSet<_> = self.rows.iter().map(|row| &row.holders).collect();
+        let rows = distinct.into_iter().map(|holders| holders.iter().copied().collect()).collect();
+        Ok(ChunkLayout { version: self.version, rows, notes })
     }
 
     /// The number of copies that a chunk should have.

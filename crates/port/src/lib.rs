@@ -46,7 +46,7 @@ pub mod usage;
 pub use accept::Accepted;
 pub use client::{Client, Requests};
 pub use client_port::{ClientPort, RelayedClient};
-pub use descriptors::DescriptorLimit;
+pub use descriptors::{DescriptorLimit, connection_shortage};
 pub use dialect::Dialect;
 pub use frontend::Frontend;
 pub use metrics::Metrics;

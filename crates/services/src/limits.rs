@@ -46,6 +46,11 @@ pub(crate) const FILE_DECISIONS_MAX: usize = 16;
 /// How long a member may take to send a report. One that is silent for so long counts as down, and the others are shown.
 pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// How often a member is asked again while one of its replicas lacks what another had committed at the first question, and the
+/// pause before each time. Under load, a follower is some milliseconds behind.
+pub(crate) const CATCH_UP_ROUNDS_MAX: usize = 3;
+pub(crate) const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+
 /// The longest report, in bytes: an hour of traffic takes less than 200 kB, and so do the replicas of 1,024 groups.
 pub(crate) const REPORT_BYTES_MAX: u64 = 4 << 20;
 

@@ -2,7 +2,7 @@
 
 mod events;
 mod health;
-mod monitoring;
+pub(super) mod monitoring;
 mod placement;
 
 use super::connection::Cluster as Endpoints;

@@ -23,6 +23,7 @@ mod metrics;
 mod monitoring;
 mod operate;
 mod pacing;
+mod safety;
 mod sagas;
 mod services;
 mod spark;

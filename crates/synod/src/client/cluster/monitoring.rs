@@ -41,12 +41,12 @@ pub(crate) struct Slow {
     id: Option<String>,
 }
 
-pub(super) fn client(channel: UserChannel) -> MonitoringClient<UserChannel> {
+pub(in crate::client) fn client(channel: UserChannel) -> MonitoringClient<UserChannel> {
     MonitoringClient::new(channel)
 }
 
 /// Sends a read that released members do not know.
-pub(super) async fn ask<T, F>(
+pub(in crate::client) async fn ask<T, F>(
     endpoints: &Endpoints,
     call: impl Fn(UserChannel) -> F,
 ) -> Result<T, Problem>
