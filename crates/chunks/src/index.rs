@@ -13,7 +13,8 @@ use crate::segment::Segment;
 use bytes::Bytes;
 use layout::{
     BOOKMARK_KEY, SUMMARY_KEY, SegmentEntry, Summary, chunk_bounds, chunk_key, decode_name,
-    decode_record, encode_record, mark_bounds, mark_key, segment_key,
+    decode_record, decode_segment_number, encode_record, mark_bounds, mark_key, segment_bounds,
+    segment_key,
 };
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -59,6 +60,15 @@ impl Index {
 
     pub(crate) fn segment(&self, number: u64) -> Result<Option<SegmentEntry>, IndexError> {
         self.get(&segment_key(number))?.map(SegmentEntry::decode).transpose()
+    }
+
+    /// Returns the numbers of the segments.
+    pub(crate) fn segments(&self) -> Result<Vec<u64>, IndexError> {
+        self.engine
+            .view()
+            .scan(segment_bounds())
+            .map(|item| decode_segment_number(&item?.0))
+            .collect()
     }
 
     /// Returns how many chunks of a segment are not freed.

@@ -46,6 +46,41 @@ impl ChunkReader {
         Ok(self.index.find(name)?.map(|record| record.entry))
     }
 
+    /// Returns whether the index has a chunk whose segment is missing, or ends before it. It reads no data, and goes by the last
+    /// [survey](Self::has_lost_bytes).
+    pub fn is_cut_off(&self, name: &ChunkName) -> Result<bool, ReadError> {
+        let Some(record) = self.index.find(name)? else { return Ok(false) };
+        let (number, end) =
+            (record.segment.number, record.payload_offset() + u64::from(record.entry.length));
+        let is_there = self.segments.reaches(number, end).map_err(|it| unmeasured(number, &it))?;
+        // It may have been freed meanwhile.
+        Ok(!is_there && self.index.find(name)? == Some(record))
+    }
+
+    /// Measures all segments, and returns whether one with chunks has vanished or shrunk since the last call. The index keeps those
+    /// chunks, in case the file returns. The writer should then [begin anew](crate::ChunkStore::begin_anew).
+    pub fn has_lost_bytes(&self) -> Result<bool, ReadError> {
+        let (numbers, mut shrunk) = (self.index.segments()?, Vec::new());
+        self.segments.keep_lengths_of(&numbers);
+        for number in numbers {
+            match self.segments.has_shrunk(number) {
+                Ok(true) if self.index.chunks_in(number)? > 0 => shrunk.push(number),
+                Ok(_) => {}
+                // What was found must not be forgotten. The next call meets the error again.
+                Err(_) if !shrunk.is_empty() => break,
+                Err(error) => return Err(unmeasured(number, &error)),
+            }
+        }
+        if let Some(first) = shrunk.first().copied().map(path_of) {
+            tracing::warn!(
+                first,
+                segments = shrunk.len(),
+                "segments of chunks are missing or truncated; check the disk"
+            );
+        }
+        Ok(!shrunk.is_empty())
+    }
+
     /// Returns the first `limit` chunks within the bounds, in the order of their names.
     pub fn list(
         &self,
@@ -98,5 +133,14 @@ impl ChunkReader {
             .filter(|header| header.record == *record)
             .ok_or_else(|| io::Error::other("the header of its record is invalid"))?;
         Ok(Blocks { data, checksums: header.checksums[blocks].to_vec() })
+    }
+}
+
+fn unmeasured(number: u64, error: &io::Error) -> ReadError {
+    let reason = format!("{}: {error}", path_of(number));
+    if lacks_descriptors(error) {
+        ReadError::Unavailable(reason)
+    } else {
+        ReadError::Damaged(reason)
     }
 }

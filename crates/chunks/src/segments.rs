@@ -2,7 +2,7 @@
 
 use crate::error::{Failure, lacks_descriptors, lacks_space};
 use crate::segment::{DIRECTORY, Segment, is_temporary, number_of, path_of, temporary_path_of};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_storage::{Disk, DiskFile, Space};
@@ -21,11 +21,13 @@ type Cache = VecDeque<(u64, Arc<dyn DiskFile>)>;
 pub(crate) struct Segments {
     disk: Arc<dyn Disk>,
     cache: Mutex<Cache>,
+    /// The length of each segment when it was last measured; 0 if it was missing.
+    lengths: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl Segments {
     pub(crate) fn new(disk: Arc<dyn Disk>) -> Self {
-        Self { disk, cache: Mutex::default() }
+        Self { disk, cache: Mutex::default(), lengths: Mutex::default() }
     }
 
     pub(crate) fn space(&self) -> io::Result<Space> {
@@ -35,7 +37,7 @@ impl Segments {
     /// Removes unfinished segments, makes the directory durable as it is, and returns the numbers of
     /// the segments in ascending order.
     pub(crate) fn recover(&self) -> io::Result<Vec<u64>> {
-        self.disk.create_directory(DIRECTORY)?;
+        self.ensure_directory()?;
         let names = self.disk.list(DIRECTORY)?;
         for name in names.iter().filter(|name| is_temporary(name)) {
             self.disk.remove(&format!("{DIRECTORY}/{name}"))?;
@@ -77,6 +79,44 @@ impl Segments {
             cache.truncate(CACHED_MAX);
         }
         Ok(file)
+    }
+
+    /// Measures a segment by its name, because an open file outlives that. Returns whether it has vanished or shrunk since the last call.
+    pub(crate) fn has_shrunk(&self, number: u64) -> io::Result<bool> {
+        // Under the lock, so that the measurements of a growing segment are recorded in their order.
+        let mut lengths = self.lengths();
+        let length = self.measure(number)?;
+        Ok(lengths.insert(number, length).map_or(length == 0, |before| length < before))
+    }
+
+    /// Whether a segment has at least `end` bytes. Measures it only if it had fewer the last time.
+    pub(crate) fn reaches(&self, number: u64, end: u64) -> io::Result<bool> {
+        let known = self.lengths().get(&number).copied();
+        if known.is_some_and(|length| length >= end) {
+            return Ok(true);
+        }
+        Ok(self.measure(number)? >= end)
+    }
+
+    /// Forgets the lengths of all segments but these, which are sorted.
+    pub(crate) fn keep_lengths_of(&self, numbers: &[u64]) {
+        self.lengths().retain(|number, _| numbers.binary_search(number).is_ok());
+    }
+
+    fn measure(&self, number: u64) -> io::Result<u64> {
+        match self.with_descriptor(|| self.disk.open(&path_of(number))) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
+            opened => opened?.length(),
+        }
+    }
+
+    fn lengths(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
+        self.lengths.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Creates the directory again if it has vanished.
+    pub(crate) fn ensure_directory(&self) -> io::Result<()> {
+        self.disk.create_directory(DIRECTORY)
     }
 
     /// Removes a segment if it exists. Durable only after [`Segments::sync_directory`].

@@ -7,6 +7,7 @@ mod recover;
 use crate::error::Failure;
 use crate::index::Index;
 use crate::record::Record;
+use crate::segment::DIRECTORY;
 use crate::segments::Segments;
 use crate::{CHUNK_BYTES_MAX, Chunk, ChunkName, ChunkReader, StoreError, StoreFault, StoreOptions};
 use append::Head;
@@ -69,6 +70,20 @@ impl ChunkStore {
     /// its chunks are gone, but keep their space until the next call or start.
     pub fn free(&mut self, names: &[ChunkName]) -> Result<(), StoreError> {
         self.change(|store| store.free_chunks(names))
+    }
+
+    /// Lets go of the open segments, after [some have lost bytes](ChunkReader::has_lost_bytes). Otherwise appends might go to a
+    /// file that has no name any more.
+    pub fn begin_anew(&mut self) -> Result<(), StoreError> {
+        self.change(|store| {
+            store.sync_head()?;
+            store.head = None;
+            store.segments.close_cached();
+            store
+                .segments
+                .ensure_directory()
+                .map_err(|it| Failure::of_disk("creating", DIRECTORY, &it))
+        })
     }
 
     /// Notes where the periodic verification of all chunks continues. Durable with the next flush of

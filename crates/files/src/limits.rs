@@ -98,6 +98,24 @@ pub(crate) const EXAMINE_DELAY_MIN: Duration = Duration::from_secs(3);
 /// The longest backoff for a piece that is not in order yet.
 pub(crate) const EXAMINE_DELAY_MAX: Duration = Duration::from_secs(20);
 
+/// How long a store may take to tell whether it is complete. It is part of a report, for which others wait half a second.
+pub(crate) const FACTS_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// How long a report waits for the chunks of the newest pieces. A put is committed before its last copy arrives.
+pub(crate) const LAST_COPY_GRACE: Duration = Duration::from_millis(100);
+
+/// The number of such pieces that a report looks at again. A store that awaits more is behind anyway.
+pub(crate) const RECHECKED_PIECES_MAX: usize = 1024;
+
+/// How often a store checks that its segments still exist, which takes a few system calls for each.
+pub(crate) const SURVEY_INTERVAL_MIN: Duration = Duration::from_secs(2);
+
+/// A large store rests this many times as long as that check took, so it costs 1% of a thread.
+pub(crate) const SURVEY_REST_FACTOR: u32 = 100;
+
+/// How often a store logs why it cannot repair chunks. The cause is usually the same for thousands.
+pub(crate) const REPAIR_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
 /// How often a store reads and verifies each chunk.
 pub const SCRUB_INTERVAL: Duration = Duration::from_secs(14 * 24 * 3600);
 

@@ -5,6 +5,7 @@
 //! at the pieces in its [`Backlog`]: those that changed, and those that were not in order.
 
 mod backlog;
+mod completeness;
 mod examine;
 mod follow;
 mod hand_over;
@@ -12,6 +13,7 @@ mod note;
 mod scrub;
 
 pub(crate) use backlog::Backlog;
+pub(crate) use completeness::{store_facts, survey_segments, watch_segments};
 pub(crate) use note::keep_note;
 pub(crate) use scrub::scrub;
 
@@ -21,7 +23,7 @@ use crate::shared::Shared;
 use crate::status::Problems;
 use backlog::Wanted;
 use examine::examine;
-use follow::Follower;
+use follow::follow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_objects::{ChunkId, PieceId, Placement, Span};
@@ -39,7 +41,6 @@ struct Walk {
 
 #[derive(Default)]
 struct Repair {
-    follower: Follower,
     walk: Option<Walk>,
     /// What the last complete walk went by, and when it ended.
     walked: Option<(Arc<Placement>, Instant)>,
@@ -57,6 +58,7 @@ pub(crate) async fn repair(shared: Arc<Shared>) {
                 warn!("cannot repair chunks: {text}");
                 last_error = Some(text);
             }
+            Err(error) if shared.backlog.facts().lacking > 0 => shared.backlog.warn_of(&error),
             Err(error) => debug!("cannot repair chunks yet: {error}"),
         }
         sleep(TICK).await;
@@ -66,7 +68,7 @@ pub(crate) async fn repair(shared: Arc<Shared>) {
 impl Repair {
     /// Returns whether more is to be done at once.
     async fn step(&mut self, shared: &Arc<Shared>) -> Result<bool, Error> {
-        let is_behind = self.follower.follow(shared)?;
+        let is_behind = follow(shared).await?;
         let has_examined = examine_due(shared).await?;
         Ok(self.walk_on(shared).await? || has_examined || is_behind)
     }

@@ -8,6 +8,7 @@ use crate::shared::{Shared, random};
 use crate::status::Condition;
 use crate::stores::{self, Request, Response};
 use crate::writers::LeasedKey;
+use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use synod_metrics::stages::{Stages, charge};
 use synod_objects::{ChunkId, Digests, Piece};
 use synod_objects::{PieceId, Placement};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 const TOO_FEW: Error = Error::Unavailable("too few members accept chunks");
 
@@ -73,6 +74,8 @@ pub(crate) struct ChunkSender {
     next: ChunkId,
     slot: u16,
     chunk_bytes: usize,
+    /// The stores that chunks were sent to.
+    receivers: BTreeSet<StoreId>,
     /// Whether each chunk on its way has reached a quorum.
     quorums: VecDeque<oneshot::Receiver<Result<(), Error>>>,
 }
@@ -93,6 +96,7 @@ impl ChunkSender {
             next,
             slot,
             chunk_bytes,
+            receivers: BTreeSet::new(),
             quorums: VecDeque::new(),
         })
     }
@@ -110,6 +114,7 @@ impl ChunkSender {
         let (reached, quorum) = oneshot::channel();
         self.quorums.push_back(quorum);
         let placement = self.shared.cluster.placement()?;
+        self.receivers.extend(placement.holders(self.slot));
         self.shared.spawn(replicate(Arc::clone(&self.shared), placement, chunk, reached, memory));
         Ok(())
     }
@@ -121,11 +126,34 @@ impl ChunkSender {
         written_ms: u64,
     ) -> Result<(Piece, Arc<LeasedKey>), Error> {
         self.wait_until_at_most(0).await?;
+        self.check_after_removals().await?;
         let chunk_bytes = u32::try_from(self.chunk_bytes).expect("a chunk has at most 4 MiB");
         Ok((
             Piece { stamp: self.next.stamp, slot: self.slot, chunk_bytes, written_ms, digests },
             self.writer,
         ))
+    }
+
+    /// A store that counted towards a quorum may have been replaced since, and no store fetches chunks that are not committed. So
+    /// after a removal, the remaining stores must still have a quorum of each chunk.
+    async fn check_after_removals(&self) -> Result<(), Error> {
+        let placement = self.shared.cluster.placement()?;
+        if self.receivers.is_subset(placement.members()) {
+            return Ok(());
+        }
+        for index in 0..self.next.index {
+            let read =
+                Request::Read { name: ChunkId { index, ..self.next }.into(), first: 0, count: 1 };
+            let ask =
+                |it: &StoreId| timeout(STORE_TIMEOUT, stores::ask(&self.shared, *it, read.clone()));
+            let responses =
+                join_all(self.receivers.intersection(placement.members()).map(ask)).await;
+            let copies = responses.iter().filter(|it| matches!(it, Ok(Some(Response::Blocks(_)))));
+            if copies.count() < placement.quorum() {
+                return Err(Error::Unavailable("a member with chunks of this upload was removed"));
+            }
+        }
+        Ok(())
     }
 
     async fn wait_until_at_most(&mut self, chunks: usize) -> Result<(), Error> {

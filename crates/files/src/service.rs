@@ -90,6 +90,7 @@ impl FilesService {
         service.spawn("serves chunks", serve(Arc::clone(&shared)));
         service.spawn("repairs chunks", repair::repair(Arc::clone(&shared)));
         service.spawn("verifies chunks", repair::scrub(Arc::clone(&shared)));
+        service.spawn("watches segments", repair::watch_segments(Arc::clone(&shared)));
         service.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
         service.spawn("deletes pieces", collect::collect(shared));
         Ok(service)

@@ -1,7 +1,8 @@
 //! What operators see of files: the state of every store, checks, and lost objects.
 
 use crate::cluster::confirm;
-use crate::limits::SLOW_TIMEOUT;
+use crate::limits::{FACTS_TIMEOUT, SLOW_TIMEOUT};
+use crate::repair::store_facts;
 use crate::shared::{Shared, blocking};
 use crate::stores::{self, Request, Response};
 use crate::{Error, Files};
@@ -9,6 +10,7 @@ use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_backend::{Access, Member};
+use synod_catalog::{ChunkLayout, StoreFacts, has_store_notes};
 use synod_consensus::StoreId;
 use synod_objects::{Blob, Counts, Name, RecordCheck};
 
@@ -134,6 +136,21 @@ impl Files {
     #[must_use]
     pub fn own_status(&self) -> StoreStatus {
         own_status(&self.shared)
+    }
+
+    /// Whether this node's store has all its chunks. One that cannot tell yet has examined no rows.
+    pub async fn own_facts(&self) -> StoreFacts {
+        let facts = tokio::time::timeout(FACTS_TIMEOUT, store_facts(&self.shared)).await;
+        facts.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Where chunks belong, by this node's state of group 0; `None` if no member has accepted any.
+    pub fn layout(&self) -> Result<Option<ChunkLayout>, Error> {
+        let meta = self.shared.cluster.meta_state()?;
+        if !has_store_notes(&meta)? {
+            return Ok(None);
+        }
+        Ok(Some(self.shared.cluster.placement()?.layout(&meta)?))
     }
 
     /// The state of all stores. For administrators; works without a majority, too.

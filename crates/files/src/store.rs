@@ -13,6 +13,7 @@ use crate::memory::Budget;
 use crate::shared::blocking;
 use crate::status::Condition;
 use crate::{Error, FilesOptions};
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound::Included;
 use std::path::PathBuf;
@@ -193,13 +194,36 @@ impl Store {
         spans: Vec<Span>,
     ) -> Result<Vec<(Span, Vec<IndexEntry>)>, Error> {
         let reader = self.common.reader.get().cloned();
-        let list = move |span: Span| {
-            let list = |it: &ChunkReader| {
-                it.list(Included(span.first), Included(span.last), COMPARED_CHUNKS_MAX)
-            };
-            Ok((span, reader.as_ref().map_or(Ok(Vec::new()), list).map_err(|it| unreadable(&it))?))
-        };
+        let list = move |span: Span| Ok((span, list(reader.as_ref(), span)?));
         blocking(move || spans.into_iter().map(list).collect::<Result<_, Error>>()).await
+    }
+
+    /// [`Store::list`] for one span, on the caller's thread.
+    pub(crate) fn list_now(&self, span: Span) -> Result<Vec<IndexEntry>, Error> {
+        list(self.common.reader.get(), span)
+    }
+
+    /// Those of the chunks whose segments are missing, too short or cannot be opened.
+    pub(crate) async fn cut_off(
+        &self,
+        names: Vec<ChunkName>,
+    ) -> Result<BTreeSet<ChunkName>, Error> {
+        let Some(reader) = self.common.reader.get().cloned() else { return Ok(BTreeSet::new()) };
+        let check = move |name| match reader.is_cut_off(&name) {
+            Ok(false) => None,
+            Ok(true) | Err(ReadError::Damaged(_)) => Some(Ok(name)),
+            Err(error) => Some(Err(unreadable(&error))),
+        };
+        blocking(move || names.into_iter().filter_map(check).collect::<Result<_, Error>>()).await
+    }
+
+    /// See [`ChunkReader::has_lost_bytes`].
+    pub(crate) async fn has_lost_bytes(&self) -> Result<bool, Error> {
+        let Some(reader) = self.common.reader.get().cloned() else { return Ok(false) };
+        blocking(move || {
+            reader.has_lost_bytes().map_err(|error| Error::Internal(error.to_string()))
+        })
+        .await
     }
 
     /// Where the scrub goes on.
@@ -229,6 +253,12 @@ impl Common {
             Err(_) => Condition::Unreachable,
         }
     }
+}
+
+fn list(reader: Option<&ChunkReader>, span: Span) -> Result<Vec<IndexEntry>, Error> {
+    let Some(reader) = reader else { return Ok(Vec::new()) };
+    let listed = reader.list(Included(span.first), Included(span.last), COMPARED_CHUNKS_MAX);
+    listed.map_err(|error| unreadable(&error))
 }
 
 fn unreadable(error: &ReadError) -> Error {

@@ -102,6 +102,15 @@ pub(super) fn chunk_bounds(from: Bound<ChunkName>, to: Bound<ChunkName>) -> KeyB
     (bound(from, start), bound(to, end))
 }
 
+pub(super) fn segment_bounds() -> KeyBounds {
+    bounds_of(SEGMENT_PREFIX)
+}
+
+pub(super) fn decode_segment_number(key: &[u8]) -> Result<u64, IndexError> {
+    let number = key.last_chunk().copied().map(u64::from_be_bytes);
+    number.ok_or_else(|| IndexError("the number of a segment is too short".to_owned()))
+}
+
 pub(super) fn mark_bounds() -> KeyBounds {
     bounds_of(MARK_PREFIX)
 }

@@ -98,3 +98,28 @@ fn readers_get_no_wrong_bytes_while_chunks_are_freed() {
         chunks.iter().for_each(|chunk| store.free(&[chunk.name]).unwrap());
     });
 }
+
+#[test]
+fn segments_that_vanish_or_shrink_are_noticed_while_they_are_open() {
+    let damages: [fn(&Path); 3] = [
+        |segment| fs::remove_file(segment).unwrap(),
+        |segment| fs::remove_dir_all(segment.parent().unwrap()).unwrap(),
+        |segment| fs::File::options().write(true).open(segment).unwrap().set_len(50_000).unwrap(),
+    ];
+    for damage in damages {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = ChunkStore::open_directory(directory.path()).unwrap();
+        let (chunks, reader) = ([chunk(1, 100_000)], store.reader());
+        let found = || (reader.has_lost_bytes().unwrap(), reader.is_cut_off(&name(1)).unwrap());
+        store_all(&mut store, &chunks);
+        assert_holds(&store, &chunks);
+        assert_eq!(found(), (false, false));
+        damage(&directory.path().join(segment_path(1)));
+        assert_eq!([found(), found()], [(true, true), (false, true)]);
+        store.begin_anew().unwrap();
+        store.free(&[name(1)]).unwrap();
+        store_all(&mut store, &chunks);
+        assert_eq!(found(), (false, false));
+        assert_holds(&store, &chunks);
+    }
+}

@@ -2,19 +2,22 @@
 
 use crate::limits::{
     EXAMINE_DELAY_MAX, EXAMINE_DELAY_MIN, EXAMINED_PIECES_MAX, QUEUED_PIECES_MAX,
-    REPORTED_NAMES_MAX,
+    REPAIR_WARNING_INTERVAL, REPORTED_NAMES_MAX,
 };
 use crate::shared::lock;
 use crate::status::Problems;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::ops::Bound;
 use std::sync::Mutex;
 use std::time::Duration;
+use synod_catalog::StoreFacts;
 use synod_chunks::ChunkName;
-use synod_mvcc::Revision;
+use synod_mvcc::{Revision, WatchStream};
 use synod_objects::{Blob, ChunkId, PieceId, Span};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tracing::warn;
 
 /// How long after it had to forget pieces a store walks again. Meanwhile it works off those that it remembers.
 const OVERFLOW_WALK_DELAY: Duration = Duration::from_secs(60);
@@ -24,6 +27,8 @@ pub(crate) struct Backlog {
     inner: Mutex<Inner>,
     /// The last request for a walk that was met, and the version of the rows that this walk went by.
     pub(super) walked: watch::Sender<(u64, Revision)>,
+    /// The changes of pieces that it has not been told of yet.
+    pub(super) changes: Mutex<Option<WatchStream>>,
 }
 
 #[derive(Debug, Default)]
@@ -31,10 +36,15 @@ struct Inner {
     pieces: BTreeMap<PieceId, Queued>,
     by_time: BTreeSet<(Instant, PieceId)>,
     suspects: BTreeSet<ChunkName>,
+    /// The unexamined pieces that were committed before this store had their chunks.
+    awaited: BTreeSet<PieceId>,
     /// Since when pieces had to be forgotten, and the problems of those.
     overflow: Option<(Instant, Problems)>,
     wanted: Wanted,
+    /// The request for a walk without which the store does not know what it lacks.
+    required: u64,
     is_walking: bool,
+    warned: Option<Instant>,
     summary: Summary,
 }
 
@@ -81,6 +91,44 @@ impl Backlog {
         }
     }
 
+    /// Notes that chunks of pieces that were just [hinted](Self::hint) at are not here.
+    pub(super) fn await_chunks(&self, pieces: Vec<PieceId>) {
+        let Inner { pieces: queued, awaited, .. } = &mut *lock(&self.inner);
+        awaited
+            .extend(pieces.into_iter().filter(|id| queued.get(id).is_some_and(|it| it.hints > 0)));
+    }
+
+    /// Those of them that it has not examined since.
+    pub(super) fn awaited(&self) -> Vec<PieceId> {
+        lock(&self.inner).awaited.iter().copied().collect()
+    }
+
+    /// What the store knows that it lacks, without the [awaited](Self::awaited) pieces.
+    pub(super) fn facts(&self) -> StoreFacts {
+        let (walked, rows) = *self.walked.borrow();
+        let inner = lock(&self.inner);
+        let is_unexamined = |name: &&ChunkName| {
+            inner.pieces.get(&ChunkId::from(**name).piece).is_some_and(|it| it.hints > 0)
+        };
+        let suspects = inner.suspects.iter().filter(is_unexamined).count() as u64;
+        let Problems { missing, damaged, lost, .. } = inner.summary.problems;
+        let knows_all = walked >= inner.required && inner.overflow.is_none();
+        StoreFacts {
+            examined_rows: if knows_all { rows } else { Revision(0) },
+            lacking: (missing + damaged).saturating_sub(lost).max(suspects),
+        }
+    }
+
+    /// Logs why a repair has failed, unless it has done so recently.
+    pub(super) fn warn_of(&self, cause: &dyn fmt::Display) {
+        let mut inner = lock(&self.inner);
+        if inner.warned.is_none_or(|at| at.elapsed() > REPAIR_WARNING_INTERVAL) {
+            inner.warned = Some(Instant::now());
+            drop(inner);
+            warn!("cannot repair missing or damaged copies of chunks yet: {cause}");
+        }
+    }
+
     pub(crate) fn is_suspect(&self, name: ChunkName) -> bool {
         lock(&self.inner).suspects.contains(&name)
     }
@@ -89,16 +137,14 @@ impl Backlog {
         lock(&self.inner).suspects.remove(&name);
     }
 
-    /// Asks for a walk that begins after this call, and returns its number.
-    pub(super) fn want_walk(&self, verifies: bool) -> u64 {
-        let wanted = &mut lock(&self.inner).wanted;
-        *wanted = Wanted { number: wanted.number + 1, verifies: wanted.verifies || verifies };
-        wanted.number
+    /// Asks for a walk that begins after this call. Until its end, the store does not count as complete.
+    pub(super) fn require_walk(&self) {
+        lock(&self.inner).require_walk();
     }
 
-    /// The same, and waits for its end.
+    /// Asks for a walk that begins after this call, and waits for its end.
     pub(crate) async fn walk(&self, verifies: bool) {
-        let number = self.want_walk(verifies);
+        let number = lock(&self.inner).want_walk(verifies);
         let _ = self.walked.subscribe().wait_for(|(walked, _)| *walked >= number).await;
     }
 
@@ -110,7 +156,10 @@ impl Backlog {
         if !is_due && !has_forgotten && inner.wanted.number == self.walked.borrow().0 {
             return None;
         }
-        (inner.is_walking, inner.overflow) = (true, None);
+        if inner.overflow.take().is_some() {
+            inner.require_walk();
+        }
+        inner.is_walking = true;
         let wanted = inner.wanted;
         inner.wanted.verifies = false;
         Some(wanted)
@@ -174,8 +223,9 @@ impl Backlog {
     }
 
     pub(crate) fn summary(&self) -> Summary {
-        let has_walked = self.walked.borrow().1 > Revision(0);
+        let (walked, rows) = *self.walked.borrow();
         let inner = lock(&self.inner);
+        let has_walked = rows > Revision(0) && walked >= inner.required;
         let forgotten = inner.overflow.map(|(_, problems)| problems);
         Summary {
             is_comparing: inner.is_walking || !has_walked || forgotten.is_some(),
@@ -189,6 +239,17 @@ impl Backlog {
 }
 
 impl Inner {
+    /// Returns the number of the request.
+    fn want_walk(&mut self, verifies: bool) -> u64 {
+        let Wanted { number, verifies: verified } = self.wanted;
+        self.wanted = Wanted { number: number + 1, verifies: verified || verifies };
+        self.wanted.number
+    }
+
+    fn require_walk(&mut self) {
+        self.required = self.want_walk(false);
+    }
+
     fn hint(&mut self, id: PieceId) {
         let due = Instant::now() + EXAMINE_DELAY_MIN;
         let new = Queued { due, delay: EXAMINE_DELAY_MIN, hints: 1, problems: Problems::default() };
@@ -200,6 +261,9 @@ impl Inner {
     fn settle(&mut self, id: PieceId, seen_hints: u64, problems: Problems) {
         let old = self.remove(id);
         let hints = old.map_or(0, |old| old.hints - seen_hints);
+        if hints == 0 {
+            self.awaited.remove(&id);
+        }
         if hints == 0 && problems == Problems::default() {
             let span = Span::of(id);
             // The store does not have these, or has freed them.
@@ -276,6 +340,22 @@ mod tests {
             (QUEUED_PIECES_MAX as u64 + 1, true)
         );
         assert!(backlog.begin_walk(false, began).is_none());
+        assert_eq!(backlog.facts().examined_rows, Revision(0));
         assert!(backlog.begin_walk(false, later()).is_some());
+        assert_eq!(backlog.facts().examined_rows, Revision(0), "until this walk ends");
+    }
+
+    #[test]
+    fn only_a_required_walk_makes_a_store_incomplete() {
+        let (backlog, rows) = (Backlog::default(), Revision(4));
+        let examined = || backlog.facts().examined_rows;
+        backlog.end_walk(backlog.begin_walk(true, later()).unwrap(), rows);
+        let periodic = backlog.begin_walk(true, later()).unwrap();
+        assert_eq!(examined(), rows);
+        backlog.require_walk();
+        backlog.end_walk(periodic, rows);
+        assert_eq!(examined(), Revision(0), "that walk had begun before");
+        backlog.end_walk(backlog.begin_walk(false, later()).unwrap(), rows);
+        assert_eq!(examined(), rows);
     }
 }

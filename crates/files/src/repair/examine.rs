@@ -9,6 +9,7 @@ use crate::shared::{Shared, blocking};
 use crate::status::{Condition, Problems};
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::sync::Arc;
 use synod_chunks::{ChunkName, IndexEntry};
 use synod_objects::{Blob, ChunkId, Finding, PieceId, Span};
@@ -55,8 +56,11 @@ pub(super) async fn examine(
         .for_each(|it| add(it, Problems { uncommitted: 1, ..Problems::default() }));
     let mut wanted: Vec<(IndexEntry, bool)> =
         all(Finding::Missing).map(|chunk| (chunk, false)).collect();
-    for chunk in all(Finding::InPlace).collect::<Vec<_>>() {
-        if (verifies || shared.backlog.is_suspect(chunk.name)) && is_damaged(shared, chunk).await? {
+    let in_place: Vec<_> = all(Finding::InPlace).collect();
+    let cut_off = shared.store.cut_off(in_place.iter().map(|chunk| chunk.name).collect()).await?;
+    for chunk in in_place {
+        let is_read = verifies || shared.backlog.is_suspect(chunk.name);
+        if cut_off.contains(&chunk.name) || is_read && is_damaged(shared, chunk).await? {
             wanted.push((chunk, true));
         }
     }
@@ -136,8 +140,13 @@ async fn fetch(
         damaged: is_damaged.into(),
         ..Problems::default()
     };
-    if shared.store.condition() != Condition::Accepts {
-        return Some((chunk, problems));
+    let failed = |cause: &dyn Display| {
+        shared.backlog.warn_of(cause);
+        Some((chunk, problems))
+    };
+    let condition = shared.store.condition();
+    if condition != Condition::Accepts {
+        return failed(&refusal(condition));
     }
     let _memory = memory.take(chunk.length as usize).await;
     let fetched = match read_chunk(shared, chunk).await {
@@ -148,11 +157,11 @@ async fn fetch(
             }
             return Some((chunk, Problems { lost: 1, ..problems }));
         }
-        Err(_) => return Some((chunk, problems)),
+        Err(error) => return failed(&error),
     };
     shared.store.admitted().await;
-    if shared.store.put(fetched, is_damaged).await.is_err() {
-        return Some((chunk, problems));
+    if let Err(condition) = shared.store.put(fetched, is_damaged).await {
+        return failed(&refusal(condition));
     }
     if is_damaged {
         info!(chunk = %chunk.name, "replaced a damaged copy of a chunk");
@@ -160,4 +169,15 @@ async fn fetch(
     shared.backlog.clear_suspicion(chunk.name);
     shared.backlog.count(|it| *(if is_damaged { &mut it.replaced } else { &mut it.fetched }) += 1);
     None
+}
+
+/// Why this store takes no chunk.
+fn refusal(condition: Condition) -> &'static str {
+    match condition {
+        Condition::Full => "the disk has no space above the reserve, or no file descriptor is left",
+        Condition::Leaving => "this member was asked to leave the cluster",
+        Condition::Accepts | Condition::Slow | Condition::Unreachable => {
+            "the store cannot use its disk, or the cluster has not recorded yet that it has chunks"
+        }
+    }
 }

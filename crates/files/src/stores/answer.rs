@@ -3,6 +3,7 @@
 use super::{Held, Request, Response};
 use crate::Error;
 use crate::memory::READ_BYTES_MAX;
+use crate::repair::survey_segments;
 use crate::shared::Shared;
 use crate::status::own_status;
 use std::sync::Arc;
@@ -33,6 +34,8 @@ async fn try_answer(shared: &Arc<Shared>, request: Request) -> Result<Response, 
         }
         Request::Status => Response::Status(own_status(shared)),
         Request::Check { verifies } => {
+            // An error is reported as a problem of the member, and the walk finds the chunks that it concerns.
+            let _ = survey_segments(shared).await;
             shared.backlog.walk(verifies).await;
             Response::Status(own_status(shared))
         }
@@ -64,6 +67,7 @@ async fn confirm(shared: &Arc<Shared>, held: Vec<Held>) -> Result<Vec<bool>, Err
                 .as_ref()
                 .is_ok_and(|known| known.may_confirm(cluster.own, it.slot, it.version))
                 && matches!(reader.find(&it.name), Ok(Some(_)))
+                && reader.is_cut_off(&it.name) == Ok(false)
                 && !backlog.is_suspect(it.name)
         };
         Ok(held.iter().map(confirms).collect())

@@ -110,6 +110,45 @@ async fn a_hold_keeps_deleted_objects_until_a_disk_is_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_put_fails_if_its_quorum_counted_a_member_that_was_removed() {
+    let mut cluster = Cluster::start(&NODES).await;
+    let second = cluster.stop_service("n2").await;
+    cluster.serve("n2", second, u64::MAX).await;
+    let (Gateway { files, access }, bytes) = (cluster.at("n1"), content((8 << 20) + 2));
+    let body = Body { size: bytes.len() as u64, ..Body::default() };
+    let mut put = files.begin_put(&access, name("key"), PutOptions::default(), body).await.unwrap();
+    put.write(&bytes[1..]).await.unwrap();
+    let (third, sent) = (cluster.at("n3"), |it: &StoreStatus| it.bytes >= 8 << 20);
+    cluster.until_stores(|stores| sent(&stores[0]) && sent(&stores[2])).await;
+    let id = third.access.identity().member_id;
+    cluster.stop_service("n3").await.stop().await;
+    until(async || {
+        let _ = access.change_members(MemberChange::Remove { id }).await;
+        access.members().len() == 2
+    })
+    .await;
+    let second = cluster.stop_service("n2").await;
+    cluster.serve("n2", second, 0).await;
+    put.write(&bytes[..1]).await.unwrap();
+    assert!(put.finish().await.is_err());
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_knows_at_once_that_it_lacks_the_chunks_of_a_new_piece() {
+    let mut cluster = Cluster::start(&NODES).await;
+    let third = cluster.stop_service("n3").await;
+    cluster.serve("n3", third, u64::MAX).await;
+    let Gateway { files, access } = cluster.at("n3");
+    until(async || files.own_facts().await.examined_rows.0 > 0).await;
+    cluster.at("n1").put("key", &content(5000)).await.unwrap();
+    files.open(&access, name("key")).await.unwrap();
+    let facts = files.own_facts().await;
+    assert!(facts.lacking > 0 || facts.examined_rows.0 == 0, "{facts:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_member_leaves_only_once_the_others_have_its_chunks() {
     let mut cluster = Cluster::start(&["n1", "n2", "n3"]).await;
     let node = cluster.stop_service("n2").await;
