@@ -102,6 +102,9 @@ impl NodeHandle {
         Some(LocalReplica {
             leadership: Leadership { leader, term: status.soft_state.ballot.round },
             voters: status.membership.voters.iter().map(|voter| voter.0).collect(),
+            outgoing: status.membership.outgoing.iter().map(|voter| voter.0).collect(),
+            committed: status.committed.0,
+            is_up_to_date: status.is_up_to_date && status.stopped.is_none(),
             bytes: self.host().size_of(group),
             quota_bytes: self.host().quota_of(group),
         })

@@ -5,14 +5,52 @@
 //! `n` means that at least `n` files are open, whatever opened them.
 
 use crate::limits::{DESCRIPTORS_WARNING_INTERVAL, PAGE_DESCRIPTORS};
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tonic::transport::server::TcpIncoming;
 use tracing::warn;
+
+/// How long a refused connection counts as a shortage: longer than most clients wait before they try again.
+const SHORTAGE_LASTS: Duration = Duration::from_secs(10);
+
+const USED_UP: &str = "clients use all file descriptors that they may";
+
+/// The lowest limit of any port. It is static, as is the next one, because descriptors belong to the process.
+static LOWEST_END: AtomicI32 = AtomicI32::new(RawFd::MAX);
+
+/// When a port last refused a connection, and why.
+static LAST_REFUSAL: Mutex<Option<(Instant, String)>> = Mutex::new(None);
+
+/// Why this process would refuse a new connection of a client, or has just refused one.
+#[must_use]
+pub fn connection_shortage() -> Option<String> {
+    match File::open("/") {
+        Ok(next) if next.as_raw_fd() >= LOWEST_END.load(Ordering::Relaxed) => Some(USED_UP.into()),
+        Err(error) if is_shortage(&error) => Some(error.to_string()),
+        Ok(_) | Err(_) => {
+            last_refusal().clone().filter(|(at, _)| at.elapsed() < SHORTAGE_LASTS).map(|it| it.1)
+        }
+    }
+}
+
+/// Whether the process or the system has run out of descriptors or memory.
+fn is_shortage(error: &io::Error) -> bool {
+    const ENFILE: i32 = 23;
+    const EMFILE: i32 = 24;
+    error.kind() == io::ErrorKind::OutOfMemory
+        || matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
+}
+
+fn last_refusal() -> MutexGuard<'static, Option<(Instant, String)>> {
+    LAST_REFUSAL.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// The file descriptors that the clients of a port may use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -79,15 +117,17 @@ pub(crate) struct Sockets {
 
 impl Sockets {
     pub(crate) fn new(incoming: TcpIncoming, limit: DescriptorLimit, least: Admission) -> Self {
+        LOWEST_END.fetch_min(limit.end, Ordering::Relaxed);
         Self { incoming, limit, least, warned_at: None }
     }
 
     fn warn(&mut self) {
+        *last_refusal() = Some((Instant::now(), USED_UP.to_owned()));
         if self.warned_at.is_none_or(|at| at.elapsed() > DESCRIPTORS_WARNING_INTERVAL) {
             self.warned_at = Some(Instant::now());
             warn!(
-                "new connections are refused, because clients use all file descriptors that they \
-                 may: close idle connections, or raise the limit of open files of this process"
+                "new connections are refused, because {USED_UP}: close idle connections, or raise the \
+                 limit of open files of this process"
             );
         }
     }
@@ -99,6 +139,11 @@ impl tokio_stream::Stream for Sockets {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
             let accepted = ready!(Pin::new(&mut self.incoming).poll_next(context));
+            if let Some(Err(error)) = &accepted
+                && is_shortage(error)
+            {
+                *last_refusal() = Some((Instant::now(), error.to_string()));
+            }
             let Some(Ok(socket)) = accepted else { return Poll::Ready(accepted) };
             let admission = self.limit.admit(&socket);
             if admission != Admission::Full {

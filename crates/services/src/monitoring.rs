@@ -1,7 +1,7 @@
 //! Synod's own Monitoring service: how the cluster is doing, by what the asked member collects from the others.
 //!
 //! `monitor.rs` collects and responds, `reports.rs` has the messages between members, `observation.rs` combines their states, and
-//! `findings.rs` judges the result. `traffic.rs` merges the counts of requests.
+//! `findings.rs` judges the result. `verdict.rs` says which members are complete and may go. `traffic.rs` merges the counts of requests.
 //!
 //! For a diagnosis (`monitor/doctor.rs`), each member measures itself for some seconds (`measure.rs`), and sends the messages of
 //! `measurements.rs`. `findings/diagnosis.rs` judges them.
@@ -19,10 +19,12 @@ mod measurements;
 mod metrics;
 mod monitor;
 mod observation;
+mod own_problems;
 mod pauses;
 mod recent;
 mod reports;
 mod traffic;
+mod verdict;
 
 pub use measure::NodeFacts;
 pub use monitor::Monitor;
@@ -55,9 +57,9 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::HealthRequest>,
     ) -> Result<Response<pb::HealthResponse>, Status> {
-        let (call, pb::HealthRequest {}) = self.base.admit(request)?;
+        let (call, pb::HealthRequest { fresh }) = self.base.admit(request)?;
         call.access.require_login().await.map_err(failure)?;
-        let health = self.monitor()?.health().await.map_err(failure)?;
+        let health = self.monitor()?.health(fresh).await.map_err(failure)?;
         let is_root = call.access.allows(&Need::Root);
         let findings = health.findings.iter().filter(|it| is_root || !it.is_for_root());
         let status = call.access.status();

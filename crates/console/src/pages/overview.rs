@@ -17,8 +17,9 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     if visitor.is_at_team() {
         return keys::keys(visitor).await;
     }
-    let health =
-        async { answer(MonitoringClient::new(visitor.channel()).health(HealthRequest {})).await };
+    let health = async {
+        answer(MonitoringClient::new(visitor.channel()).health(HealthRequest::default())).await
+    };
     let others = async {
         if visitor.is_quick {
             None
@@ -31,7 +32,10 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     let (requests, events) = others.unzip();
     let command = visitor.command(&["cluster", "health"], Vec::new());
     let members = Section::new("members", "Members").table(
-        &["Member", "State", "Role", "Version", "Disk", "Memory", "Clock", "Up for", "Address"],
+        &[
+            "Member", "State", "Data", "Role", "Version", "Disk", "Memory", "Clock", "Up for",
+            "Address",
+        ],
         health.members.iter().map(member),
         "",
     );
@@ -126,7 +130,13 @@ fn member(member: &MemberState) -> Vec<Cell> {
         if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
     // What follows a plus is the version of etcd's API.
     let release = member.release.split('+').next().unwrap_or_default();
-    let mut row = vec![Cell::data(name), state, Cell::plain(&member.role), Cell::plain(release)];
+    let mut row = vec![
+        Cell::data(name),
+        state,
+        data(member),
+        Cell::plain(&member.role),
+        Cell::plain(release),
+    ];
     if let Some(report) = &member.report {
         let offset = member.clock_offset_milliseconds;
         row.extend([
@@ -136,9 +146,21 @@ fn member(member: &MemberState) -> Vec<Cell> {
             Cell::duration(report.uptime_seconds),
         ]);
     }
-    row.resize(8, Cell::default());
+    row.resize(9, Cell::default());
     row.push(Cell::names(&member.client_urls));
     row
+}
+
+/// The verdict of `synod member check`.
+fn data(member: &MemberState) -> Cell {
+    match &member.verdict {
+        None => Cell::default(),
+        Some(it) if it.is_unknown => Cell::plain("unknown").tone(Tone::Warning),
+        Some(it) if !it.gaps.is_empty() => Cell::plain("incomplete").tone(Tone::Warning),
+        Some(it) if !it.against_stop.is_empty() => Cell::plain("complete, must not stop"),
+        Some(it) if !it.against_destruction.is_empty() => Cell::plain("complete, may stop"),
+        Some(_) => Cell::plain("complete, may be replaced").tone(Tone::Good),
+    }
 }
 
 fn group(group: &GroupState) -> Vec<Cell> {

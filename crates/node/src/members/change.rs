@@ -25,7 +25,8 @@ impl NodeHandle {
     /// See [`synod_backend::Administration::change_members`].
     pub(crate) async fn carry_out_on_members(self, change: MemberChange) -> Result<u64, Failure> {
         self.check_members_can_change()?;
-        let mut hand_over = HandOverWait::new(&self);
+        let mut hand_over =
+            HandOverWait::new(&self, matches!(change, MemberChange::ForceRemove { .. }));
         let store = loop {
             self.linearize(&META).await?;
             let seen = self.last_member_change()?;
@@ -35,7 +36,9 @@ impl NodeHandle {
             let reachable = |store| self.reaches(store);
             let effect = effect_of(&change, &roster, &groups, &reachable, draw).map_err(refused)?;
             let entry = match change {
-                MemberChange::Remove { .. } => hand_over.removal(effect.store, &roster).await?,
+                MemberChange::Remove { .. } | MemberChange::ForceRemove { .. } => {
+                    hand_over.removal(effect.store, &roster).await?
+                }
                 _ => Some(PutIfUnchanged::default()),
             };
             let Some(entry) = entry else { continue };
@@ -46,7 +49,9 @@ impl NodeHandle {
         };
         hand_over.warn_of_lost_copies();
         let has_followed = || match change {
-            MemberChange::Remove { .. } => !self.is_in_a_working_group(store),
+            MemberChange::Remove { .. } | MemberChange::ForceRemove { .. } => {
+                !self.is_in_a_working_group(store)
+            }
             MemberChange::Promote { .. } => self.votes_where_wanted(store),
             MemberChange::Add { .. } | MemberChange::Update { .. } => true,
         };

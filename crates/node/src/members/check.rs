@@ -47,7 +47,7 @@ pub(super) fn effect_of(
                 MemberRecord { state, learner: *learner, name, peer_urls: peer_urls.clone() };
             Ok(Effect::of(draw, &record))
         }
-        MemberChange::Remove { id } => {
+        MemberChange::Remove { id } | MemberChange::ForceRemove { id } => {
             let store = StoreId(*id);
             let member = find(roster, store)?;
             let voters = roster.members.iter().filter(|(_, it)| !it.learner && it.has_joined());

@@ -42,6 +42,8 @@ enum Check {
     LinearizableRead,
     /// A learner serves few requests, so load balancers should leave it out.
     NonLearner,
+    /// Fails until the member has had all its data once, so that a rolling change waits for it.
+    Complete,
 }
 
 impl Check {
@@ -51,6 +53,7 @@ impl Check {
             Self::SerializableRead => "serializable_read",
             Self::LinearizableRead => "linearizable_read",
             Self::NonLearner => "non_learner",
+            Self::Complete => "complete",
         }
     }
 
@@ -66,13 +69,23 @@ impl Check {
                 Err((member.status_of)(Failure::Refused(Refused::Learner)))
             }
             Self::NonLearner => Ok(()),
+            Self::Complete => {
+                let Some(judge) = member.node.environment().judge.get() else { return Ok(()) };
+                let gaps = judge.incompleteness().await.map_err(member.status_of)?;
+                gaps.map_or(Ok(()), |gaps| Err(Status::unavailable(gaps)))
+            }
         }
     }
 }
 
 const LIVE: &[Check] = &[Check::SerializableRead];
-const READY: &[Check] =
-    &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
+const READY: &[Check] = &[
+    Check::DataCorruption,
+    Check::SerializableRead,
+    Check::LinearizableRead,
+    Check::NonLearner,
+    Check::Complete,
+];
 
 /// Answers `/livez` and `/readyz`, and the checks below them. `None` if `path` does not exist.
 pub(super) async fn probe(
@@ -93,6 +106,9 @@ pub(super) async fn probe(
     }
     let wanted = |check: &&Check| match one {
         Some(one) => check.name() == one,
+        None if **check == Check::Complete && member.node.environment().judge.get().is_none() => {
+            false
+        }
         None => !query.has("exclude", check.name()),
     };
     let mut report = String::new();

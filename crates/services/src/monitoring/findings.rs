@@ -9,10 +9,13 @@ pub(super) mod diagnosis;
 mod files;
 mod groups;
 mod members;
+mod safety;
 mod sagas;
 mod space;
 #[cfg(test)]
 mod tests;
+
+pub(super) use groups::describe;
 
 use super::observation::Observation;
 use std::borrow::Cow;
@@ -22,7 +25,7 @@ use synod_api::synod::monitoring::v1 as pb;
 const NAMES_MAX: usize = 5;
 
 /// Causes come before their consequences. Among findings of equal severity, this order stays.
-const CHECKS: [fn(&Observation) -> Vec<Finding>; 15] = [
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 16] = [
     groups::without_majority,
     members::down,
     groups::without_leader,
@@ -34,6 +37,7 @@ const CHECKS: [fn(&Observation) -> Vec<Finding>; 15] = [
     files::chunks,
     members::unreachable,
     groups::degraded,
+    safety::verdicts,
     groups::closed_ports,
     members::clocks,
     sagas::stuck,
@@ -127,7 +131,7 @@ pub(super) fn add_beginnings(findings: &mut [Finding], previous: &[Finding], now
 }
 
 /// Such as `a, b and c`; `None` without names.
-fn list(names: impl IntoIterator<Item = String>) -> Option<String> {
+pub(super) fn list(names: impl IntoIterator<Item = String>) -> Option<String> {
     let mut names: Vec<_> = names.into_iter().collect();
     let last = match names.len() {
         ..=NAMES_MAX => names.pop()?,

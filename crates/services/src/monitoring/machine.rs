@@ -1,4 +1,4 @@
-//! The disk and the memory of this member. A value that the system does not tell is 0.
+//! The disk, the memory and the limits of this member. A value that the system does not tell is 0.
 
 use std::fs::read_to_string;
 use std::path::Path;
@@ -8,6 +8,16 @@ pub(super) fn disk_bytes(directory: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
     Some((bytes(disk.f_blocks), bytes(disk.f_bavail)))
+}
+
+/// Whether the file system with `directory` has a fixed number of inodes, and none is free.
+pub(super) fn lacks_inodes(directory: &Path) -> bool {
+    rustix::fs::statvfs(directory).is_ok_and(|disk| disk.f_files > 0 && disk.f_favail == 0)
+}
+
+/// Why this process cannot start another thread. Several limits apply, so it tries.
+pub(super) fn thread_refusal() -> Option<std::io::Error> {
+    std::thread::Builder::new().spawn(|| {}).err()
 }
 
 /// What this process has resident.

@@ -169,7 +169,7 @@ impl Meter {
         kept.into_iter().filter_map(history).collect()
     }
 
-    fn certificates(&self) -> Vec<Certificate> {
+    pub(super) fn certificates(&self) -> Vec<Certificate> {
         let now = (now_milliseconds() / 1000).cast_signed();
         let left = |(port, expiry): (&str, i64)| Certificate {
             port: port.to_owned(),

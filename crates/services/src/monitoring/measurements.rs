@@ -104,6 +104,24 @@ pub(super) struct Certificate {
     pub(super) seconds_left: i64,
 }
 
+impl Certificate {
+    /// What it is, as the subject of a sentence; whom its port serves; and how to renew it.
+    pub(super) fn describe(&self, member: &str) -> (String, &str, &'static str) {
+        match self.port.strip_suffix("-ca") {
+            Some(port) => (
+                format!("The CA that {member} trusts for {port}"),
+                port,
+                "Add a new CA to the file of trusted CAs, and issue new certificates: nodes read both without a restart.",
+            ),
+            None => (
+                format!("The certificate of {member} for {}", self.port),
+                &self.port,
+                "Replace the files of the certificate and its key: the node reads them without a restart.",
+            ),
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(super) struct History {
     #[prost(uint64, tag = 1)]

@@ -1,6 +1,7 @@
 //! Collects reports from the members, and sends them this member's.
 
 mod doctor;
+mod judge;
 
 use super::findings::{self, Finding};
 use super::measure::{Meter, NodeFacts};
@@ -8,26 +9,30 @@ use super::measurements::Measurements;
 use super::observation::{Observation, ObservedMember};
 use super::recent::Recent;
 use super::reports::{
-    ChunkReport, Received, Report, SagaReport, Slow, State, Traffic, ask, respond,
+    ChunkReport, Received, Report, SagaReport, Slow, State, StoreReport, Traffic, ask, respond,
 };
-use super::{machine, metrics, traffic};
+use super::{machine, metrics, own_problems, traffic};
 use crate::limits::{
-    MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
+    CATCH_UP_PAUSE, CATCH_UP_ROUNDS_MAX, MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT,
+    REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
 };
 use crate::time::now_milliseconds;
 use futures::future::join_all;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 use synod_api::synod::monitoring::v1 as pb;
 use synod_backend::{Access, Failure, InboundStream, KnownMember, Overview, Peers, Service};
+use synod_catalog::Gap;
 use synod_consensus::StoreId;
 use synod_files::{Condition, Files, Problems};
 use synod_port::{Metrics, Pages};
 use synod_saga_server::Sagas;
 use tokio::io::AsyncReadExt;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// A member's part in monitoring. The service finds it among the extensions of its frontend. Clones share everything.
 #[derive(Clone)]
@@ -43,6 +48,11 @@ struct Shared {
     meter: Meter,
     started: Instant,
     health: Recent<Health>,
+    /// Shares nothing, but lets one collection run at a time.
+    fresh_health: Recent<Health>,
+    own_gaps: Recent<Vec<String>>,
+    /// Whether a readiness probe has found this member complete.
+    was_complete: AtomicBool,
     traffic: Recent<pb::TrafficResponse>,
     slow_requests: Recent<pb::SlowRequestsResponse>,
     latest: Mutex<doctor::Latest>,
@@ -86,7 +96,7 @@ impl fmt::Debug for Monitor {
 
 impl Monitor {
     /// The monitor of the node behind `pages`, which are those of the default key space. Adds the metrics of the disk and of
-    /// backups to its page.
+    /// backups to its page, and becomes the node's [judge](synod_backend::Judge).
     #[must_use]
     pub fn new(pages: Pages, peers: Arc<dyn Peers>, files: Files, facts: NodeFacts) -> Self {
         let frontend = pages.frontend.clone();
@@ -96,7 +106,7 @@ impl Monitor {
             // If group 0 cannot be read, the other metrics matter all the more.
             let _ = metrics::write_backups(text, &node);
         });
-        Self(Arc::new(Shared {
+        let shared = Arc::new(Shared {
             node: frontend.as_node(),
             peers,
             files,
@@ -105,10 +115,15 @@ impl Monitor {
             meter: Meter::new(frontend.as_node(), frontend.metrics.usage(), facts),
             started: Instant::now(),
             health: Recent::shared_for(REPORTS_SHARED_FOR),
+            fresh_health: Recent::shared_for(Duration::ZERO),
+            own_gaps: Recent::shared_for(REPORTS_SHARED_FOR),
+            was_complete: AtomicBool::new(false),
             traffic: Recent::shared_for(TRAFFIC_SHARED_FOR),
             slow_requests: Recent::shared_for(REPORTS_SHARED_FOR),
             latest: Mutex::default(),
-        }))
+        });
+        shared.node.environment().judge.install(Arc::<Shared>::downgrade(&shared));
+        Self(shared)
     }
 
     /// Sends reports to the members that ask, until the node stops. The transport limits the number of streams.
@@ -120,8 +135,9 @@ impl Monitor {
         }
     }
 
-    pub(super) async fn health(&self) -> Result<Arc<Health>, Failure> {
-        self.0.health.get(|last| Arc::clone(&self.0).collect_health(last)).await
+    pub(super) async fn health(&self, is_fresh: bool) -> Result<Arc<Health>, Failure> {
+        let recent = if is_fresh { &self.0.fresh_health } else { &self.0.health };
+        recent.get(|last| Arc::clone(&self.0).collect_health(last)).await
     }
 
     /// The response without its header.
@@ -148,7 +164,9 @@ impl Shared {
 
     async fn respond_at_once(&self, question: u8, stream: InboundStream) -> io::Result<()> {
         match question {
-            State::QUESTION => respond(stream, self.own_state().map_err(io::Error::other)?).await,
+            State::QUESTION => {
+                respond(stream, self.own_state().await.map_err(io::Error::other)?).await
+            }
             Traffic::QUESTION => respond(stream, traffic::report(&self.metrics)).await,
             Slow::QUESTION => respond(stream, self.own_slow_requests()).await,
             pb::MemberDescription::QUESTION => respond(stream, self.own_description().await).await,
@@ -156,7 +174,16 @@ impl Shared {
         }
     }
 
-    fn own_state(&self) -> Result<State, Failure> {
+    async fn own_state(&self) -> Result<State, Failure> {
+        // First the replicas: the store then answers for at least the pieces that they have.
+        let groups = self.node.local_groups()?.into_iter().map(Into::into).collect();
+        let facts = self.files.own_facts().await;
+        let problems = &self.node.environment().problems;
+        own_problems::refresh(
+            problems,
+            &self.meter.facts.data_directory,
+            &self.meter.certificates(),
+        );
         let reached = self.node.overview()?.members.into_iter().filter(|it| it.is_connected);
         let (disk_size_bytes, disk_free_bytes) =
             machine::disk_bytes(&self.meter.facts.data_directory).unwrap_or_default();
@@ -164,7 +191,11 @@ impl Shared {
         let Problems { missing, damaged, lost, .. } = store.problems;
         Ok(State {
             reached: reached.map(|it| it.member.id).collect(),
-            groups: self.node.local_groups()?.into_iter().map(Into::into).collect(),
+            groups,
+            store: Some(StoreReport {
+                examined_rows: facts.examined_rows.0,
+                lacking: facts.lacking,
+            }),
             chunks: ChunkReport {
                 stored: store.chunks,
                 repairable: (missing + damaged).saturating_sub(lost),
@@ -172,14 +203,7 @@ impl Shared {
                 is_full: store.condition == Condition::Full,
             },
             sagas: self.pages.frontend.extensions.get().map(Sagas::health).and_then(SagaReport::of),
-            problems: self
-                .node
-                .environment()
-                .problems
-                .current()
-                .into_iter()
-                .map(Into::into)
-                .collect(),
+            problems: problems.current().into_iter().map(Into::into).collect(),
             machine: pb::MemberReport {
                 uptime_seconds: self.started.elapsed().as_secs(),
                 disk_size_bytes,
@@ -276,8 +300,9 @@ impl Shared {
         asking: Asking<'_>,
     ) -> Result<Observation, Failure> {
         let Overview { members, groups } = self.node.overview()?;
-        let outcomes = self.ask_others(&members, asking).await;
-        let (own_id, own) = (self.peers.store().0, self.own_state()?);
+        let chunks = self.files.layout().map_err(|error| Failure::Fatal(error.to_string()))?;
+        let (outcomes, own) = tokio::join!(self.ask_others(&members, asking), self.own_state());
+        let (own_id, own) = (self.peers.store().0, own?);
         let time_milliseconds = own.machine.time_milliseconds;
         let observed = |(known, outcome): (KnownMember, _)| {
             let id = known.member.id;
@@ -291,12 +316,48 @@ impl Shared {
             };
             ObservedMember { known, answers, state }
         };
-        Ok(Observation {
+        let mut observation = Observation {
             time_milliseconds,
             members: members.into_iter().zip(outcomes).map(observed).collect(),
             groups,
             backups: self.node.backup_records()?,
             is_restore_pending: self.files.is_restore_pending().unwrap_or(false),
-        })
+            chunks,
+            committed: BTreeMap::new(),
+        };
+        observation.committed = observation.highest_commit_indexes();
+        self.let_catch_up(&mut observation).await;
+        Ok(observation)
+    }
+
+    /// Asks the members again whose replicas were behind, so that the usual lag of a follower is no gap.
+    async fn let_catch_up(&self, cluster: &mut Observation) {
+        for _ in 0..CATCH_UP_ROUNDS_MAX {
+            let mut behind = cluster.verdicts();
+            behind.retain(|_, it| it.gaps.iter().any(|gap| matches!(gap, Gap::Behind(_))));
+            if behind.is_empty() {
+                return;
+            }
+            sleep(CATCH_UP_PAUSE).await;
+            let members =
+                cluster.members.iter_mut().filter(|it| behind.contains_key(&StoreId(it.id())));
+            if join_all(members.map(|member| self.ask_again(member))).await.contains(&None) {
+                return;
+            }
+        }
+    }
+
+    /// Replaces a member's report, unless it sends none.
+    async fn ask_again(&self, member: &mut ObservedMember) -> Option<()> {
+        let received = match self.ask_other(&member.known, Asking::QUICKLY).await {
+            Outcome::Reported(received) => received,
+            _ if member.id() == self.peers.store().0 => {
+                let report = self.own_state().await.ok()?;
+                Received { time_milliseconds: report.machine.time_milliseconds, report }
+            }
+            Outcome::Unsupported | Outcome::Silent => return None,
+        };
+        member.state = Some(received);
+        Some(())
     }
 }

@@ -5,6 +5,8 @@ use crate::time::milliseconds;
 use std::collections::BTreeMap;
 use synod_api::synod::monitoring::v1 as pb;
 use synod_backend::{BackupRecord, GroupContent, KnownGroup, KnownMember};
+use synod_catalog::ChunkLayout;
+use synod_consensus::StoreId;
 
 /// See the module's documentation.
 #[derive(Clone, Debug)]
@@ -18,6 +20,10 @@ pub(super) struct Observation {
     /// The newest first.
     pub(super) backups: Vec<BackupRecord>,
     pub(super) is_restore_pending: bool,
+    /// `None` if there are no chunks.
+    pub(super) chunks: Option<ChunkLayout>,
+    /// For each group, the highest commit index in the first reports.
+    pub(super) committed: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -36,6 +42,7 @@ pub(super) struct GroupView<'a> {
     /// `None` if no replica has reported.
     pub(super) term: Option<u64>,
     pub(super) voters: &'a [u64],
+    pub(super) outgoing: &'a [u64],
 }
 
 impl ObservedMember {
@@ -111,11 +118,24 @@ impl Observation {
             leader: newest.and_then(leader),
             term: newest.map(|replica| replica.term),
             voters: voters.unwrap_or(&group.hosts),
+            outgoing: newest.map_or(&[], |replica| &replica.outgoing),
         }
     }
 
+    /// The highest commit index that any member reports for each group.
+    pub(super) fn highest_commit_indexes(&self) -> BTreeMap<u64, u64> {
+        let mut highest = BTreeMap::new();
+        for group in self.reports().flat_map(|(_, state)| &state.groups) {
+            let index: &mut u64 = highest.entry(group.id).or_default();
+            *index = group.replica.as_ref().map_or(0, |it| it.committed).max(*index);
+        }
+        highest
+    }
+
     pub(super) fn member_states(&self) -> Vec<pb::MemberState> {
-        let leader = self.groups.first().and_then(|group| self.view_of(group).leader);
+        // The leader of the default key space, which `synod status`, `synod member lead` and etcd's API mean, too.
+        let keys = self.groups.iter().find(|group| group.content == GroupContent::Keys);
+        let (leader, verdicts) = (keys.and_then(|it| self.view_of(it).leader), self.verdicts());
         let state = |observed: &ObservedMember| {
             let KnownMember { member, zone, .. } = observed.known.clone();
             let role = match leader {
@@ -134,6 +154,7 @@ impl Observation {
                 report: observed.state.as_ref().map(|it| it.report.machine),
                 reported_milliseconds: observed.state.as_ref().map_or(0, |it| it.time_milliseconds),
                 clock_offset_milliseconds: observed.clock_offset_milliseconds().unwrap_or(0),
+                verdict: verdicts.get(&StoreId(member.id)).map(|it| self.verdict_message(it)),
             }
         };
         self.members.iter().map(state).collect()

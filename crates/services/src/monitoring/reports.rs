@@ -31,6 +31,18 @@ pub(super) struct State {
     pub(super) sagas: Option<SagaReport>,
     #[prost(message, repeated, tag = 6)]
     pub(super) problems: Vec<ProblemReport>,
+    /// Absent in releases that do not tell how far their store and their replicas are.
+    #[prost(message, optional, tag = 7)]
+    pub(super) store: Option<StoreReport>,
+}
+
+/// See [`synod_catalog::StoreFacts`].
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct StoreReport {
+    #[prost(int64, tag = 1)]
+    pub(super) examined_rows: i64,
+    #[prost(uint64, tag = 2)]
+    pub(super) lacking: u64,
 }
 
 /// See [`MemberProblem`].
@@ -99,6 +111,12 @@ pub(super) struct ReplicaReport {
     pub(super) bytes: u64,
     #[prost(uint64, optional, tag = 5)]
     pub(super) quota_bytes: Option<u64>,
+    #[prost(uint64, repeated, tag = 6)]
+    pub(super) outgoing: Vec<u64>,
+    #[prost(uint64, tag = 7)]
+    pub(super) committed: u64,
+    #[prost(bool, tag = 8)]
+    pub(super) is_up_to_date: bool,
 }
 
 /// The member's store of chunks.
@@ -170,12 +188,15 @@ impl Report for pb::MemberDescription {
 
 impl From<LocalGroup> for GroupReport {
     fn from(LocalGroup { id, replica, port_problem }: LocalGroup) -> Self {
-        let report = |LocalReplica { leadership, voters, bytes, quota_bytes }| ReplicaReport {
-            leader: leadership.leader,
-            term: leadership.term,
-            voters,
-            bytes,
-            quota_bytes,
+        let report = |it: LocalReplica| ReplicaReport {
+            leader: it.leadership.leader,
+            term: it.leadership.term,
+            voters: it.voters,
+            bytes: it.bytes,
+            quota_bytes: it.quota_bytes,
+            outgoing: it.outgoing,
+            committed: it.committed,
+            is_up_to_date: it.is_up_to_date,
         };
         Self { id, replica: replica.map(report), port_problem }
     }
@@ -233,6 +254,7 @@ mod tests {
             voters: vec![7],
             bytes: 9,
             quota_bytes: Some(10),
+            ..ReplicaReport::default()
         };
         let state = State {
             machine: pb::MemberReport { time_milliseconds: 5, ..Default::default() },
@@ -243,7 +265,7 @@ mod tests {
                 port_problem: Some("x".into()),
             }],
             chunks: ChunkReport { stored: 3, repairable: 2, lost: 1, is_full: true },
-            sagas: None,
+            ..State::default()
         };
         let bytes = b"\x25\x0a\x02\x08\x05\x12\x01\x07\
             \x1a\x12\x08\x01\x12\x0b\x08\x07\x10\x02\x1a\x01\x07\x20\x09\x28\x0a\x1a\x01x\
@@ -255,5 +277,19 @@ mod tests {
         for length in 0..bytes.len() {
             assert!(read(&bytes[..length]).await.is_err(), "{length}");
         }
+    }
+
+    #[test]
+    fn the_fields_for_a_verdict_keep_their_format() {
+        let replica = ReplicaReport {
+            outgoing: vec![3],
+            committed: 4,
+            is_up_to_date: true,
+            ..Default::default()
+        };
+        assert_eq!(replica.encode_to_vec(), b"\x32\x01\x03\x38\x04\x40\x01");
+        let state =
+            State { store: Some(StoreReport { examined_rows: 5, lacking: 6 }), ..State::default() };
+        assert!(state.encode_to_vec().ends_with(b"\x3a\x04\x08\x05\x10\x06"));
     }
 }

@@ -1,6 +1,7 @@
 //! `synod member`.
 
 mod change;
+pub(super) mod check;
 pub(crate) mod managed;
 
 use super::Global;
@@ -27,7 +28,8 @@ Example:
 /// Notes for the help of `synod member remove`.
 const REMOVE_HELP: &str = "\
 A member that runs first hands its chunks of files over to the others. The command waits for that,
-and shows what is left. A member that cannot be reached is removed at once, with its copies.
+and shows what is left. A member that cannot be reached is removed at once, unless it may have the
+last copy of some data.
 
 Example:
   synod member remove n4";
@@ -49,6 +51,15 @@ const NOT_STARTED: &str = "(not started)";
 pub(crate) enum Member {
     /// List all members with id, name, role, peer URLs and client URLs
     List,
+    /// Show whether a member has all its data, may be stopped, and may lose its disk
+    #[command(after_help = check::HELP)]
+    Check {
+        /// Name of the member, or its id as shown by `synod member list`
+        member: String,
+        /// Let the exit code say whether it may stop, instead of whether it may be destroyed
+        #[arg(long)]
+        stop: bool,
+    },
     /// Add a member, which joins when its node is started
     #[command(after_help = ADD_HELP)]
     Add {
@@ -71,6 +82,9 @@ pub(crate) enum Member {
     Remove {
         /// Name of the member, or its id as shown by `synod member list`
         member: String,
+        /// Remove it even if it may have the last copy of some data, which is then lost
+        #[arg(long)]
+        force: bool,
     },
     /// Replace a member whose disk is lost
     #[command(after_help = REPLACE_HELP)]
@@ -80,6 +94,9 @@ pub(crate) enum Member {
         /// URLs of the new node [default: those of the old one]
         #[arg(long, value_delimiter = ',', value_name = "URLS")]
         peer_urls: Vec<String>,
+        /// Replace it even if it may have the last copy of some data, which is then lost
+        #[arg(long)]
+        force: bool,
     },
     /// Change a member's peer URLs, until it advertises other ones
     Update {
@@ -112,15 +129,16 @@ impl Member {
     pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
+            Self::Check { member, stop } => check::run(cluster, &member, stop).await,
             Self::Lead { member } => lead(cluster, global, &member).await,
             Self::Add { name, peer_urls, learner } => {
                 change::add(cluster, &name, peer_urls, learner).await
             }
             Self::Promote { member } => change::promote(cluster, &member).await,
             Self::Drain { member, cancel } => change::drain(cluster, &member, cancel).await,
-            Self::Remove { member } => change::remove(cluster, &member).await,
-            Self::Replace { member, peer_urls } => {
-                change::replace(cluster, &member, peer_urls).await
+            Self::Remove { member, force } => change::remove(cluster, &member, force).await,
+            Self::Replace { member, peer_urls, force } => {
+                change::replace(cluster, &member, peer_urls, force).await
             }
             Self::Update { member, peer_urls } => change::update(cluster, &member, peer_urls).await,
         }

@@ -5,6 +5,7 @@ use super::files;
 use super::keyspace::outage;
 use super::output::Report;
 use super::problem::Problem;
+use super::text::readable;
 use clap::Args;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -17,6 +18,8 @@ use synod_api::synod::files::v1::files_client::FilesClient;
 use synod_api::synod::files::v1::{HealthRequest, HealthResponse};
 use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{KeySpace, ListRequest};
+use synod_api::synod::monitoring::v1 as monitoring;
+use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_client::UserChannel;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Response};
@@ -27,7 +30,8 @@ Each endpoint reports its own state and serves a linearizable read, which needs 
 members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
 usable, and all endpoints belong to one cluster.
 
-Missing copies of files, lost files and a pending restore are warnings on the standard error.
+A member that is not complete or has a critical problem, lost files and a pending restore are
+warnings on the standard error. Before you stop or replace a member, use `synod member check`.
 
 Exit code 3: an endpoint is unreachable, or its health is not `ok`.";
 
@@ -54,6 +58,14 @@ struct Health {
     problems: Vec<String>,
     /// What it knows of files. All zero for a member that has none.
     files: HealthResponse,
+    /// What `synod cluster health` says of its member.
+    findings: Vec<String>,
+}
+
+impl Health {
+    fn warnings(&self, address: &str) -> Vec<String> {
+        [files::warnings(address, &self.files), self.findings.clone()].concat()
+    }
 }
 
 impl Status {
@@ -67,7 +79,7 @@ impl Status {
         };
         let all_healthy = answers.iter().all(|(_, answer)| healthy(answer));
         let warnings = answers.iter().flat_map(|(address, answer)| {
-            answer.iter().flat_map(|health| files::warnings(address, &health.files))
+            answer.iter().flat_map(|health| health.warnings(address))
         });
         for warning in warnings.collect::<BTreeSet<_>>() {
             eprintln!("WARNING: {warning}");
@@ -90,10 +102,12 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     let deadline = Instant::now() + timeout.mul_f64(READ_SHARE);
     let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
     let read = RangeRequest { key: b"health".as_slice().into(), ..RangeRequest::default() };
+    let mut cluster = MonitoringClient::new(channel.clone());
     let (mut keys, mut files) = (KvClient::new(channel.clone()), FilesClient::new(channel));
-    let (read, files) = tokio::join!(
+    let (read, files, cluster) = tokio::join!(
         timeout_at(deadline, keys.range(read)),
-        timeout_at(deadline, files.health(HealthRequest {}))
+        timeout_at(deadline, files.health(HealthRequest {})),
+        timeout_at(deadline, cluster.health(monitoring::HealthRequest::default()))
     );
     // etcd, older releases and the port of a key space refuse the call.
     let files = files.ok().and_then(Result::ok).map(Response::into_inner).unwrap_or_default();
@@ -107,7 +121,21 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     let mut problems: Vec<String> =
         status.errors.extract_if(.., |it| it.contains("alarm:")).collect();
     problems.extend(failed.map(|error| error.message().to_owned()));
-    Ok(Response::new(Health { consensus, status, problems, files }))
+    let cluster = cluster.ok().and_then(Result::ok).map(Response::into_inner).unwrap_or_default();
+    let findings = findings_on(member(&status), &cluster);
+    Ok(Response::new(Health { consensus, status, problems, files, findings }))
+}
+
+/// Why a member is not complete, and its critical problems.
+fn findings_on(id: u64, cluster: &monitoring::HealthResponse) -> Vec<String> {
+    let Some(member) = cluster.members.iter().find(|member| member.id == id) else {
+        return Vec::new();
+    };
+    let gaps = member.verdict.iter().filter(|verdict| !verdict.gaps.is_empty());
+    let gaps =
+        gaps.map(|it| format!("Member {} is not complete: {}.", member.name, it.gaps.join("; ")));
+    let critical = cluster.findings.iter().filter(|it| it.is_critical && it.member == member.name);
+    gaps.chain(critical.map(|it| it.text.clone())).map(|text| readable(text.as_bytes())).collect()
 }
 
 /// Adds the key spaces that each endpoint reports as unusable.
@@ -212,7 +240,7 @@ fn object(address: &str, answer: &Result<Health, Problem>) -> Value {
             "endpoint": address, "healthy": false, "errors": [problem.to_string()],
         }),
     };
-    let warnings = answer.as_ref().map(|health| files::warnings(address, &health.files));
+    let warnings = answer.as_ref().map(|health| health.warnings(address));
     if let Some(warnings) = warnings.ok().filter(|warnings| !warnings.is_empty()) {
         object["warnings"] = warnings.into();
     }

@@ -41,7 +41,7 @@ fn health_follows_members_that_hang_die_and_return() {
     let members = whole["members"].as_array().unwrap();
     assert!(members.iter().all(|it| it["report"]["disk_size_bytes"].as_u64() > Some(0)), "{whole}");
     let leader = members.iter().position(|it| it["role"] == "leader").unwrap();
-    assert_eq!(whole["groups"][0]["leader"], cluster.nodes[leader].name);
+    assert_eq!(whole["groups"][1]["leader"], cluster.nodes[leader].name);
     let (asked, other) = ((leader + 1) % 3, (leader + 2) % 3);
     until_findings(&cluster, asked, &[]);
 

@@ -15,6 +15,7 @@ mod tests;
 
 use super::super::measurements::Measurements;
 use super::super::observation::{Observation, ObservedMember};
+use super::super::own_problems::CERTIFICATE_EXPIRED;
 use super::{Finding, find};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,10 +58,14 @@ impl<'a> Measured<'a> {
 
 /// Everything that is wrong, the worst first.
 pub(in super::super) fn diagnose(measured: Measured<'_>) -> Vec<Finding> {
-    let (absences, others): (Vec<_>, Vec<_>) =
+    let (absences, mut others): (Vec<_>, Vec<_>) =
         find(measured.cluster).into_iter().partition(|it| ABSENCES.contains(&&*it.kind));
     let (expired, expiring): (Vec<_>, Vec<_>) =
         machines::certificates(measured).into_iter().partition(|it| it.is_critical);
+    // These have more evidence.
+    others.retain(|it| {
+        it.kind != CERTIFICATE_EXPIRED || expired.iter().all(|own| own.member != it.member)
+    });
     let (restarted, paused) = (machines::restarted(measured), machines::paused(measured));
     let mut starved = machines::starved(measured);
     starved.retain(|it| paused.iter().all(|paused| paused.member != it.member));

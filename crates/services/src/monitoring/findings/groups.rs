@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use synod_backend::{AlarmKind, GroupContent, KnownGroup};
 
 /// What a group is, within a sentence.
-pub(super) fn describe(group: &KnownGroup) -> String {
+pub(in super::super) fn describe(group: &KnownGroup) -> String {
     match &group.content {
         GroupContent::Members => "the members and users".to_owned(),
         GroupContent::Keys => "the default key space".to_owned(),
@@ -18,7 +18,7 @@ pub(super) fn describe(group: &KnownGroup) -> String {
     }
 }
 
-fn is_of_team(group: &KnownGroup) -> bool {
+pub(super) fn is_of_team(group: &KnownGroup) -> bool {
     matches!(group.content, GroupContent::KeySpace(_))
 }
 

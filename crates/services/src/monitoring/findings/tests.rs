@@ -1,8 +1,13 @@
 use super::super::observation::ObservedMember;
-use super::super::reports::{GroupReport, Received, ReplicaReport, State};
+use super::super::reports::{
+    GroupReport, ProblemReport, Received, ReplicaReport, State, StoreReport,
+};
 use super::*;
 use std::time::{Duration, UNIX_EPOCH};
 use synod_backend::{AlarmKind, BackupRecord, GroupContent, KnownGroup, KnownMember, Member};
+use synod_catalog::ChunkLayout;
+use synod_consensus::StoreId;
+use synod_mvcc::Revision;
 
 const DAY: u64 = 86_400_000;
 const NOW: u64 = 100 * DAY;
@@ -28,13 +33,23 @@ pub(super) fn healthy() -> Observation {
         groups,
         backups: vec![],
         is_restore_pending: false,
+        chunks: None,
+        committed: [].into(),
     }
 }
 
 fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
     let part = |group: &KnownGroup| {
         let (voters, quota_bytes) = (group.hosts.clone(), Some(1000));
-        let replica = ReplicaReport { leader: Some(2), term: 3, voters, bytes: 899, quota_bytes };
+        let replica = ReplicaReport {
+            leader: Some(2),
+            term: 3,
+            voters,
+            bytes: 899,
+            quota_bytes,
+            is_up_to_date: true,
+            ..Default::default()
+        };
         let replica = group.hosts.contains(&id).then_some(replica);
         GroupReport { id: group.id, replica, port_problem: None }
     };
@@ -45,7 +60,13 @@ fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
         ..Default::default()
     };
     let groups = groups.iter().map(part).collect();
-    let report = State { machine, reached: all.into(), groups, ..State::default() };
+    let report = State {
+        machine,
+        reached: all.into(),
+        groups,
+        store: Some(StoreReport::default()),
+        ..State::default()
+    };
     let (name, release) = (format!("n{id}"), String::new());
     let known = KnownMember {
         member: Member {
@@ -94,6 +115,20 @@ impl Observation {
         (1..=5).for_each(|other| self.state(other).reached.retain(|it| *it != id as u64));
     }
 
+    /// Gives n1, n2 and n3 chunks, which all members have examined.
+    fn add_chunks(&mut self) {
+        let (version, row) = (Revision(7), [1, 2, 3].map(StoreId));
+        let notes = row.map(|id| (id, version)).into();
+        self.chunks = Some(ChunkLayout { version, rows: [row.into()].into(), notes });
+        (1..=5).for_each(|id| {
+            self.state(id).store = Some(StoreReport { examined_rows: 7, lacking: 0 })
+        });
+    }
+
+    fn verdict(&self, id: usize) -> pb::Verdict {
+        self.member_states().swap_remove(id - 1).verdict.unwrap()
+    }
+
     fn back_up(&mut self, origin: &str, time_milliseconds: u64) {
         let (origin, directory) = (origin.into(), "/mnt/b".into());
         let record = BackupRecord { origin, time_milliseconds, directory, ..Default::default() };
@@ -119,9 +154,71 @@ impl Observation {
 fn a_healthy_cluster_has_no_findings_even_with_members_that_cannot_report() {
     let mut cluster = healthy();
     assert_eq!(cluster.lines(), [""; 0]);
-    cluster.members[1..].iter_mut().for_each(|member| member.state = None);
+    cluster.members[1..].iter_mut().for_each(|it| (it.state, it.known.can_report) = (None, false));
     assert_eq!(cluster.lines(), [""; 0]);
     assert_eq!(cluster.member_states()[1].role, "leader");
+    assert!(!cluster.verdict(1).against_stop.is_empty(), "unknown is unsafe");
+    assert_eq!(cluster.verdict(1).against_removal, [""; 0]);
+}
+
+#[test]
+fn the_leader_among_the_members_is_that_of_the_default_key_space() {
+    let mut cluster = healthy();
+    (1..=5).for_each(|id| cluster.replica(id, 1).leader = Some(4));
+    let roles: Vec<_> = cluster.member_states().into_iter().map(|it| it.role).collect();
+    assert_eq!(roles, ["follower", "follower", "follower", "leader", "follower"]);
+}
+
+#[test]
+fn a_member_that_starts_lags_or_copies_is_named() {
+    let mut cluster = healthy();
+    cluster.add_chunks();
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.members[1].state = None;
+    cluster.state(3).store = Some(StoreReport::default());
+    cluster.replica(3, ORDERS).committed = 1;
+    cluster.committed = cluster.highest_commit_indexes();
+    let expected = [
+        "member-incomplete: Member n2 is not complete: it has sent no report. [member check n2]",
+        "member-incomplete: Member n3 is not complete: it is still comparing or copying chunks of \
+         files. [member check n3]",
+        "member-incomplete: Member n4 is not complete: it lacks the newest writes of key space \
+         orders. [member check n4]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn the_store_of_an_older_release_is_judged_by_its_note() {
+    let mut cluster = healthy();
+    cluster.add_chunks();
+    (1..=5).for_each(|id| cluster.state(id).store = None);
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.kill(1, 0);
+    assert_eq!(cluster.verdict(1).against_removal, [""; 0]);
+    cluster.chunks.as_mut().unwrap().version = Revision(8);
+    assert_eq!(cluster.verdict(1).against_removal.len(), 1);
+}
+
+#[test]
+fn a_damaged_replica_is_no_copy() {
+    let mut cluster = healthy();
+    let (kind, subject) = ("replica-damaged".into(), cluster.groups[ORDERS].id.to_string());
+    cluster.state(3).problems.push(ProblemReport { kind, subject, ..Default::default() });
+    assert_eq!(cluster.verdict(3).gaps, ["it has a damaged replica of key space orders"]);
+    let expected = ["too few other members are known to have key space orders"];
+    assert_eq!(cluster.verdict(4).against_stop, expected);
+    assert_eq!(cluster.verdict(5).against_stop, [""; 0]);
+}
+
+#[test]
+fn a_group_with_too_few_replicas_is_a_finding_from_three_voters_on() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].hosts = vec![2, 3];
+    (2..=4).for_each(|id| cluster.replica(id, ORDERS).voters = vec![2, 3]);
+    assert_eq!(cluster.kinds(), [("replicas-too-few", None)]);
+    [0, 3, 4].into_iter().for_each(|at| cluster.members[at].known.member.learner = true);
+    assert_eq!(cluster.lines(), [""; 0]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! `synod cluster health`.
 
 use super::super::connection::Cluster as Endpoints;
+use super::super::member::check;
 use super::super::output::{Format, Report, print_best_effort, table};
 use super::super::problem::Problem;
 use super::super::text::{readable, time};
@@ -15,20 +16,24 @@ use synod_text::quote;
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 The contacted member collects a report from each of the others. That needs no majority, and waits at
-most half a second. Each finding says what is wrong, what to do, and which command helps. A silent
-member is shown with its last report, and one of an older release without any.
+most half a second for each. A finding says what is wrong, what to do, and which command helps. A
+silent member is shown with its last report, and one of an older release without any. The role is
+that in the default key space, as in `synod status`.
 
 Exit code 1: there are findings.";
 
-const MEMBER_COLUMNS: [&str; 8] =
-    ["member", "state", "role", "zone", "release", "disk free", "memory", "clock"];
+const MEMBER_COLUMNS: [&str; 9] =
+    ["member", "state", "role", "zone", "release", "disk free", "memory", "clock", "data"];
 
 const GROUP_COLUMNS: [&str; 5] = ["group", "stores", "leader", "term", "replicas"];
 
 pub(super) async fn run(endpoints: &Endpoints, format: Format) -> Result<Report, Problem> {
-    let call = |channel| async move { client(channel).health(HealthRequest {}).await };
+    let call = |channel| async move { client(channel).health(HealthRequest::default()).await };
     let health = ask(endpoints, call).await?;
     let findings: String = match health.findings.as_slice() {
+        [] if health.members.iter().any(|it| it.verdict.as_ref().is_some_and(|it| it.is_unknown)) => {
+            "Nothing is known to be wrong, but members of an older release do not report what they have.\n".to_owned()
+        }
         [] => "The cluster is healthy.\n".to_owned(),
         findings => findings.iter().map(finding_text).collect(),
     };
@@ -57,7 +62,12 @@ fn finding_text(finding: &Finding) -> String {
     let since = since(finding).map(|time| format!(" Since {time}.")).unwrap_or_default();
     let [text, remedy] = [&finding.text, &finding.remedy].map(|it| readable(it.as_bytes()));
     let command: Vec<_> = finding.command.iter().map(|word| quote(word)).collect();
-    format!("{severity}: {text}{since}\n  {remedy}\n    synod {}\n", command.join(" "))
+    let command = if command.is_empty() {
+        String::new()
+    } else {
+        format!("    synod {}\n", command.join(" "))
+    };
+    format!("{severity}: {text}{since}\n  {remedy}\n{command}")
 }
 
 fn member_row(member: &MemberState) -> Vec<String> {
@@ -77,7 +87,18 @@ fn member_row(member: &MemberState) -> Vec<String> {
     let name =
         if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
     let known = [name, state, member.role.clone(), member.zone.clone(), member.release.clone()];
-    known.into_iter().chain(reported.unwrap_or_default()).map(cell).collect()
+    let data = match &member.verdict {
+        None => "",
+        Some(verdict) if verdict.is_unknown => "unknown",
+        Some(verdict) if verdict.gaps.is_empty() => "complete",
+        Some(_) => "incomplete",
+    };
+    known
+        .into_iter()
+        .chain(reported.unwrap_or_default())
+        .chain([data.to_owned()])
+        .map(cell)
+        .collect()
 }
 
 fn group_row(group: &GroupState) -> Vec<String> {
@@ -128,5 +149,6 @@ fn member_object(member: &MemberState) -> Value {
         "member": format!("{:x}", member.id), "name": member.name, "answers": member.answers,
         "role": member.role, "client_urls": member.client_urls, "zone": member.zone,
         "release": member.release, "report": member.report.map(report),
+        "verdict": member.verdict.as_ref().map(check::object),
     })
 }

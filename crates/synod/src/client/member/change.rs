@@ -3,9 +3,12 @@
 use super::super::connection::Cluster;
 use super::super::output::Report;
 use super::super::problem::Problem;
+use super::super::text::readable;
+use super::check::verdict_on;
 use super::{find, members};
 use serde_json::json;
 use std::time::{Duration, Instant};
+use synod_api::FORCE_KEY;
 use synod_api::etcdserverpb::cluster_client::ClusterClient;
 use synod_api::etcdserverpb::{
     Member, MemberAddRequest, MemberAddResponse, MemberPromoteRequest, MemberRemoveRequest,
@@ -16,6 +19,8 @@ use synod_api::synod::cluster::v1::cluster_client::ClusterClient as PlacementCli
 use synod_backend::HandOverRefusal;
 use synod_client::Kind;
 use synod_etcd::errors::Error;
+use tonic::Request;
+use tonic::metadata::MetadataValue;
 
 /// How long a removal waits for a hand-over that makes no progress: longer than the restart of a member that has to fetch.
 const HAND_OVER_STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -128,16 +133,27 @@ pub(super) async fn drain(
     Ok(report(member.id, &member.name))
 }
 
-pub(super) async fn remove(cluster: &Cluster, wanted: &str) -> Result<Report, Problem> {
+pub(super) async fn remove(
+    cluster: &Cluster,
+    wanted: &str,
+    force: bool,
+) -> Result<Report, Problem> {
     let member = find(&members(cluster).await?, wanted)?.clone();
-    order_removal(cluster, member.id).await?;
+    order_removal(cluster, member.id, force).await?;
     Ok(report(member.id, &member.name))
 }
 
 /// Removes a member. Keeps trying while it hands its files over and makes progress.
-async fn order_removal(cluster: &Cluster, id: u64) -> Result<(), Problem> {
+async fn order_removal(cluster: &Cluster, id: u64, force: bool) -> Result<(), Problem> {
+    if force && let Some(risk) = risk_of_removal(cluster, id).await {
+        eprintln!("WARNING: removing the member although {risk}");
+    }
     let call = |channel| async move {
-        ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await
+        let mut request = Request::new(MemberRemoveRequest { id });
+        if force {
+            request.metadata_mut().insert(FORCE_KEY, MetadataValue::from_static("true"));
+        }
+        ClusterClient::new(channel).member_remove(request).await
     };
     let (mut shown, mut shown_at) = (String::new(), Instant::now());
     loop {
@@ -149,9 +165,28 @@ async fn order_removal(cluster: &Cluster, id: u64) -> Result<(), Problem> {
                 (shown, shown_at) = (progress.to_owned(), Instant::now());
             }
             Some(_) if shown_at.elapsed() < HAND_OVER_STALL_TIMEOUT => {}
+            None if problem.to_string().contains(HandOverRefusal::NEEDED) => {
+                let risk = risk_of_removal(cluster, id).await;
+                return Err(risk.map_or(problem, |risk| still_needed(&risk)));
+            }
             Some(_) | None => return Err(explain_removal(problem)),
         }
     }
+}
+
+/// What the cluster would lack without a member, if it tells.
+async fn risk_of_removal(cluster: &Cluster, id: u64) -> Option<String> {
+    let (_, verdict) = verdict_on(cluster, &format!("{id:x}")).await.ok()?;
+    let reasons = verdict.against_removal;
+    (!reasons.is_empty()).then(|| readable(reasons.join("; ").as_bytes()))
+}
+
+fn still_needed(risk: &str) -> Problem {
+    Problem::Refused(format!(
+        "the member is still needed: {risk}. Start it if you can, and repeat the command once \
+         `synod cluster health` shows that the others are complete. If its disk is lost for good, \
+         --force removes it, and what only it had is lost"
+    ))
 }
 
 /// What a refusal says of a hand-over that goes on, without its advice.
@@ -184,12 +219,13 @@ pub(super) async fn replace(
     cluster: &Cluster,
     wanted: &str,
     peer_urls: Vec<String>,
+    force: bool,
 ) -> Result<Report, Problem> {
     check_urls(&peer_urls)?;
     let Member { id, name, peer_ur_ls, is_learner, .. } =
         find(&members(cluster).await?, wanted)?.clone();
     let peer_urls = if peer_urls.is_empty() { peer_ur_ls } else { peer_urls };
-    order_removal(cluster, id).await?;
+    order_removal(cluster, id, force).await?;
     match order_addition(cluster, peer_urls.clone(), is_learner).await {
         Ok(added) => Ok(announce(&name, &added)),
         Err(problem) => {

@@ -44,7 +44,8 @@ pub(super) fn restarted(measured: Measured<'_>) -> Vec<Finding> {
     let new = absent.filter(|(_, state)| state.machine.uptime_seconds < measured.seconds);
     largest(new.map(|(member, state)| {
         let (name, uptime) = (member.name(), state.machine.uptime_seconds);
-        let remedy = "If nobody has started it just now, look for the reason in its log.";
+        let remedy = "If nobody has started it just now, look for the reason in its log. A node that was killed \
+                      cannot log that: see the logs of its supervisor and of the kernel.";
         let finding =
             Finding::new("member-restarted", &name, format!("Member {name} has just started."))
                 .evidence(format!("It has run for {uptime} s."));
@@ -143,22 +144,14 @@ pub(super) fn certificates(measured: Measured<'_>) -> Vec<Finding> {
         measurements.certificates.iter().map(move |certificate| (member.name(), certificate))
     });
     let short = all.filter(|(_, it)| it.seconds_left < CERTIFICATE_SECONDS_MIN);
-    largest(short.map(|(name, Certificate { port, seconds_left })| {
+    largest(short.map(|(name, certificate @ Certificate { seconds_left, .. })| {
         let (time, has_expired) = (roughly(seconds_left.unsigned_abs()), *seconds_left <= 0);
-        let (subject, port, remedy) = match port.strip_suffix("-ca") {
-            Some(port) => (
-                format!("The CA that {name} trusts for {port}"),
-                port,
-                "Add a new CA to the file of trusted CAs, and issue new certificates: nodes read both without a restart.",
-            ),
-            None => (
-                format!("The certificate of {name} for {port}"),
-                port.as_str(),
-                "Replace the files of the certificate and its key: the node reads them without a restart.",
-            ),
-        };
+        let (subject, port, remedy) = certificate.describe(&name);
         let (state, evidence) = match has_expired {
-            true => ("has expired", format!("{subject} ended {time} ago, so {port} can refuse new connections.")),
+            true => (
+                "has expired",
+                format!("{subject} ended {time} ago, so {port} can refuse new connections."),
+            ),
             false => ("expires soon", format!("{subject} is valid for another {time}.")),
         };
         let text = format!("{subject} {state}.");

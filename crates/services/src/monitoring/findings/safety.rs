@@ -1,0 +1,64 @@
+//! Members that lack data, and clusters that would not survive the loss of a member.
+
+use super::super::observation::{Observation, ObservedMember};
+use super::groups::is_of_team;
+use super::{Finding, list};
+use synod_catalog::{Gap, REPLICAS, Verdict};
+use synod_consensus::{GroupId, StoreId};
+
+pub(super) fn verdicts(cluster: &Observation) -> Vec<Finding> {
+    let verdicts = cluster.verdicts();
+    let judged =
+        cluster.members.iter().filter_map(|it| Some((it, verdicts.get(&StoreId(it.id()))?)));
+    let judged: Vec<_> = judged.collect();
+    if verdicts.values().all(|verdict| verdict.gaps.is_empty()) {
+        return needed(cluster, &judged).into_iter().collect();
+    }
+    judged.into_iter().filter_map(|(member, it)| incomplete(cluster, member, it)).collect()
+}
+
+fn incomplete(
+    cluster: &Observation,
+    member: &ObservedMember,
+    verdict: &Verdict,
+) -> Option<Finding> {
+    let gaps = verdict.gaps.iter().copied().filter(|gap| is_news(cluster, member, *gap));
+    let reasons = cluster.explain_gaps(&gaps.collect::<Vec<_>>(), true);
+    let name = member.name();
+    let text = format!("Member {name} is not complete: {}.", reasons.join("; "));
+    let remedy = "It catches up by itself. Until then, stop or replace no other member.";
+    let finding = Finding::new("member-incomplete", &name, text);
+    let finding = finding.remedy(remedy, &["member", "check", &name]).on(name);
+    (!reasons.is_empty()).then_some(finding)
+}
+
+/// Whether no other finding tells of a gap. An older release is no finding, so that health can pace an upgrade.
+fn is_news(cluster: &Observation, member: &ObservedMember, gap: Gap) -> bool {
+    let degrades_key_space = |id: GroupId| {
+        let group = cluster.groups.iter().find(|group| group.id == id.0);
+        group.is_some_and(|it| is_of_team(it) && cluster.view_of(it).voters.contains(&member.id()))
+    };
+    match gap {
+        Gap::Silent => member.answers,
+        Gap::OlderRelease | Gap::Damaged(_) => false,
+        Gap::NoReplica(group) => !degrades_key_space(group),
+        Gap::LacksChunks(_) => member.current().is_some_and(|it| it.chunks.repairable == 0),
+        Gap::NoVote(_) | Gap::Behind(_) | Gap::AwaitsRows | Gap::Unexamined => true,
+    }
+}
+
+/// Among members that are all complete, those that may not be destroyed. With fewer than three voters that is no news.
+fn needed(cluster: &Observation, judged: &[(&ObservedMember, &Verdict)]) -> Option<Finding> {
+    if judged.iter().filter(|(member, _)| !member.known.member.learner).count() < REPLICAS {
+        return None;
+    }
+    let needed = judged.iter().filter(|(_, verdict)| !verdict.against_destruction.is_empty());
+    let (first, verdict) = needed.clone().next()?;
+    let names = list(needed.map(|(member, _)| member.name()))?;
+    let reasons = cluster.explain_risks(&verdict.against_destruction).join("; ");
+    let text = format!("The cluster cannot do without {names}: {reasons}.");
+    let remedy =
+        "It adds replicas by itself, if three members have capacity and space, and do not drain.";
+    let finding = Finding::new("replicas-too-few", "", text);
+    Some(finding.remedy(remedy, &["member", "check", &first.name()]))
+}
