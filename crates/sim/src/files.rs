@@ -6,7 +6,7 @@
 //!
 //! | Part | Files |
 //! |---|---|
-//! | environment | `executor.rs`, `world.rs`, `log.rs`, `faults.rs`, `operator.rs`, `clients.rs` |
+//! | environment | `executor.rs`, `world.rs`, `log.rs`, `faults.rs`, `operator.rs`, `replace.rs`, `clients.rs` |
 //! | nodes | `node.rs`, `gateway.rs`, `store.rs`, `repair.rs`, `note.rs` |
 //! | checks | `model.rs`, `history.rs`, `copies.rs` |
 
@@ -22,6 +22,7 @@ mod node;
 mod note;
 mod operator;
 mod repair;
+mod replace;
 mod scenario;
 mod store;
 mod world;
@@ -38,6 +39,8 @@ use world::World;
 
 /// Duration of the fault phase, in microseconds: several times that of a lease, a pause or a hand-over.
 const FAULT_PHASE: u64 = 8 * SECOND;
+/// A run that destroys members is this many times as long, so that more disks are replaced than a chunk has copies.
+const DESTRUCTION_PHASES: u64 = 4;
 /// Time within which the stores must be in order when all faults have ended, in microseconds.
 const CONVERGENCE_TIME_MAX: u64 = 30 * SECOND;
 
@@ -76,7 +79,8 @@ fn phases(world: &Rc<World>) -> Checked {
     clients::start(world);
     world.spawn(faults::inject(Rc::clone(world)));
     world.spawn(log::expire_leases(Rc::clone(world)));
-    world.run_until(Micros(FAULT_PHASE))?;
+    let phases = if world.scenario.destroys_members() { DESTRUCTION_PHASES } else { 1 };
+    world.run_until(Micros(phases * FAULT_PHASE))?;
     world.begin_calm();
     converge(world, Property::Liveness, || world.disorder())?;
     faults::restart_all(world);

@@ -1,7 +1,7 @@
 //! Counts the copies of every committed chunk, by reading them from the stores after each change.
 //!
 //! A member that is down or lost counts with what it had. So two copies mean that the chunk survives the loss of any one
-//! member. A chunk that had bit rot may have one fewer.
+//! member. A chunk that had bit rot may have one fewer. Members that the operator has destroyed never have the only copies.
 
 use super::gateway::CHUNK_BYTES;
 use super::log::Group;
@@ -55,6 +55,10 @@ impl Copies {
         wanted.map(|(name, (_, bytes))| (*name, bytes.clone())).collect()
     }
 
+    pub(super) fn committed(&self) -> Vec<ChunkName> {
+        self.committed.keys().copied().collect()
+    }
+
     pub(super) fn note_rot(&mut self, name: ChunkName) {
         self.rotted.insert(name);
     }
@@ -90,11 +94,27 @@ impl World {
     fn check_quorum_of<'a>(&self, names: impl IntoIterator<Item = &'a ChunkName>) {
         let mut stores = self.newest_placement().members().clone();
         stores.extend(self.lost.get());
+        let left = Vec::from_iter(&stores - &*self.destroyed.borrow());
+        stores.extend(self.destroyed.borrow().iter());
         let (copies, stores) = (self.copies.borrow(), Vec::from_iter(stores));
         let quorum = operator::members_min(self) / 2 + 1;
         let mut committed = names.into_iter().filter(|name| copies.committed.contains_key(name));
-        let checked = committed.try_for_each(|name| copies.require(name, quorum, &stores));
+        let checked = committed.try_for_each(|name| {
+            copies.require(name, quorum, &stores).and_then(|()| copies.require(name, 1, &left))
+        });
         self.check(Property::ChunkCopies, checked);
+    }
+
+    /// Checks what the permission to destroy a member promises of the chunks that were committed when the survey began.
+    pub(super) fn check_copies_without(&self, member: StoreId, names: &[ChunkName]) {
+        let (copies, placement) = (self.copies.borrow(), self.newest_placement());
+        let others = Vec::from_iter(placement.members().iter().copied().filter(|it| *it != member));
+        let mut committed = names.iter().filter(|name| copies.committed.contains_key(name));
+        let checked = committed.try_for_each(|name| copies.require(name, REPLICAS - 1, &others));
+        self.check(
+            Property::ChunkCopies,
+            checked.map_err(|it| format!("without {member:?}, {it}")),
+        );
     }
 
     /// Checks that no piece names these chunks, and that none can.

@@ -10,8 +10,9 @@ use super::scenario::FilesFault;
 use super::store::{STORE_TIMEOUT, StoreRequest, StoreResponse};
 use crate::time::{Micros, SECOND};
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::rc::{Rc, Weak};
-use synod_chunks::{Blocks, Chunk, IndexEntry};
+use synod_chunks::{Blocks, Chunk, ChunkName, IndexEntry};
 use synod_consensus::StoreId;
 use synod_mvcc::CompareTarget;
 use synod_objects::{
@@ -153,16 +154,45 @@ impl Node {
         let slot = self.choose_slot().ok_or(Error::Unavailable)?;
         let (stamp, writer) = self.stamp().await?;
         self.world.copies.borrow_mut().note_body(body);
+        let (mut receivers, mut names) = (BTreeSet::new(), Vec::new());
         for (index, bytes) in (0..).zip(body.chunks(CHUNK_BYTES)) {
             let name = ChunkId { piece: id, stamp, index }.into();
+            receivers.extend(self.placement().holders(slot));
+            names.push(name);
             self.replicate(Chunk { name, slot, blocks: Blocks::of(body.slice_ref(bytes)) }).await?;
         }
         if self.world.fails(self.world.settings.pause_odds) {
             self.pause(self.world.between(3 * SECOND / 2, 2 * SECOND));
         }
         self.world.delay().await;
+        self.check_after_removals(&receivers, &names).await?;
         let (chunk_bytes, written_ms) = (CHUNK_BYTES as u32, self.world.time_ms());
         Ok((Piece { stamp, slot, chunk_bytes, written_ms, digests: digests(body) }, writer))
+    }
+
+    async fn check_after_removals(
+        &self,
+        receivers: &BTreeSet<StoreId>,
+        names: &[ChunkName],
+    ) -> Result<(), Error> {
+        let (placement, executor) = (self.placement(), &self.world.executor);
+        if receivers.is_subset(placement.members()) {
+            return Ok(());
+        }
+        for name in names {
+            let mut copies = 0;
+            for store in receivers.intersection(placement.members()) {
+                let response = executor.mailbox();
+                self.send(*store, StoreRequest::Read(*name), &response);
+                let response =
+                    executor.receive(&response, self.world.now().plus(STORE_TIMEOUT)).await;
+                copies += usize::from(matches!(response, Some(StoreResponse::Blocks(_))));
+            }
+            if copies < placement.quorum() {
+                return Err(Error::Unavailable);
+            }
+        }
+        Ok(())
     }
 
     /// Passes over members that are down or leave, unless the gateway has not heard of that yet.

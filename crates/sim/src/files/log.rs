@@ -58,7 +58,7 @@ impl World {
         self.logs[Group::Files as usize].borrow().states.len() as u64
     }
 
-    fn last_position(&self, group: Group) -> usize {
+    pub(super) fn last_position(&self, group: Group) -> usize {
         self.logs[group as usize].borrow().states.len() - 1
     }
 
@@ -142,7 +142,7 @@ pub(super) async fn expire_leases(world: Rc<World>) {
 
 impl Node {
     /// The position of this node's replica. It never goes back while the process runs.
-    fn position(&self, group: Group) -> usize {
+    pub(super) fn position(&self, group: Group) -> usize {
         let known = Micros(self.world.now().0.saturating_sub(self.machine.lag.get()));
         let log = self.world.logs[group as usize].borrow();
         self.catch_up(group, log.states.partition_point(|(at, _)| *at <= known) - 1)

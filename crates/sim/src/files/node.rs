@@ -60,7 +60,8 @@ pub(super) struct Node {
 impl Node {
     /// Starts the process of a member, unless it runs, was removed, or is lost.
     pub(super) fn start(world: &Rc<World>, id: StoreId) {
-        if world.node(id).is_some() || !world.is_member(id) || world.lost.get() == Some(id) {
+        let is_lost = world.lost.get() == Some(id) || world.destroyed.borrow().contains(&id);
+        if world.node(id).is_some() || !world.is_member(id) || is_lost {
             return;
         }
         let machine = world.machine(id);

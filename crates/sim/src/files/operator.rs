@@ -3,6 +3,7 @@
 use super::log::Group;
 use super::model::BUCKET;
 use super::node::{Error, Node};
+use super::replace::replace_members;
 use super::world::{Machine, World};
 use crate::time::{MILLISECOND, SECOND};
 use bytes::Bytes;
@@ -37,7 +38,7 @@ pub(super) fn members_in(meta: &Reader) -> BTreeSet<StoreId> {
 }
 
 /// Completes a change so that it adds or removes a member, unless the members have changed since `meta`.
-fn toggling(change: PutIfUnchanged, meta: &Reader, store: StoreId) -> Command {
+pub(super) fn toggling(change: PutIfUnchanged, meta: &Reader, store: StoreId) -> Command {
     let members = &members_in(meta) ^ &BTreeSet::from([store]);
     let value = members.iter().map(|it| u8::try_from(it.0).expect("a run has few members"));
     let change = change.only_if_unchanged(KeyRange::single(MEMBERS_KEY), meta.revision());
@@ -56,11 +57,15 @@ pub(super) fn bootstrap(world: &Rc<World>) {
     };
     world.commit(Group::Files, &Entry::command(&[entry]), None);
     members.iter().for_each(|_| add_member(world));
-    world.spawn(change_members(Rc::clone(world)));
+    if world.scenario.destroys_members() {
+        world.spawn(replace_members(Rc::clone(world)));
+    } else {
+        world.spawn(change_members(Rc::clone(world)));
+    }
     world.spawn(move_rows(Rc::clone(world)));
 }
 
-fn add_member(world: &Rc<World>) {
+pub(super) fn add_member(world: &Rc<World>) {
     let id = StoreId(world.machines.borrow().len() as u64 + 1);
     let machine = Machine {
         disk: SimDisk::new(world.draw()),

@@ -20,6 +20,12 @@ impl FilesScenario {
     pub fn draw(seed: u64) -> Self {
         Self { seed, stores: Scenario::stores_of(seed), fault: None }
     }
+
+    /// Whether the operator destroys every member that the verdict permits. No disk fails by itself then.
+    #[must_use]
+    pub fn destroys_members(self) -> bool {
+        self.seed % 8 == 7
+    }
 }
 
 /// An injected fault of gateways or stores.
@@ -49,6 +55,10 @@ pub enum FilesFault {
     CollectDespiteHold,
     /// A deletion is decided on the local state, so an older deletion can pass for its unknown outcome.
     DeleteByUnconfirmedState,
+    /// The verdict on members knows only their groups.
+    VerdictWithoutChunks,
+    /// The verdict on members takes every replica for current, and with it the pieces that a store has compared.
+    VerdictWithoutLag,
 }
 
 /// Event counters of a run with files.
@@ -72,6 +82,8 @@ pub struct FileCounters {
     pub replaced: u64,
     /// Members that were removed.
     pub removed: u64,
+    /// Members whose disks were destroyed because the verdict permitted it.
+    pub destroyed: u64,
     /// Backups whose hold lasted.
     pub backups: u64,
 }

@@ -11,7 +11,7 @@ use crate::sim::Counters;
 use crate::time::{MILLISECOND, Micros};
 use crate::violation::{Property, Violation};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::LeaseId;
@@ -35,6 +35,8 @@ pub(super) struct World {
     pub(super) machines: RefCell<BTreeMap<StoreId, Rc<Machine>>>,
     /// The one member of a run that is lost for good.
     pub(super) lost: Cell<Option<StoreId>>,
+    /// The members that the operator has destroyed.
+    pub(super) destroyed: RefCell<BTreeSet<StoreId>>,
     pub(super) history: RefCell<History>,
     pub(super) copies: RefCell<Copies>,
     pub(super) counters: RefCell<Counters>,
@@ -66,6 +68,7 @@ impl World {
             leases: RefCell::default(),
             machines: RefCell::default(),
             lost: Cell::default(),
+            destroyed: RefCell::default(),
             history: RefCell::default(),
             copies: RefCell::default(),
             counters: RefCell::default(),

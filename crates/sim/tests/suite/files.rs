@@ -41,6 +41,33 @@ fn clusters_of_one_and_two_members_grow() {
     }
 }
 
+/// The scenarios in which the operator destroys members.
+fn destructions(count: u64) -> impl Iterator<Item = FilesScenario> {
+    let scenario = |seed| FilesScenario { seed, stores: 3 + (seed / 8 % 3) as usize, fault: None };
+    (0..).map(scenario).filter(|it| it.destroys_members()).take(count as usize)
+}
+
+#[test]
+fn destroying_the_members_that_the_verdict_permits_loses_nothing() {
+    let runs = destructions(budget(6, 300)).map(run_clean);
+    let destroyed: Vec<_> = runs.map(|report| report.counters.files.destroyed).collect();
+    println!("destroyed members: {destroyed:?}");
+    assert!(destroyed.iter().any(|count| *count >= 3), "no run replaces three disks");
+}
+
+#[test]
+fn injected_verdicts_that_overlook_chunks_or_lag() {
+    for fault in [FilesFault::VerdictWithoutChunks, FilesFault::VerdictWithoutLag] {
+        let run = |scenario| run_files(FilesScenario { fault: Some(fault), ..scenario });
+        let caught = destructions(100).map(run).find(|report| report.violation.is_some());
+        let Some(Report { seed, violation: Some(violation), .. }) = caught else {
+            panic!("{fault:?} is never caught")
+        };
+        println!("{fault:?} is caught by seed {seed}: {violation}");
+        assert_eq!(violation.property, Property::ChunkCopies);
+    }
+}
+
 #[test]
 fn a_seed_repeats_its_run() {
     assert_eq!(run_files(FilesScenario::draw(1)), run_files(FilesScenario::draw(1)));
