@@ -4,20 +4,27 @@
     clients/lifecycle.py [--consensus raft|paxos] [--synod BINARY] [--released BINARY]
 
 After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
+The check runs in a network namespace of its own, which it slows down with `tc` while it replaces disks.
 """
 
 import argparse
+import contextlib
 import os
 import pathlib
 import re
 import shlex
 import signal
+import subprocess
+import sys
 import tempfile
 import time
+from collections.abc import Iterator
 
+from cluster import TIMEOUT_SECONDS
 from installs import release, use_python_packages
 from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Topics
 from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
+from streams_installs import library
 
 HERE = pathlib.Path(__file__).resolve().parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target"))
@@ -28,6 +35,17 @@ EXISTING = "--initial-cluster-state=existing"
 TUNED_NODES, TUNING = ("n1", "n3", "n5"), ("--compression=lz4", "--flush-bytes=65536")
 # Exit codes of a node or of `synod recover`.
 CANNOT_START, UNKNOWN_FORMAT = 6, 8
+# At this rate, the copies of so many files of 1 MiB take several times as long as a new member needs for its votes.
+SLOW_NETWORK, BULK_FILES = "tbf rate 40mbit burst 128kb latency 100ms", 60
+
+
+@contextlib.contextmanager
+def slow_network() -> Iterator[None]:
+    subprocess.run(f"tc qdisc add dev lo root {SLOW_NETWORK}".split(), check=True)
+    try:
+        yield
+    finally:
+        subprocess.run("tc qdisc del dev lo root".split(), check=True)
 
 
 class Lifecycle:
@@ -109,7 +127,7 @@ class Lifecycle:
         self.exchange(self.old, "n1", "n5")
         self.check("two nodes have gone back")
         self.exchange(self.new, "n1", "n5")
-        expect(eventually(lambda: self.cluster.run("cluster", "upgrade")) == "3\n", "the new version is not 3")
+        expect(eventually(lambda: self.cluster.run("cluster", "upgrade")) == "4\n", "the new version is not 4")
         self.cluster.run("cluster", "status", at="n2")
         self.cluster.stop("n2")
         self.cluster.launch("n2", self.old)
@@ -131,6 +149,35 @@ class Lifecycle:
         self.cluster.launch(lost, self.new, EXISTING)
         self.cluster.await_ready(lost)
         self.check(f"{lost} has lost its disk and is replaced")
+
+    def replace_all_disks(self) -> None:
+        """As docs/guides/members.md says, and without any other pause."""
+        bulk = self.files.add_bulk(BULK_FILES)
+        with slow_network():
+            for name in NAMES:
+                eventually(lambda: self.cluster.run("member", "check", name), TIMEOUT_SECONDS)
+                lost = self.member_ids()[name]
+                self.cluster.kill(name)
+                self.cluster.wipe(name)
+                eventually(lambda: self.replace(name, lost), TIMEOUT_SECONDS)
+                self.cluster.launch(name, self.new, EXISTING)
+                self.cluster.await_ready(name)
+        eventually(lambda: self.cluster.run("member", "check", NAMES[0]), TIMEOUT_SECONDS)
+        self.check("all disks are replaced in turn, on a slow network")
+        self.files.delete(bulk)
+
+    def member_ids(self) -> dict[str, str]:
+        """A member that has not started has no name."""
+        members = eventually(lambda: self.cluster.read("member", "list"))["members"]
+        return {it["name"]: it["member"] for it in members}
+
+    def replace(self, name: str, lost: str) -> None:
+        """Continues after an attempt whose outcome was unknown."""
+        members = self.member_ids()
+        if lost in members.values():
+            self.cluster.run("member", "replace", name)
+        elif "" not in members:
+            self.add_member(name)
 
     def restore_key_space(self) -> None:
         self.cluster.run("backup", "create", "backups")
@@ -197,8 +244,8 @@ def check(consensus: str, synod: str, released: str) -> None:
         cluster = SecureCluster(pathlib.Path(directory), synod, consensus)
         life = Lifecycle(cluster, released)
         try:
-            for step in (life.begin, life.upgrade, life.restart, life.replace_member, life.restore_key_space,
-                         life.restore_cluster, life.recover):
+            for step in (life.begin, life.upgrade, life.restart, life.replace_member, life.replace_all_disks,
+                         life.restore_key_space, life.restore_cluster, life.recover):
                 step()
         except (Failed, SystemExit) as failure:
             cluster.print_logs()
@@ -212,11 +259,18 @@ def main() -> None:
     parser.add_argument("--consensus", choices=("raft", "paxos"), help="consensus protocol; default: both")
     parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary; default: %(default)s")
     parser.add_argument("--released", help=f"the binary of {RELEASED}; default: built from the history")
+    parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     # So that the nodes end with the check.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     use_python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt")
     synod, released = map(os.path.abspath, (arguments.synod, arguments.released or release(RELEASED, TARGET)))
+    if not arguments.isolated:
+        # This is the last installation that needs the network.
+        library("confluent_kafka")
+        again = [sys.executable, *sys.argv, f"--synod={synod}", f"--released={released}", "--isolated"]
+        os.execvp("unshare", ["unshare", "--map-root-user", "--net", *again])
+    subprocess.run("ip link set lo up".split(), check=True)
     for consensus in [arguments.consensus] if arguments.consensus else ["raft", "paxos"]:
         check(consensus, synod, released)
     print("nothing was lost, and every client without rights was refused")

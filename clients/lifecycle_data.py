@@ -293,8 +293,22 @@ class Files(Kind):
             self.contents[name] = content = Content(f"{step} {key}", size)
             gateway.request("PUT", name, content.whole(), headers=headers).expect(200, f"a put of {name}")
             self.headers[name] = self.headers_of(gateway, name)
-        gateway.delete(f"app/{step}/gone")
-        del self.contents[f"app/{step}/gone"]
+        self.delete([f"app/{step}/gone"])
+
+    def add_bulk(self, count: int) -> list[str]:
+        """Adds files of 1 MiB, and returns their names."""
+        gateway, names = self.gateway(self.cluster.running()[-1]), [f"app/bulk/{it}" for it in range(count)]
+        for name in names:
+            self.contents[name] = content = Content(name, MIB)
+            gateway.request("PUT", name, content.whole()).expect(200, f"a put of {name}")
+            self.headers[name] = self.headers_of(gateway, name)
+        return names
+
+    def delete(self, names: list[str]) -> None:
+        gateway = self.gateway(self.cluster.running()[-1])
+        for name in names:
+            gateway.delete(name)
+            del self.contents[name]
 
     def compare(self, node: str) -> None:
         if not self.contents:
