@@ -1,6 +1,6 @@
 //! What every service of a node shares, whichever group it uses.
 
-use crate::{Availability, MemberProblems};
+use crate::{Availability, MemberProblems, SharedJudge};
 use synod_clock::ClusterClock;
 
 /// How a cluster began. It never changes.
@@ -26,4 +26,6 @@ pub struct Environment {
     pub problems: MemberProblems,
     /// Whether clients should use this node.
     pub availability: Availability,
+    /// Says whether members are complete, and may be removed.
+    pub judge: SharedJudge,
 }

@@ -3,7 +3,7 @@
 mod clock;
 mod events;
 mod health;
-mod monitoring;
+pub(super) mod monitoring;
 mod placement;
 
 use super::connection::Cluster as Endpoints;
