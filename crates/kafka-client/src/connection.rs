@@ -10,7 +10,6 @@ use synod_kafka_wire::{
     ApiKey, MAX_FRAME_BYTES, Request, RequestHeader, Response, decode_response, encode_request,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -124,7 +123,7 @@ type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
 type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
 
 async fn dial(address: &str, options: &Options) -> io::Result<(ReadHalf, WriteHalf)> {
-    let socket = TcpStream::connect(address).await?;
+    let socket = synod_tls::dial(address).await?;
     socket.set_nodelay(true)?;
     let Some(tls) = &options.tls else {
         let (reader, writer) = socket.into_split();

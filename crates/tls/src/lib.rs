@@ -5,7 +5,8 @@
 //! peer port. Each is loaded from [`ServerFiles`] or [`ClientFiles`], returns a [`Stream`] for
 //! every completed handshake, and reloads its files while [`ServerTls::watch_files`] or
 //! [`ClientTls::watch_files`] runs. [`accept_all`] performs the handshakes of many clients
-//! concurrently. [`SelfSigned`] generates certificates where none are given.
+//! concurrently. [`SelfSigned`] generates certificates where none are given. [`dial()`] opens the TCP connection
+//! below, at any address of a host.
 //!
 //! The crate authenticates but does not authorize: it reports the other side's [`Certificate`] if a
 //! trusted authority signed it. It knows neither frames nor HTTP.
@@ -26,6 +27,7 @@ mod accept_all;
 mod certificate;
 mod client;
 mod dates;
+mod dial;
 mod error;
 mod files;
 mod handshake;
@@ -42,6 +44,7 @@ mod verify;
 pub use accept_all::accept_all;
 pub use certificate::Certificate;
 pub use client::{ClientFiles, ClientTls, Trust, host_of};
+pub use dial::{dial, dial_any};
 pub use error::{FileRole, Problem, TlsError};
 pub use files::Identity;
 pub use handshake::{HandshakeError, is_tls};

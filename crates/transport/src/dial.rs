@@ -116,7 +116,7 @@ pub(crate) async fn connect<L: LocalPeer>(
 }
 
 async fn connect_tcp(address: &str) -> Result<TcpStream, Disconnect> {
-    let connecting = TcpStream::connect(address);
+    let connecting = synod_tls::dial(address);
     let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "connecting to the peer timed out"));
     let socket = timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|_| late())?;
     socket.set_nodelay(true)?;

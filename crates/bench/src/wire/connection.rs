@@ -10,7 +10,6 @@ use std::fmt;
 use std::future::Future;
 use std::time::Duration;
 use synod_tls::ClientTls;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -148,7 +147,7 @@ async fn open(
     authority: Authority,
 ) -> Result<(Channel, JoinHandle<()>), String> {
     let text = |error: std::io::Error| error.to_string();
-    let socket = TcpStream::connect(&endpoint.address).await.map_err(text)?;
+    let socket = synod_tls::dial(&endpoint.address).await.map_err(text)?;
     socket.set_nodelay(true).map_err(text)?;
     if endpoint.protocol == Protocol::Zookeeper {
         let (channel, driver) = match &endpoint.tls {

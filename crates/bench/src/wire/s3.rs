@@ -23,7 +23,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_sigv4::{UNSIGNED_PAYLOAD, encode_component, encode_path};
 use synod_tls::ClientTls;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
@@ -155,7 +154,7 @@ impl Shared {
     }
 
     async fn connect(&self) -> Result<SendRequest<Payload>, Failure> {
-        let socket = TcpStream::connect(&self.address).await.map_err(broken)?;
+        let socket = synod_tls::dial(&self.address).await.map_err(broken)?;
         socket.set_nodelay(true).map_err(broken)?;
         match &self.tls {
             None => drive(socket).await,
