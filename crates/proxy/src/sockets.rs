@@ -20,7 +20,7 @@ pub(crate) fn set_up(socket: impl AsFd) -> io::Result<()> {
 
 /// Connects to a server.
 pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
-    let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(address));
+    let connecting = timeout(CONNECT_TIMEOUT, synod_tls::dial(address));
     let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
     set_up(&stream)?;
     Ok(stream)

@@ -11,7 +11,6 @@ use synod_api::synod::keyspace::v1::{
     CreateRequest, DeleteRequest, Health, KeySpace, ListRequest, Replica, UpdateRequest,
 };
 use synod_client::Kind;
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -221,7 +220,7 @@ pub(super) async fn await_ports(urls: &[String]) {
 /// Waits until a server accepts connections at a URL.
 async fn until_listening(url: &str) {
     let address = url.split_once("://").map_or(url, |(_, address)| address);
-    while TcpStream::connect(address).await.is_err() {
+    while synod_tls::dial(address).await.is_err() {
         sleep(Duration::from_millis(50)).await;
     }
 }

@@ -18,7 +18,6 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::time::Duration;
 use synod_client::{Client, Error, Get, Instance, Registration, SessionOptions};
-use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
@@ -234,7 +233,7 @@ impl Register {
 
     async fn wait_until_ready(&self) {
         for attempt in 1.. {
-            let connecting = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address));
+            let connecting = timeout(CONNECT_TIMEOUT, synod_tls::dial(&self.address));
             if self.at_once || matches!(connecting.await, Ok(Ok(_))) {
                 return;
             }

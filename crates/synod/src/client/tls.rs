@@ -11,7 +11,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_tls::{ClientFiles, ClientTls, Identity, Stream, Trust};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 
@@ -143,7 +142,7 @@ impl ConnectionSettings {
 }
 
 async fn connect_tls(address: &str, tls: &ClientTls) -> io::Result<Stream> {
-    let socket = TcpStream::connect(address).await?;
+    let socket = synod_tls::dial(address).await?;
     socket.set_nodelay(true)?;
     let handshake = tls.connect(address, socket);
     match timeout(synod_tls::limits::HANDSHAKE_TIMEOUT, handshake).await {

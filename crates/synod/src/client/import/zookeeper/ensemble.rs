@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// A server answers at once, or not at all.
@@ -33,7 +32,7 @@ pub(super) async fn check_no_clients(servers: &[String], own: &str) -> Result<()
 }
 
 async fn ask(server: &str) -> std::io::Result<String> {
-    let mut socket = TcpStream::connect(server).await?;
+    let mut socket = synod_tls::dial(server).await?;
     socket.write_all(b"srvr").await?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer).await?;

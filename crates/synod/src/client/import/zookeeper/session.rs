@@ -52,7 +52,7 @@ impl Session {
     }
 
     async fn connect(server: &str, login: Option<&str>, watches: bool) -> Result<Self, String> {
-        let socket = timeout(ANSWER_TIMEOUT, TcpStream::connect(server)).await;
+        let socket = timeout(ANSWER_TIMEOUT, synod_tls::dial(server)).await;
         let socket = socket.map_err(|_| "no answer")?.map_err(|error| error.to_string())?;
         let mut session = Self {
             server: server.to_owned(),
