@@ -1,19 +1,24 @@
 //! Calls a service, and says what its response means.
 
 mod connect;
+mod failed;
 
 use crate::AllowList;
 use crate::limits::{IDLE_TIMEOUT, QUOTED_BYTES_MAX, RESPONSE_BYTES_MAX};
 use bytes::Bytes;
 pub(crate) use connect::Connector;
+use connect::Dialler;
+use failed::FailedAddresses;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{HeaderName, HeaderValue, Method, Request, StatusCode};
+use http::{Extensions, HeaderName, HeaderValue, Method, Request, StatusCode};
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::error::Error;
+use std::net::SocketAddr;
 use std::time::Duration;
 use synod_saga::limits::SERVICE_CALLS_MAX;
 use synod_saga::{Call, Definition, Outcome};
@@ -25,7 +30,10 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 type BoxError = Box<dyn Error + Send + Sync>;
 
 /// The connections to services.
-pub(crate) struct Caller(Client<Connector, Full<Bytes>>);
+pub(crate) struct Caller {
+    client: Client<Dialler, Full<Bytes>>,
+    failed: FailedAddresses,
+}
 
 /// A request that is ready to be sent, or why it cannot be.
 pub(crate) struct Prepared {
@@ -75,24 +83,43 @@ impl Caller {
     pub(crate) fn new(connector: Connector) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIMEOUT);
-        Self(builder.pool_max_idle_per_host(SERVICE_CALLS_MAX).build(connector))
+        builder.pool_max_idle_per_host(SERVICE_CALLS_MAX);
+        let failed = FailedAddresses::default();
+        Self { client: builder.build(Dialler { connector, failed: failed.clone() }), failed }
     }
 
     pub(crate) async fn call(&self, Prepared { request, timeout_seconds }: Prepared) -> Outcome {
-        match timeout(Duration::from_secs(timeout_seconds.into()), self.exchange(request)).await {
-            Ok(Ok((status, body))) => outcome(status, &body),
-            Ok(Err(error)) => Outcome::Unknown(describe(&*error)),
-            Err(_) => Outcome::Unknown(format!("no response within {timeout_seconds} s")),
+        let mut request = match request {
+            Ok(request) => request,
+            Err(reason) => return Outcome::Unknown(reason),
+        };
+        let connection = capture_connection(&mut request);
+        let exchange = timeout(Duration::from_secs(timeout_seconds.into()), self.exchange(request));
+        let reason = match exchange.await {
+            Ok(Ok((status, body))) => return outcome(status, &body),
+            Ok(Err(error)) => describe(&*error),
+            Err(_) => format!("no response within {timeout_seconds} s"),
+        };
+        if let Some(address) = address_of(&connection) {
+            self.failed.add(address);
         }
+        Outcome::Unknown(reason)
     }
 
     async fn exchange(
         &self,
-        request: Result<Request<Full<Bytes>>, String>,
+        request: Request<Full<Bytes>>,
     ) -> Result<(StatusCode, Bytes), BoxError> {
-        let (head, body) = self.0.request(request?).await?.into_parts();
+        let (head, body) = self.client.request(request).await?.into_parts();
         Ok((head.status, Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes()))
     }
+}
+
+/// Where a request was sent, if it got a connection.
+fn address_of(connection: &CaptureConnection) -> Option<SocketAddr> {
+    let mut extras = Extensions::new();
+    connection.connection_metadata().as_ref()?.get_extras(&mut extras);
+    extras.remove()
 }
 
 /// The innermost cause says most.

@@ -1,19 +1,18 @@
 //! dtm's HTTP API, below `/api/dtmsvr` on the client port.
 
 mod body;
+mod receive;
 mod reply;
 
-use crate::limits::{BODY_TIMEOUT, REQUEST_BYTES_MAX, REQUEST_BYTES_MIN, REQUESTS_BYTES_MAX};
+use crate::limits::REQUESTS_BYTES_MAX;
 use crate::token::Token;
 use crate::{AllowList, Error, Sagas, now_ms};
 use body::{Operation, Parsed};
-use bytes::Bytes;
 use http::header::{AUTHORIZATION, ORIGIN};
 use http::request::Parts;
 use http::{Method, Request, Response, StatusCode};
-use http_body::Body as _;
-use http_body_util::{BodyExt, Limited};
 use percent_encoding::percent_decode_str;
+use receive::receive;
 use reply::Reply;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,9 +21,9 @@ use synod_backend::{Access, AuditedRequest, Credentials, draw};
 use synod_port::grpc::address_of;
 use synod_port::http::Services;
 use synod_port::{Frontend, ProtocolCounters, RequestId, RunningRequest};
-use synod_saga::{Invalid, Status, Transaction};
-use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{Instant, timeout};
+use synod_saga::{Status, Transaction};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
 use tonic::body::Body;
 use tower::{ServiceExt, service_fn};
 
@@ -146,7 +145,7 @@ impl Api {
                 if !self.sagas.0.is_enabled() && operation != Operation::Abort {
                     return Err(Error::Disabled);
                 }
-                let (began, (body, _memory)) = (Instant::now(), self.receive(body).await?);
+                let (began, (body, _memory)) = (Instant::now(), receive(body, &self.bytes).await?);
                 let Parsed { gid, mut request, waits } =
                     body::parse(operation, &body, &self.sagas.0.options.allowed, now_ms())?;
                 if let synod_saga::Request::Prepare(it) | synod_saga::Request::Submit(it) =
@@ -190,21 +189,6 @@ impl Api {
         };
         access.require_login().await?;
         Ok(access)
-    }
-
-    async fn receive(&self, body: Body) -> Result<(Bytes, SemaphorePermit<'_>), Error> {
-        let declared = body.size_hint().upper().and_then(|bytes| usize::try_from(bytes).ok());
-        let counted =
-            declared.unwrap_or(REQUEST_BYTES_MAX).clamp(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX);
-        let memory = self.bytes.try_acquire_many(counted as u32).map_err(|_| Error::Busy)?;
-        let body = timeout(BODY_TIMEOUT, Limited::new(body, REQUEST_BYTES_MAX).collect()).await;
-        let incomplete = || {
-            Invalid(format!(
-                "the body must have at most {REQUEST_BYTES_MAX} bytes, and arrive within {} s",
-                BODY_TIMEOUT.as_secs()
-            ))
-        };
-        Ok((body.ok().and_then(Result::ok).ok_or_else(incomplete)?.to_bytes(), memory))
     }
 
     /// dtm's clients give up after the transaction's `request_timeout`, so this responds a little earlier.

@@ -11,7 +11,7 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 2 << 20;
 /// The bodies of all requests that a member holds at a time.
 pub(crate) const REQUESTS_BYTES_MAX: usize = 128 << 20;
 
-/// What a request counts as at least. It allows 8,192 small requests at a time.
+/// The unit in which the body of a request is counted, at least one. It allows 8,192 small requests at a time.
 pub(crate) const REQUEST_BYTES_MIN: usize = 16 << 10;
 
 /// How long a client may take to send its body.
@@ -31,6 +31,9 @@ pub(crate) const HEADER_BYTES_MAX: usize = 32 << 10;
 
 /// How long a connection to a service stays open without calls: less than the 5 s after which Node.js and Apache close theirs.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The addresses of services whose last failure the leader remembers: more than fail at a time, and few enough to search.
+pub(crate) const FAILED_ADDRESSES_MAX: usize = 256;
 
 /// How long a request waits for a leader. It covers an election, and is below the 8 s of dtm's Python client.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(6);

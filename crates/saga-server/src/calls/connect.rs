@@ -1,18 +1,20 @@
 //! Opens connections to services.
 
+use super::failed::FailedAddresses;
 use crate::allow_list::{is_encrypted, port_of};
 use http::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use synod_port::DescriptorLimit;
-use synod_tls::{ClientTls, Stream};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use synod_tls::{ClientTls, Stream, dial_any};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{Instant, timeout_at};
 
 /// The pool goes on connecting after a call has given up. This is long enough for two lost SYN packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -24,31 +26,52 @@ pub(crate) struct Connector {
     pub(crate) descriptors: DescriptorLimit,
 }
 
-impl Connector {
+/// What the pool asks for a new connection.
+#[derive(Clone)]
+pub(super) struct Dialler {
+    pub(super) connector: Connector,
+    pub(super) failed: FailedAddresses,
+}
+
+impl Dialler {
     async fn connect(self, uri: Uri) -> io::Result<Socket> {
+        let deadline = Instant::now() + CONNECT_TIMEOUT;
+        let late = |_| Err(io::Error::other("no connection in time"));
         let address = format!("{}:{}", uri.host().unwrap_or_default(), port_of(&uri).unwrap_or(0));
-        let socket = TcpStream::connect(&address).await?;
+        let socket = timeout_at(deadline, self.dial(&address)).await.unwrap_or_else(late)?;
+        let chosen = socket.peer_addr()?;
+        let stream = timeout_at(deadline, self.connector.set_up(&uri, &address, socket)).await;
+        let stream = stream.unwrap_or_else(|_| Err(io::Error::other("no TLS handshake in time")));
+        Ok(Socket(TokioIo::new(stream.inspect_err(|_| self.failed.add(chosen))?), chosen))
+    }
+
+    async fn dial(&self, address: &str) -> io::Result<TcpStream> {
+        let mut addresses: Vec<_> = lookup_host(address).await?.collect();
+        self.failed.sort(&mut addresses);
+        dial_any(&addresses).await
+    }
+}
+
+impl Connector {
+    async fn set_up(&self, uri: &Uri, address: &str, socket: TcpStream) -> io::Result<Stream> {
         if !self.descriptors.allows(&socket) {
             return Err(io::Error::other(
                 "this member has no file descriptor left: raise its limit of open files",
             ));
         }
         socket.set_nodelay(true)?;
-        let stream = match (is_encrypted(&uri), self.tls) {
-            (false, _) => Stream::from(socket),
+        match (is_encrypted(uri), &self.tls) {
+            (false, _) => Ok(Stream::from(socket)),
             (true, Some(tls)) => {
-                let secured = tls.connect(&address, socket).await;
-                secured.map_err(|error| io::Error::other(format!("TLS: {error}")))?
+                let secured = tls.connect(address, socket).await;
+                secured.map_err(|error| io::Error::other(format!("TLS: {error}")))
             }
-            (true, None) => {
-                return Err(io::Error::other("this member trusts no CA: set --saga-ca-file"));
-            }
-        };
-        Ok(Socket(TokioIo::new(stream)))
+            (true, None) => Err(io::Error::other("this member trusts no CA: set --saga-ca-file")),
+        }
     }
 }
 
-impl tower::Service<Uri> for Connector {
+impl tower::Service<Uri> for Dialler {
     type Response = Socket;
     type Error = io::Error;
     type Future = Pin<Box<dyn Future<Output = io::Result<Socket>> + Send>>;
@@ -58,17 +81,16 @@ impl tower::Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let connecting = timeout(CONNECT_TIMEOUT, self.clone().connect(uri));
-        Box::pin(async { connecting.await.map_err(|_| io::Error::other("no connection in time"))? })
+        Box::pin(self.clone().connect(uri))
     }
 }
 
 /// A connection as the pool needs it.
-pub(crate) struct Socket(TokioIo<Stream>);
+pub(super) struct Socket(TokioIo<Stream>, SocketAddr);
 
 impl Connection for Socket {
     fn connected(&self) -> Connected {
-        Connected::new()
+        Connected::new().extra(self.1)
     }
 }
 
