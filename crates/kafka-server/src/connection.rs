@@ -199,9 +199,10 @@ async fn write_responses(
         if parts.is_err() {
             in_time(output.flush()).await??;
         }
-        for part in parts? {
-            if written.is_ok() {
-                written = in_time(output.write_all(&part)).await?;
+        for mut part in parts? {
+            // Each write has its own timeout, so a slow client that keeps reading stays.
+            while written.is_ok() && !part.is_empty() {
+                written = in_time(output.write_buf(&mut part)).await?.map(drop);
             }
         }
     }

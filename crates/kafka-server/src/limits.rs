@@ -17,7 +17,8 @@ pub(crate) const CONNECTION_BYTES_MAX: usize = 16 << 20;
 /// The requests of a connection that wait for their response. Producers that are not idempotent send without a limit.
 pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 512;
 
-/// A frame that has begun must be sent or read within this time, since it holds memory. Clients give up after 30 s.
+/// A frame that has begun must arrive within this time, and a response may stay unread for this long: both hold memory.
+/// Clients give up after 30 s.
 pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long the requests of a client that has closed its connection may still take.

@@ -6,6 +6,7 @@ use crate::limits::{
     ACCEPT_RETRY_DELAY, DRAIN_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, TCP_KEEPALIVE_RETRIES,
 };
 use crate::peer::Peer;
+use crate::unsent::limit_unsent;
 use futures::future::BoxFuture;
 use std::io;
 use synod_tls::{ServerTls, Stream, accept_all};
@@ -91,7 +92,7 @@ pub(crate) fn accept(
         let mut arriving = Arrivals::of(sockets, tls, clients);
         let mut connections = JoinSet::new();
         loop {
-            let accepted = tokio::select! {
+            let accepted: Accepted = tokio::select! {
                 () = &mut closing => break,
                 Some(_) = connections.join_next() => continue,
                 Some(client) = next_relayed(&mut relayed) => client.into(),
@@ -105,6 +106,7 @@ pub(crate) fn accept(
                     None => break,
                 },
             };
+            limit_unsent(accepted.stream.socket());
             let served = serve(accepted);
             connections.spawn(async {
                 if let Err(error) = served.await {

@@ -41,6 +41,7 @@ mod relay;
 pub mod reply;
 mod shutdown;
 mod site;
+mod unsent;
 pub mod usage;
 
 pub use accept::Accepted;

@@ -83,6 +83,10 @@ pub(crate) const WRITE_BUFFER_BYTES_MAX: usize = 32 << 10;
 /// How long a client of large bodies may accept no byte of a response. A download holds memory that others may wait for.
 pub(crate) const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How many unsent bytes the kernel queues for a client. By default it queues megabytes, and accepts more only once a third of
+/// them is sent, so a slow reader looks like one that has stopped. Data in flight does not count, so fast links stay full.
+pub(crate) const UNSENT_BYTES_MAX: u32 = 128 << 10;
+
 /// How long the server discards what a client of large bodies still sends, before it closes the socket. Some clients read a
 /// response only after they have sent the whole request.
 pub(crate) const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
