@@ -52,6 +52,11 @@ impl ClientStream {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether `hyper` has written all that it had.
+    pub(crate) fn is_flushed(&self) -> bool {
+        self.lock().is_flushed
+    }
+
     /// Ready once the client has closed its side.
     pub(crate) fn poll_end(&self, context: &mut Context<'_>) -> Poll<()> {
         let state = &mut *self.lock();

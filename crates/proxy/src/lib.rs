@@ -16,6 +16,7 @@ mod address;
 mod answer;
 mod client_stream;
 mod counters;
+mod header_timer;
 mod headers;
 mod http1;
 pub mod limits;

@@ -68,6 +68,10 @@ pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// See [`KEEP_ALIVE_AFTER`].
 pub const KEEP_ALIVE_PROBES: u32 = 3;
 
+/// How long a client of HTTP/2 may take to answer a ping. The ping waits behind up to 10 MB in the buffers of both kernels, which a slow
+/// client reads in this time. The probes of TCP find a vanished machine sooner.
+pub const PING_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
 /// Requests that a client may send at a time over one connection of HTTP/2: browsers send fewer, and other clients are asked to take turns.
 pub const STREAMS_MAX: u32 = 100;
 

@@ -1,9 +1,10 @@
 //! A thread that serves clients.
 
 use crate::client_stream::ClientStream;
+use crate::header_timer::HeaderTimer;
 use crate::http1::{Http, Tunnel};
 use crate::limits::{
-    HEADER_BYTES_MAX, HEADERS_MAX, IDLE_TIMEOUT, KEEP_ALIVE_AFTER, STREAM_BYTES_MAX,
+    HEADER_BYTES_MAX, HEADERS_MAX, IDLE_TIMEOUT, KEEP_ALIVE_AFTER, PING_TIMEOUT, STREAM_BYTES_MAX,
     STREAMS_BYTES_MAX, STREAMS_MAX,
 };
 use crate::pool::Pool;
@@ -114,9 +115,9 @@ async fn handshake(tls: &ServerTls, stream: TcpStream, client: IpAddr) -> Option
 
 /// Sets the options of HTTP/1 on either of `hyper`'s builders, which share no trait.
 macro_rules! set_up_http1 {
-    ($builder:expr, $header_timeout:expr) => {
+    ($builder:expr, $stream:expr, $header_timeout:expr) => {
         $builder
-            .timer(TokioTimer::new())
+            .timer(HeaderTimer($stream.clone()))
             .header_read_timeout($header_timeout)
             .max_headers(HEADERS_MAX)
             .preserve_header_case(true)
@@ -128,7 +129,7 @@ async fn serve_http1(http: Http, mut stop: watch::Receiver<bool>) -> hyper::Resu
     let (stream, header_timeout) = (http.stream.clone(), http.service.settings.header_timeout);
     let answer = service_fn(move |request| http.clone().answer(request));
     let mut connection = std::pin::pin!(
-        set_up_http1!(http1::Builder::new(), header_timeout)
+        set_up_http1!(http1::Builder::new(), stream, header_timeout)
             .serve_connection(TokioIo::new(stream), answer)
             .with_upgrades()
     );
@@ -152,7 +153,7 @@ async fn serve_any_version(
         http.clone().answer(request)
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    set_up_http1!(builder.http1(), header_timeout);
+    set_up_http1!(builder.http1(), stream, header_timeout);
     builder
         .http2()
         .timer(TokioTimer::new())
@@ -160,7 +161,8 @@ async fn serve_any_version(
         .max_header_list_size(HEADER_BYTES_MAX)
         .initial_stream_window_size(STREAM_BYTES_MAX)
         .initial_connection_window_size(STREAMS_BYTES_MAX)
-        .keep_alive_interval(KEEP_ALIVE_AFTER);
+        .keep_alive_interval(KEEP_ALIVE_AFTER)
+        .keep_alive_timeout(PING_TIMEOUT);
     let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), answer);
     let mut connection = std::pin::pin!(connection);
     let unused = async { while timeout(header_timeout, requests.notified()).await.is_ok() {} };

@@ -29,6 +29,10 @@ pub(super) struct Connection {
     /// Bytes that were read to detect the protocol, and not yet returned.
     read_ahead: BytesMut,
     activity: Activity,
+    /// Like `activity`, and also noted when the client makes room for a write that has waited.
+    liveness: Activity,
+    /// Whether the last write had to wait for the client.
+    is_blocked: bool,
     /// The write buffer.
     write_buffer: BytesMut,
     /// The size of the write buffer when the other tasks last ran, in bytes.
@@ -46,6 +50,8 @@ impl From<Accepted> for Connection {
             stream: accepted.stream,
             read_ahead: BytesMut::new(),
             activity: Activity::default(),
+            liveness: Activity::default(),
+            is_blocked: false,
             write_buffer: BytesMut::new(),
             buffered_bytes_before: 0,
             others_added: false,
@@ -63,6 +69,11 @@ impl Connection {
     /// The activity of the connection.
     pub(super) fn activity(&self) -> Activity {
         self.activity.clone()
+    }
+
+    /// Whether the client sends or reads anything.
+    pub(super) fn liveness(&self) -> Activity {
+        self.liveness.clone()
     }
 
     /// Reads until the protocol is known.
@@ -100,7 +111,11 @@ impl Connection {
     fn send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.sent = self.sent.wrapping_add(u32::from(!self.write_buffer.is_empty()));
         while !self.write_buffer.is_empty() {
-            match ready!(Pin::new(&mut self.stream).poll_write(context, &self.write_buffer))? {
+            let written = Pin::new(&mut self.stream).poll_write(context, &self.write_buffer);
+            if std::mem::replace(&mut self.is_blocked, written.is_pending()) && written.is_ready() {
+                self.liveness.note();
+            }
+            match ready!(written)? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 sent => self.write_buffer.advance(sent),
             }
@@ -126,6 +141,7 @@ impl AsyncRead for Connection {
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
         if buffer.filled().len() > before {
             self.activity.note();
+            self.liveness.note();
         }
         Poll::Ready(Ok(()))
     }
@@ -199,6 +215,21 @@ mod tests {
         connection.shutdown().await.expect("sent");
         drop(connection);
         assert!(received.await.expect("read") == sent);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_only_reads_is_alive() {
+        let (mut connection, client) = pair().await;
+        let liveness = connection.liveness();
+        connection.write_all(b"fits").await.expect("taken");
+        connection.flush().await.expect("sent");
+        assert!(!liveness.take(), "the kernel accepts this for a client that is gone, too");
+        while !connection.is_blocked {
+            let _ = futures::poll!(std::pin::pin!(connection.write(&[0; 4096])));
+        }
+        tokio::spawn(read_all(client));
+        connection.flush().await.expect("sent");
+        assert!(liveness.take());
     }
 
     async fn pair() -> (Connection, TcpStream) {

@@ -28,7 +28,7 @@ pub(super) async fn serve(
     handlers: Handlers,
     closing: ShutdownSignal,
 ) -> Result<(), h2::Error> {
-    let (activity, peer) = (connection.activity(), connection.peer());
+    let (activity, peer) = (connection.liveness(), connection.peer());
     let mut wire: Wire = settings().handshake(connection).await?;
     let pings = wire.ping_pong().expect("it is taken once");
     let mut unresponsive =

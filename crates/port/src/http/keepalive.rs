@@ -21,8 +21,9 @@ impl Activity {
     }
 }
 
-/// Returns once nothing has arrived for `interval`, and a ping was then not answered within
-/// `time_limit`.
+/// Returns once there was no activity for `interval`, and a ping was then not answered within
+/// `time_limit`. A ping waits behind the data that a slow client has yet to read, so further
+/// activity extends that limit.
 pub(super) async fn until_unresponsive(
     mut pings: PingPong,
     activity: Activity,
@@ -34,10 +35,16 @@ pub(super) async fn until_unresponsive(
         if activity.take() {
             continue;
         }
-        let sent = pings.send_ping(Ping::opaque());
-        let answered = timeout(time_limit, poll_fn(|context| pings.poll_pong(context)));
-        if sent.is_err() || !matches!(answered.await, Ok(Ok(_))) {
+        if pings.send_ping(Ping::opaque()).is_err() {
             return;
+        }
+        let mut patience = time_limit;
+        loop {
+            match timeout(patience, poll_fn(|context| pings.poll_pong(context))).await {
+                Ok(Ok(_)) => break,
+                Err(_) if activity.take() => patience = interval + time_limit,
+                Ok(Err(_)) | Err(_) => return,
+            }
         }
     }
 }
