@@ -12,6 +12,7 @@ use synod_auth::Denied;
 use synod_backend::{
     Access, AuditEvent, AuditResult, Audited, AuditedRequest, Credentials, Failure, Refused,
 };
+use synod_clock::machine_time;
 use synod_port::{Frontend, Peer};
 
 /// The sender of a request.
@@ -33,7 +34,9 @@ pub(crate) async fn authenticate(
     let name = format!("{PROTOCOL}/{}", operation.name());
     let audited = AuditedRequest::new(peer.and_then(|peer| peer.address), name, head.resource());
     let (control, context) = (&frontend.access_control, frontend.context.clone());
-    let signature = Signature::of(parts, head, Timestamp::now());
+    // Clients sign by the clocks of their machines, which the cluster time need not follow.
+    let now = Timestamp::UNIX_EPOCH.checked_add(machine_time()).unwrap_or(Timestamp::MAX);
+    let signature = Signature::of(parts, head, now);
     let Some(signature) =
         signature.inspect_err(|error| control.audit().refusal(refusal(&audited, error)))?
     else {

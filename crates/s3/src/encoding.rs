@@ -10,7 +10,7 @@ pub(crate) fn decode_path(text: &str) -> Option<String> {
     percent_decode_str(text).decode_utf8().ok().map(Into::into)
 }
 
-/// Decodes a name or value of a query, in which `+` is a space.
+/// Decodes a name or value of a query, or the source of a copy, in which `+` is a space.
 pub(crate) fn decode_component(text: &str) -> Option<String> {
     decode_path(&text.replace('+', " "))
 }

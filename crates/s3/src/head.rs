@@ -1,12 +1,14 @@
 //! The head of a request, with path and query decoded.
 
-use crate::encoding::{decimal, decode_component, decode_path};
+use crate::encoding::{decimal, decode_component, decode_path, encode_path};
 use crate::error::{Code, Error, Result, quoted};
+use crate::hosts::Addressing;
 use crate::limits::QUERY_PARAMETERS_MAX;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use synod_port::Peer;
 
 /// The beginning of the names of S3's own headers.
 pub(crate) const AMZ: &str = "x-amz-";
@@ -28,6 +30,9 @@ const PLACEHOLDER_CHECKSUM: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");
 #[derive(Debug)]
 pub(crate) struct Head {
     pub(crate) method: Method,
+    pub(crate) addressing: Addressing,
+    /// Whether the connection to this node has TLS.
+    is_encrypted: bool,
     /// Empty for a request about all buckets.
     pub(crate) bucket: String,
     /// Empty for a request about a bucket.
@@ -38,18 +43,37 @@ pub(crate) struct Head {
 }
 
 impl Head {
-    pub(crate) fn parse(parts: &Parts) -> Result<Self> {
+    pub(crate) fn parse(parts: &Parts, addressing: Addressing) -> Result<Self> {
         let path = decode_path(parts.uri.path()).ok_or_else(not_utf8)?;
         let path = path.strip_prefix('/').unwrap_or(&path);
-        let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
+        let (bucket, key) = match &addressing {
+            Addressing::Host(bucket) => (bucket.as_str(), path),
+            Addressing::Path | Addressing::UnknownHost(_) => {
+                path.split_once('/').unwrap_or((path, ""))
+            }
+        };
         if bucket.is_empty() && !key.is_empty() {
             let message = "The path begins with two slashes. It must be /BUCKET/KEY.";
             return Err(Code::InvalidBucketName.because(message));
         }
         let query = parse_query(parts.uri.query().unwrap_or_default())?;
         let headers = with_parameters(parts.headers.clone(), &query)?;
-        let method = parts.method.clone();
-        Ok(Self { method, bucket: bucket.into(), key: key.into(), query, headers })
+        let (method, bucket, key) = (parts.method.clone(), bucket.into(), key.into());
+        let is_encrypted = parts.extensions.get::<Peer>().is_some_and(|peer| peer.is_encrypted);
+        Ok(Self { method, addressing, is_encrypted, bucket, key, query, headers })
+    }
+
+    /// The URL of the object, with the host name and in the style of this request.
+    pub(crate) fn object_url(&self) -> String {
+        let header = |name| self.header(name).ok().flatten();
+        let path = match self.addressing {
+            Addressing::Host(_) => encode_path(&self.key),
+            Addressing::Path | Addressing::UnknownHost(_) => encode_path(&self.resource()),
+        };
+        let is_encrypted = self.is_encrypted || header("x-forwarded-proto") == Some("https");
+        let scheme = if is_encrypted { "https" } else { "http" };
+        let origin = header("host").map(|host| format!("{scheme}://{host}"));
+        format!("{}/{path}", origin.unwrap_or_default())
     }
 
     /// The bucket and key, for the audit log.
@@ -157,7 +181,7 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn head(line: &str, headers: &[(&str, &str)]) -> Head {
-        Head::parse(&parts(line, headers)).unwrap()
+        Head::parse(&parts(line, headers), Addressing::Path).unwrap()
     }
 
     #[test]
@@ -185,7 +209,7 @@ pub(crate) mod tests {
             (&format!("/b?{many}"), Code::InvalidArgument),
         ] {
             let parts = parts(&format!("GET {target}"), &[]);
-            assert_eq!(Head::parse(&parts).unwrap_err().code, code, "{target}");
+            assert_eq!(Head::parse(&parts, Addressing::Path).unwrap_err().code, code, "{target}");
         }
     }
 

@@ -4,9 +4,10 @@
 //!
 //! | step | module |
 //! |---|---|
-//! | decode path and query | `head` |
+//! | decode host name, path and query | `hosts`, `head` |
 //! | select the operation, and refuse what it does not support | `route` |
 //! | verify the signature, and find the user | `signature`, `authentication` |
+//! | refuse a write that may mean another bucket | `ambiguity` |
 //! | decode the body, and compare it with what the client declared | `payload`, `aws_chunked` |
 //! | call `synod-files` | `operations` |
 //! | send the response, and count the request | `reply` |
@@ -22,6 +23,7 @@
 //! Parsers are tested beside their code, signatures with values that botocore computed. `tests/suite/` sends raw HTTP to a
 //! real node, and `clients/` runs real clients.
 
+mod ambiguity;
 mod authentication;
 mod aws_chunked;
 mod body;
@@ -32,6 +34,7 @@ mod encoding;
 mod error;
 mod failures;
 mod head;
+mod hosts;
 mod limits;
 mod metadata;
 mod operations;
@@ -46,6 +49,9 @@ mod signature;
 mod time;
 mod xml;
 
+pub use hosts::Domain;
+
+use hosts::Hosts;
 use service::Service;
 use synod_backend::Failure;
 use synod_files::Files;
@@ -60,10 +66,21 @@ const PROTOCOL: &str = "s3";
 
 /// The S3 protocol. It serves the [`Files`] among the extensions of its frontend.
 #[derive(Debug, Default)]
-pub struct S3;
+pub struct S3 {
+    hosts: Hosts,
+}
+
+impl S3 {
+    /// Takes the subdomains of `domains` for buckets. The node's `own_names` never name a bucket.
+    #[must_use]
+    pub fn new(domains: Vec<Domain>, own_names: &[String]) -> Self {
+        Self { hosts: Hosts::new(domains, own_names) }
+    }
+}
 
 impl Protocol for S3 {
     fn open(&self, ports: Vec<ClientPort>) -> Opened {
+        let hosts = self.hosts.clone();
         Box::new(move |frontend| {
             Box::pin(async move {
                 let files = frontend.extensions.get::<Files>().cloned();
@@ -72,7 +89,7 @@ impl Protocol for S3 {
                 })?;
                 let (counters, closing) =
                     (frontend.metrics.add_protocol(PROTOCOL), frontend.closing.clone());
-                let services = Service::boxed(frontend, files.clone(), counters.clone());
+                let services = Service::boxed(frontend, files.clone(), hosts, counters.clone());
                 files.run(serve_transfers(ports, &services, &counters, &closing)).await;
                 Ok(())
             })

@@ -4,6 +4,7 @@ use crate::aws_chunked::{Decoder, Signing};
 use crate::cors::Rules;
 use crate::error::Result;
 use crate::head::Head;
+use crate::hosts::Addressing;
 use crate::operations::{parse_completion, parse_deletions, parse_source};
 use crate::range::ByteRange;
 use crate::route::{COPY_SOURCE, Operation, check_support};
@@ -17,7 +18,7 @@ use jiff::Timestamp;
 #[must_use]
 pub fn head(parts: &Parts) -> bool {
     let parse = || -> Result<()> {
-        let head = Head::parse(parts)?;
+        let head = Head::parse(parts, Addressing::Path)?;
         check_support(Operation::of(&head)?, &head)?;
         Signature::of(parts, &head, Timestamp::UNIX_EPOCH)?.and_then(|it| it.verify("secret"));
         checksum::declared(&head)?;

@@ -21,7 +21,7 @@ use tracing::{debug, warn};
 /// The way back to the client of one request.
 pub(crate) struct Reply {
     pub(crate) request_id: String,
-    /// The path as it was received.
+    /// The path as it was received, after the bucket if that was in the host name.
     pub(crate) path: String,
     pub(crate) running: RunningRequest,
 }

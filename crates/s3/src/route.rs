@@ -132,6 +132,9 @@ fn is_selector(name: &str) -> bool {
 fn refusal(head: &Head, selector: &str) -> Error {
     match unsupported::operation(head, selector) {
         Some(name) => Error::unsupported(format_args!("the operation {name}")),
+        None if head.bucket.is_empty() => Code::MethodNotAllowed.because(
+            "The path names no bucket. If the bucket is in the host name, start the nodes with --s3-domains.",
+        ),
         None => {
             Code::MethodNotAllowed.because("S3 has no operation with this method, path and query.")
         }

@@ -1,9 +1,11 @@
 //! Takes a request from its head to its response.
 
+use crate::ambiguity;
 use crate::authentication::authenticate;
 use crate::body::RequestBody;
 use crate::error::Result;
 use crate::head::Head;
+use crate::hosts::{Addressing, Hosts};
 use crate::limits::BODY_IDLE_TIMEOUT;
 use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
 use crate::operations::{self, Call};
@@ -30,6 +32,7 @@ const UNSUPPORTED: &str = "Unsupported";
 pub(crate) struct Service {
     frontend: Frontend,
     files: Files,
+    hosts: Hosts,
     counters: Arc<ProtocolCounters>,
     /// Begins at a random number, so that the ids of different nodes and runs differ.
     next_request_id: AtomicU64,
@@ -39,10 +42,11 @@ impl Service {
     pub(crate) fn boxed(
         frontend: Frontend,
         files: Files,
+        hosts: Hosts,
         counters: Arc<ProtocolCounters>,
     ) -> Services {
         let next_request_id = RandomState::new().hash_one(()).into();
-        let service = Arc::new(Self { frontend, files, counters, next_request_id });
+        let service = Arc::new(Self { frontend, files, hosts, counters, next_request_id });
         Services::new(tower::service_fn(move |request| {
             let service = Arc::clone(&service);
             async move { Ok(service.serve(request).await) }
@@ -51,9 +55,18 @@ impl Service {
 
     async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
-        let routed = Head::parse(&parts).and_then(|head| Ok((Operation::of(&head)?, head)));
-        let mut reply = self
-            .reply(&parts, routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()));
+        let addressing = self.hosts.addressing(&parts.headers);
+        let path = match &addressing {
+            Addressing::Host(bucket) => format!("/{bucket}{}", parts.uri.path()),
+            Addressing::Path | Addressing::UnknownHost(_) => parts.uri.path().to_owned(),
+        };
+        let routed =
+            Head::parse(&parts, addressing).and_then(|head| Ok((Operation::of(&head)?, head)));
+        let mut reply = self.reply(
+            &parts,
+            path,
+            routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()),
+        );
         let body = reply.running.receive(body);
         let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
         let mut cors = HeaderMap::new();
@@ -76,11 +89,11 @@ impl Service {
         response
     }
 
-    fn reply(&self, parts: &Parts, operation: &'static str) -> Reply {
+    fn reply(&self, parts: &Parts, path: String, operation: &'static str) -> Reply {
         let id = RequestId::Number(self.next_request_id.fetch_add(1, Ordering::Relaxed));
         Reply {
             request_id: id.text(),
-            path: parts.uri.path().into(),
+            path,
             running: self.counters.begin(operation).named(id, address_of(&parts.extensions)),
         }
     }
@@ -106,6 +119,7 @@ impl Service {
         {
             return Err(forbidden());
         }
+        ambiguity::check(&self.files, &sender.access, &head).await?;
         let payload = Payload::new(&head, body, sender.chain)?;
         let call = Call {
             files: self.files.clone(),

@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use synod_files::{Path, Refusal};
 
-const PREFIX: &str = "/webhdfs/v1";
+pub(crate) const PREFIX: &str = "/webhdfs/v1";
 
 /// The largest mode: the sticky bit, and all rights.
 const PERMISSION_MAX: u16 = 0o1777;

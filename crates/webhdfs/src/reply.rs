@@ -24,7 +24,8 @@ const UNAUTHORIZED: &[u8] =
 /// What an operation responds.
 pub(crate) enum Content {
     Empty,
-    Created,
+    /// A new file, with its URL if the request has a valid host.
+    Created(Option<HeaderValue>),
     Json(Value),
     /// JSON that is too long to hold.
     LongJson(BoxStream<'static, Result<Bytes>>),
@@ -38,7 +39,10 @@ pub(crate) fn send(result: Result<Content>, running: RunningRequest) -> Response
     let mut response = Response::new(Body::empty());
     response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     match &result {
-        Ok(Content::Created) => *response.status_mut() = StatusCode::CREATED,
+        Ok(Content::Created(location)) => {
+            *response.status_mut() = StatusCode::CREATED;
+            response.headers_mut().extend(location.clone().map(|it| (LOCATION, it)));
+        }
         Ok(Content::Redirect(location)) => {
             *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
             response.headers_mut().insert(LOCATION, location.clone());

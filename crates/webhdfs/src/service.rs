@@ -2,7 +2,7 @@
 
 use crate::authentication::authenticate;
 use crate::error::{Exception, Result};
-use crate::head::Head;
+use crate::head::{Head, PREFIX};
 use crate::operation::Operation;
 use crate::reply::{self, Content};
 use crate::{json, read, write};
@@ -11,6 +11,7 @@ use http::request::Parts;
 use http::uri::Authority;
 use http::{HeaderValue, Request, Response};
 use http_body::Body as _;
+use percent_encoding::{CONTROLS, PercentEncode, utf8_percent_encode};
 use serde_json::json;
 use std::sync::Arc;
 use synod_backend::Access;
@@ -69,7 +70,7 @@ impl Service {
             }
             Err(error) => Err(error),
         };
-        let is_read = body.is_end_stream() || matches!(result, Ok(Content::Created));
+        let is_read = body.is_end_stream() || matches!(result, Ok(Content::Created(_)));
         let mut response = reply::send(result, running);
         if !is_read {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -154,17 +155,10 @@ impl Call<'_> {
         if self.head.flag("data")? == Some(true) {
             return Ok(None);
         }
-        let header = |name| self.parts.headers.get(name).and_then(|it| it.to_str().ok());
         let invalid =
             || Exception::IllegalArgument.because("the request needs a valid Host header");
-        let host = header(HOST.as_str())
-            .and_then(|it| it.parse::<Authority>().ok())
-            .ok_or_else(invalid)?;
-        let is_encrypted = self.is_encrypted || header("x-forwarded-proto") == Some("https");
-        let scheme = if is_encrypted { "https" } else { "http" };
-        // Hadoop's client sends other characters than ASCII as they are, and would misread them in a header.
-        let encoded =
-            |text| percent_encoding::utf8_percent_encode(text, percent_encoding::CONTROLS);
+        let host = self.host().ok_or_else(invalid)?;
+        let scheme = if self.client_uses_tls() { "https" } else { "http" };
         let (path, query) =
             (encoded(self.parts.uri.path()), encoded(self.parts.uri.query().unwrap_or_default()));
         let url = format!("{scheme}://{host}{path}?data=true&{query}");
@@ -173,4 +167,25 @@ impl Call<'_> {
             _ => Content::Redirect(url.try_into().map_err(|_| invalid())?),
         }))
     }
+
+    /// The URL by which Hadoop's file system finds the file of this request.
+    pub(crate) fn file_url(&self) -> Option<HeaderValue> {
+        let scheme = if self.client_uses_tls() { "swebhdfs" } else { "webhdfs" };
+        let path = encoded(self.parts.uri.path().strip_prefix(PREFIX)?);
+        format!("{scheme}://{}{path}", self.host()?).try_into().ok()
+    }
+
+    fn host(&self) -> Option<Authority> {
+        self.parts.headers.get(HOST)?.as_bytes().try_into().ok()
+    }
+
+    fn client_uses_tls(&self) -> bool {
+        self.is_encrypted
+            || self.parts.headers.get("x-forwarded-proto").is_some_and(|it| it == "https")
+    }
+}
+
+/// Hadoop's client sends other characters than ASCII as they are, and would misread them in a header.
+fn encoded(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, CONTROLS)
 }

@@ -48,7 +48,7 @@ pub(crate) async fn create(call: &Call<'_>, body: &mut Body) -> Result<Content> 
         stream.write(&bytes).await?;
     }
     stream.commit().await?;
-    Ok(Content::Created)
+    Ok(Content::Created(call.file_url()))
 }
 
 async fn next(body: &mut Body) -> Result<Option<Bytes>> {

@@ -4,7 +4,6 @@ use super::Call;
 use super::uploads::{part_number, upload_id};
 use crate::checksum::{self, Shown};
 use crate::conditions::{self, unquoted};
-use crate::encoding::encode_path;
 use crate::error::{Code, Error, Result};
 use crate::payload::Payload;
 use crate::response::{Response, quoted_etag};
@@ -24,7 +23,7 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
     let object = call.files.complete_upload(&call.access, &name, id, &completion).await?;
     let Shown { names, value, kind } = Shown::of(&object);
     let document = Document::new("CompleteMultipartUploadResult", |xml| {
-        xml.text("Location", encode_path(&format!("/{name}")))
+        xml.text("Location", head.object_url())
             .text("Bucket", name.bucket())
             .requested_key(name.key());
         xml.text("ETag", quoted_etag(object.etag))

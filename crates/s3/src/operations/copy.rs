@@ -3,7 +3,7 @@
 use super::Call;
 use super::uploads::{part_id, write_part};
 use crate::checksum::{self, Shown};
-use crate::encoding::decode_path;
+use crate::encoding::decode_component;
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::limits::COPY_KEEPALIVE_INTERVAL;
@@ -72,12 +72,13 @@ pub(super) async fn part(call: &Call) -> Result<Response> {
     .await
 }
 
-/// Parses `x-amz-copy-source`: an encoded `BUCKET/KEY`, with or without a leading slash and a version.
+/// Parses `x-amz-copy-source`: an encoded `BUCKET/KEY`, with or without a leading slash and a version. As in AWS, `+` is a
+/// space: Go's `url.QueryEscape` writes it so.
 pub(crate) fn parse_source(text: &str) -> Result<Name> {
     let (path, version) = text.split_once("?versionId=").unwrap_or((text, "null"));
     check_version(version)?;
     let invalid = || Error::invalid(COPY_SOURCE, text, "BUCKET/KEY, percent-encoded");
-    let path = decode_path(path).ok_or_else(invalid)?;
+    let path = decode_component(path).ok_or_else(invalid)?;
     let (bucket, key) =
         path.strip_prefix('/').unwrap_or(&path).split_once('/').ok_or_else(invalid)?;
     Ok(Name::new(bucket, key)?)

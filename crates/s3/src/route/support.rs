@@ -1,7 +1,8 @@
 //! The headers and parameters that each operation supports.
 //!
 //! # Invariants
-//! An `x-amz-` header or a condition that is not listed here is refused, so that a feature that S3 gains is never ignored.
+//! - A header that asks for something is refused wherever S3 would act on it and Synod does not.
+//! - A write with an `x-amz-` header that is not listed here is refused, so that a feature that S3 gains is never ignored.
 
 use super::Operation::{self, *};
 use super::SELECTORS;
@@ -21,6 +22,22 @@ const DEFAULTS: [(&str, &[&str]); 10] = [
     ("x-amz-tagging", &[""]),
     ("x-amz-tagging-directive", &["COPY", "REPLACE"]),
 ];
+
+/// How the names of the headers begin, after `x-amz-`, that describe a new object or bucket.
+const OF_CREATION: [&str; 9] = [
+    "acl",
+    "bucket-object-lock-enabled",
+    "grant-",
+    "object-lock-",
+    "object-ownership",
+    "server-side-encryption",
+    "storage-class",
+    "tagging",
+    "website-redirect-location",
+];
+
+/// How the names of the headers of encryption with a customer's key begin.
+const CUSTOMER_KEY: &str = "server-side-encryption-customer-";
 
 /// The parameters of listings that clients send without a value.
 const LIST_PARAMETERS: [&str; 8] = [
@@ -44,12 +61,15 @@ pub(crate) fn check_support(operation: Operation, head: &Head) -> Result<()> {
 }
 
 fn check_header(operation: Operation, head: &Head, name: &str) -> Result<()> {
+    if name.strip_prefix(AMZ).is_some_and(|name| is_ignored(operation, name)) {
+        return Ok(());
+    }
     if let Some((_, accepted)) = DEFAULTS.iter().find(|(known, _)| *known == name) {
         let value = head.header(name)?.unwrap_or_default();
         if !accepted.iter().any(|it| it.eq_ignore_ascii_case(value)) {
             return Err(Error::unsupported(format_args!("{name}: {}", quoted(value))));
         }
-    } else if !supports_header(operation, name) {
+    } else if !supports_header(operation, head.method.is_safe(), name) {
         return Err(Error::unsupported(format_args!(
             "the header {} in {}",
             quoted(name),
@@ -59,15 +79,32 @@ fn check_header(operation: Operation, head: &Head, name: &str) -> Result<()> {
     Ok(())
 }
 
-fn supports_header(operation: Operation, name: &str) -> bool {
-    let reads = matches!(operation, GetObject | HeadObject);
+/// Whether S3 defines a header only for other operations, and ignores it in this one. Clients such as s3fs send one set of
+/// headers with every request of an upload or a move. `name` lacks `x-amz-`.
+fn is_ignored(operation: Operation, name: &str) -> bool {
+    let creates =
+        matches!(operation, CreateBucket | PutObject | CopyObject | CreateMultipartUpload);
+    match name {
+        "metadata-directive" | "tagging-directive" => operation != CopyObject,
+        "mp-object-size" => operation != CompleteMultipartUpload,
+        // A copy of the whole object is not what the client has asked for.
+        "copy-source-range" => !matches!(operation, CopyObject | UploadPartCopy),
+        _ if name.starts_with("copy-source") => !matches!(operation, CopyObject | UploadPartCopy),
+        // Every request for an object with a customer's key carries that key.
+        _ if name.starts_with(CUSTOMER_KEY) => false,
+        _ => !creates && OF_CREATION.iter().any(|start| name.starts_with(start)),
+    }
+}
+
+fn supports_header(operation: Operation, only_reads: bool, name: &str) -> bool {
     let Some(name) = name.strip_prefix(AMZ) else {
         let writes = matches!(operation, PutObject | CopyObject | CompleteMultipartUpload);
+        // Caches add conditions to listings, too, which have no ETag or time to compare.
         return match name {
-            "if-match" => reads || writes || operation == DeleteObject,
-            "if-none-match" => reads || writes,
-            "if-modified-since" | "if-unmodified-since" => reads,
-            "content-range" => false,
+            "if-match" => only_reads || writes || operation == DeleteObject,
+            "if-none-match" => only_reads || writes,
+            "if-modified-since" | "if-unmodified-since" => only_reads,
+            "content-range" => !matches!(operation, PutObject | UploadPart),
             _ => true,
         };
     };
@@ -78,12 +115,16 @@ fn supports_header(operation: Operation, name: &str) -> bool {
         | "copy-source-if-match"
         | "copy-source-if-modified-since"
         | "copy-source-if-none-match"
-        | "copy-source-if-unmodified-since" => matches!(operation, CopyObject | UploadPartCopy),
+        | "copy-source-if-unmodified-since"
+        | "metadata-directive"
+        | "mp-object-size" => true,
         "copy-source-range" => operation == UploadPartCopy,
-        "metadata-directive" => operation == CopyObject,
-        "mp-object-size" => operation == CompleteMultipartUpload,
+        // Headers of responses. Clients that change an object's metadata send back what they have received.
+        "bucket-region" | "id-2" | "mp-parts-count" | "request-id" | "version-id" => true,
+        "expected-bucket-owner" => false,
+        _ if name.starts_with(CUSTOMER_KEY) => false,
         // Some clients repeat an object's metadata in every request of its upload. `checksum.rs` refuses unknown algorithms.
-        _ => name.starts_with("meta-") || name.starts_with("checksum-"),
+        _ => only_reads || name.starts_with("meta-") || name.starts_with("checksum-"),
     }
 }
 

@@ -75,6 +75,9 @@ fn unsupported_headers_and_conditions_are_refused_by_name() {
         ("DELETE /b/k", "x-amz-if-match-size", "1"),
         ("POST /b/k?uploads", "if-none-match", "*"),
         ("GET /b/k", "x-amz-expected-bucket-owner", "1"),
+        ("GET /b/k", "x-amz-server-side-encryption-customer-key", "a"),
+        ("PUT /b/k", "x-amz-future", "1"),
+        ("POST /b/k?uploads", "x-amz-acl", "public-read"),
     ] {
         let error = route(line, &[(name, value)]).unwrap_err();
         assert!(
@@ -82,4 +85,25 @@ fn unsupported_headers_and_conditions_are_refused_by_name() {
             "{name}: {error:?}"
         );
     }
+}
+
+#[test]
+fn headers_that_s3_ignores_are_accepted() {
+    const PART: &str = "PUT /b/k?partNumber=1&uploadId=a";
+    for (line, name, value, operation) in [
+        ("POST /b/k?uploads", "x-amz-metadata-directive", "REPLACE", CreateMultipartUpload),
+        ("POST /b/k?uploads", COPY_SOURCE, "b/a", CreateMultipartUpload),
+        ("PUT /b/k", "x-amz-metadata-directive", "REPLACE", PutObject),
+        ("PUT /b/k", "x-amz-request-id", "1", PutObject),
+        (PART, "x-amz-storage-class", "GLACIER", UploadPart),
+        ("DELETE /b/k", "x-amz-acl", "public-read", DeleteObject),
+        ("GET /b/k", "x-amz-future", "1", GetObject),
+        ("GET /b", "if-none-match", "a", ListObjects),
+    ] {
+        assert_eq!(route(line, &[(name, value)]), Ok(operation), "{line}: {name}");
+    }
+    let of_s3fs = [(COPY_SOURCE, "b/a"), ("x-amz-metadata-directive", "REPLACE")];
+    assert_eq!(route(PART, &of_s3fs), Ok(UploadPartCopy));
+    let range = [(COPY_SOURCE, "b/a"), ("x-amz-copy-source-range", "bytes=0-1")];
+    assert_eq!(route("PUT /b/k", &range).unwrap_err().code, Code::NotImplemented);
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::head::tests::parts;
+use crate::hosts::Addressing;
 use jiff::SignedDuration;
 use ring::digest::{SHA256, digest};
 use synod_sigv4::hex;
@@ -29,7 +30,7 @@ fn verify(line: &str, headers: &[(&str, &str)], age_seconds: i64) -> Result<Sign
     let signed: Timestamp = "2026-01-31T12:00:00Z".parse().unwrap();
     let parts = parts(line, headers);
     let now = signed + SignedDuration::from_secs(age_seconds);
-    let signature = Signature::of(&parts, &Head::parse(&parts).unwrap(), now);
+    let signature = Signature::of(&parts, &Head::parse(&parts, Addressing::Path).unwrap(), now);
     let signature = signature.map_err(|error| error.code)?.unwrap();
     assert!(signature.key_id() == "KEY" && signature.verify("another secret").is_none());
     signature.verify(SECRET).ok_or(Code::SignatureDoesNotMatch)

@@ -14,7 +14,7 @@ fn a_copy_keeps_or_replaces_the_headers() {
     server.ok(request("PUT /bucket/a%20%3F+").body(&data).header("x-amz-meta-a", "old"));
     let replace = |request: Request| request.header("x-amz-metadata-directive", "REPLACE");
     for (request, metadata) in [
-        (copy("key", "bucket/a%20%3F+"), "old"),
+        (copy("key", "bucket/a+%3F%2B"), "old"),
         (
             replace(copy("key", "/bucket%2Fa%20%3F%2B?versionId=null"))
                 .header("x-amz-meta-a", "new"),
@@ -64,4 +64,15 @@ fn a_range_is_copied_into_a_part() {
     let response = server.ok(part("bytes=5-99999"));
     server.ok(completion(&id, &[(1, response.all("ETag")[0])]));
     assert!(server.ok(request("GET /bucket/key")).body == data[5..100_000]);
+}
+
+#[test]
+fn a_plus_in_the_source_is_a_space() {
+    let server = Server::start();
+    server.ok(request("PUT /bucket/a%20b").body("space"));
+    server.ok(request("PUT /bucket/a%2Bb").body("plus"));
+    for (source, expected) in [("bucket/a+b", "space"), ("bucket/a%2Bb", "plus")] {
+        server.ok(copy("key", source));
+        assert_eq!(server.ok(request("GET /bucket/key")).text(), expected);
+    }
 }

@@ -8,6 +8,7 @@ mod client;
 mod connections;
 mod copies;
 mod cors;
+mod hosts;
 mod objects;
 mod server;
 mod signatures;

@@ -1,11 +1,14 @@
-//! A cluster of one real node with ports for S3 and WebHDFS, and the bucket `bucket`.
+//! A cluster of one real node with ports for S3 and WebHDFS, and the bucket `bucket`. Its domain is `s3.test`, and its own
+//! name `bucket.node.test`.
 
 use crate::client::{Connection, Request, Response, request};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_auth::{AccessKey, Caller, Change, Grant, Permission, ROOT, Resource};
-use synod_backend::{AccessControl, Audit, AuditEvents, Backend, Failure, LoginOptions};
+use synod_backend::{
+    AccessControl, Audit, AuditEvents, Backend, ClusterKind, Failure, LoginOptions, MemberProblem,
+};
 use synod_files::{FilesOptions, FilesService};
 use synod_node::{Node, NodeConfig};
 use synod_port::{ClientPort, Dialect, Frontend, Pages, Protocol};
@@ -37,11 +40,15 @@ pub(crate) struct Key {
 
 impl Server {
     pub(crate) fn start() -> Self {
+        Self::of_kind(ClusterKind::New)
+    }
+
+    pub(crate) fn of_kind(kind: ClusterKind) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let (directory, (log, audit)) = (tempfile::tempdir().unwrap(), Audit::channel());
         let (closer, closing) = watch::channel(false);
         let (node, files, addresses) = runtime.block_on(async {
-            let node = start_node(&directory).await;
+            let node = start_node(&directory, kind).await;
             let control = AccessControl::new(Arc::new(node.handle()), LoginOptions::default(), log);
             let options = FilesOptions {
                 reserve_bytes: Some(0),
@@ -93,6 +100,10 @@ impl Server {
         Connection::open(self.addresses.metrics).send(&request("GET /metrics")).text().into()
     }
 
+    pub(crate) fn problems(&self) -> Vec<MemberProblem> {
+        self.running.as_ref().unwrap().0.handle().environment().problems.current()
+    }
+
     pub(crate) fn change_accounts(&self, change: Change) {
         let node = self.running.as_ref().unwrap().0.handle();
         self.runtime.block_on(async { node.change_accounts(change, Caller::Node).await }).unwrap();
@@ -133,12 +144,13 @@ impl Drop for Server {
     }
 }
 
-async fn start_node(directory: &TempDir) -> Node {
+async fn start_node(directory: &TempDir, founding_kind: ClusterKind) -> Node {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let config = NodeConfig {
         initial_cluster: [("one".into(), url.clone())].into(),
         peer_urls: vec![url],
+        founding_kind,
         ..NodeConfig::new("one", directory.path().join("data"))
     };
     Node::start(config, vec![listener]).await.unwrap()
@@ -153,7 +165,8 @@ async fn serve(frontend: Frontend) -> Addresses {
         webhdfs: webhdfs.address().unwrap(),
         metrics: metrics.address().unwrap(),
     };
-    tokio::spawn(S3.open(vec![s3])(frontend.clone()));
+    let protocol = S3::new(vec!["s3.test".parse().unwrap()], &["bucket.node.test".to_owned()]);
+    tokio::spawn(protocol.open(vec![s3])(frontend.clone()));
     tokio::spawn(synod_webhdfs::WebHdfs.open(vec![webhdfs])(frontend.clone()));
     let status_of = |failure: Failure| tonic::Status::internal(failure.to_string());
     let dialect = Dialect { version: "", version_page: |_| String::new(), status_of };

@@ -14,7 +14,8 @@ struct Signer {
 
 impl Signer {
     fn new(key: &Key, age_minutes: i64) -> Self {
-        let time = Timestamp::now() - SignedDuration::from_mins(age_minutes);
+        let time = Timestamp::UNIX_EPOCH + synod_clock::machine_time()
+            - SignedDuration::from_mins(age_minutes);
         Self { key: key.clone(), time: time.strftime("%Y%m%dT%H%M%SZ").to_string() }
     }
 
@@ -57,13 +58,18 @@ impl Signer {
 
     /// A URL that is valid for an hour. `more` has further parameters, each after an `&`.
     fn presign(&self, line: &str, more: &str) -> Request {
+        self.presign_for("localhost", line, more)
+    }
+
+    fn presign_for(&self, host: &str, line: &str, more: &str) -> Request {
+        let request = |line: &str| request(line).header("host", host);
         let credential = format!("{}/{}", self.key.id, self.scope()).replace('/', "%2F");
         let line = format!(
             "{line}?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={credential}&X-Amz-Date={}&X-Amz-Expires=3600\
              &X-Amz-SignedHeaders=host{more}",
             self.time
         );
-        request(format!(
+        request(&format!(
             "{line}&X-Amz-Signature={}",
             self.of_head(&request(&line), "UNSIGNED-PAYLOAD").1
         ))
@@ -218,4 +224,19 @@ fn a_right_that_is_withdrawn_during_an_upload_stops_it() {
     assert_eq!(connection.response().outcome(), "403 AccessDenied");
     server.change_accounts(Change::GrantRole { user: "ann".into(), role: "files".into() });
     assert_eq!(server.outcome(ann.sign(request("GET /bucket/ann/key"))), "404 NoSuchKey");
+}
+
+#[test]
+fn a_signature_covers_the_bucket_in_the_host_name() {
+    const HOST: &str = "bucket.s3.test:9000";
+    let server = Server::start();
+    let signer = Signer::new(&server.enable_authentication(), 0);
+    server.ok(signer.sign(request("PUT /ann/key").header("host", HOST).body("data")));
+    let download = signer.presign_for(HOST, "GET /ann/key", "");
+    assert_eq!(server.ok(download.clone()).text(), "data");
+    let moved = download.header("host", "other.s3.test:9000");
+    assert_eq!(server.outcome(moved), "403 SignatureDoesNotMatch");
+    let ambiguous = request("PUT /other/key").header("host", "bucket.unknown.test").body("data");
+    assert_eq!(server.outcome(ambiguous.clone()), "403 AccessDenied");
+    assert_eq!(server.outcome(signer.sign(ambiguous)), "400 InvalidRequest");
 }

@@ -248,3 +248,14 @@ fn a_token_has_the_rights_of_its_user_and_a_name_none() {
         ],
     );
 }
+
+#[test]
+fn the_response_to_a_create_has_the_url_of_the_file() {
+    let server = Server::start();
+    let create = request("PUT /webhdfs/v1/bucket/a%20b?op=CREATE&data=true").body("data");
+    let created = server.connect_webhdfs().send(&create);
+    assert_eq!(
+        (created.status, created.header("location")),
+        (201, "webhdfs://localhost/bucket/a%20b")
+    );
+}

@@ -5,11 +5,13 @@
 mod tests;
 
 use super::timing::Timing;
+use super::url::HostPort;
 use super::zookeeper::ZookeeperFlags;
 use clap::Args;
 use std::path::Path;
 use std::sync::Arc;
 use synod_port::Protocol;
+use synod_s3::{Domain, S3};
 
 /// The flags of all such protocols.
 #[derive(Args, Clone, Debug)]
@@ -24,6 +26,10 @@ pub(crate) struct ProtocolFlags {
     /// URLs to serve files on, with S3's API
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_s3_urls: Vec<String>,
+
+    /// Host names of S3's endpoint whose subdomains are buckets, as in BUCKET.s3.example.org
+    #[arg(long, value_delimiter = ',', value_name = "DOMAINS")]
+    s3_domains: Vec<Domain>,
 
     /// Ask clients of S3 for no certificate, despite --trusted-ca-file: its tools and browsers have
     /// none. Enable authentication first, or anyone who can connect can read and write all files
@@ -62,6 +68,9 @@ pub(crate) struct ProtocolFlags {
 
 /// The settings of the node that those of a protocol may depend on.
 pub(super) struct NodeSettings<'a> {
+    pub(super) name: &'a str,
+    /// The URLs for clients and peers that it listens on or advertises.
+    pub(super) urls: &'a [HostPort],
     pub(super) data_directory: &'a Path,
     pub(super) timing: Timing,
     /// Whether the node compacts history by itself.
@@ -96,7 +105,7 @@ impl ProtocolFlags {
             Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),
             Offer {
                 waives_certificates: self.s3_without_client_certs,
-                ..Offer::new("listen-s3-urls", &self.listen_s3_urls, synod_s3::S3)
+                ..Offer::new("listen-s3-urls", &self.listen_s3_urls, self.s3(node))
             },
             Offer {
                 waives_certificates: self.webhdfs_without_client_certs,
@@ -115,5 +124,15 @@ impl ProtocolFlags {
                 )
             },
         ])
+    }
+
+    fn s3(&self, node: &NodeSettings<'_>) -> S3 {
+        let listened =
+            self.listen_s3_urls.iter().filter_map(|it| HostPort::parse("", it.trim()).ok());
+        let hosts = node.urls.iter().cloned().chain(listened).map(|url| url.host);
+        let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let own_names: Vec<_> =
+            hosts.chain([node.name, machine.trim()].map(str::to_owned)).collect();
+        S3::new(self.s3_domains.clone(), &own_names)
     }
 }
