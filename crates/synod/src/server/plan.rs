@@ -158,6 +158,8 @@ impl Plan {
         let (logins, objection) = flags.logins.login_options();
         objections.extend(objection);
         let node = NodeSettings {
+            name: &flags.name,
+            urls: &[urls.listen_client, &advertise_client, &listen_peer, &advertise_peer].concat(),
             data_directory: &data_directory,
             timing,
             compacts: auto_compaction.is_some(),
