@@ -14,8 +14,8 @@ const MANIFEST_SUFFIX: &str = ".backup";
 /// How the name of the whole manifest ends if that file is only an extract for older releases.
 pub(crate) const WHOLE_MANIFEST_SUFFIX: &str = ".manifest";
 
-/// The longest manifest that is read, in bytes: that of about 800 GB. It must fit into memory.
-const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+/// The longest manifest that is written or read, in bytes: that of about 800 GB. It must fit into memory.
+pub(crate) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
 /// A directory with backups.
 #[derive(Clone, Debug)]
@@ -95,6 +95,9 @@ fn read_manifest(path: PathBuf) -> Result<(String, Manifest), BackupError> {
         }
         read => read?,
     };
+    if text.len() as u64 > MANIFEST_BYTES_MAX {
+        return Err(BackupError::TooLarge { path });
+    }
     let text = String::from_utf8(text).map_err(|_| ManifestError::Damaged("it is no text"));
     match text.and_then(|text| Manifest::decode(&text).map(|manifest| (text, manifest))) {
         Ok(read) => Ok(read),

@@ -1,5 +1,6 @@
 //! Errors of backups. Each names the file.
 
+use crate::directory::MANIFEST_BYTES_MAX;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
@@ -25,6 +26,11 @@ pub enum BackupError {
     },
     /// A manifest has a format that this release cannot read.
     OtherFormat {
+        /// The manifest.
+        path: PathBuf,
+    },
+    /// A manifest lists more chunks than can be read into memory.
+    TooLarge {
         /// The manifest.
         path: PathBuf,
     },
@@ -73,6 +79,13 @@ impl fmt::Display for BackupError {
                 "{} has a format that this release cannot read: use the release that wrote it, or a \
                  newer one",
                 path.display()
+            ),
+            Self::TooLarge { path } => write!(
+                f,
+                "the manifest {} exceeds {} MiB, which is about 800 GB of keys and messages, so no restore can \
+                 read it: back up with --skip-streams, or each --keyspace alone",
+                path.display(),
+                MANIFEST_BYTES_MAX >> 20
             ),
             Self::NotFound { path } => write!(
                 f,

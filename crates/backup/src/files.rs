@@ -8,14 +8,10 @@ use crate::BackupError;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tempfile::{Builder, NamedTempFile};
 
 /// How the names of unfinished files begin.
 const PARTIAL_PREFIX: &str = ".partial-";
-
-/// The age from which an unfinished file is known to be left over. Writing one takes seconds.
-const LEFT_OVER_AFTER: Duration = Duration::from_secs(3_600);
 
 pub(crate) fn io_error(
     operation: &'static str,
@@ -75,16 +71,9 @@ fn drop_cache(file: &File) {
     let _ = file;
 }
 
-/// Removes what interrupted backups left over. Failures do no harm.
-pub(crate) fn remove_left_over(directory: &Path) {
-    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        if !entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX) {
-            continue;
-        }
-        let modified = entry.metadata().and_then(|metadata| metadata.modified());
-        let age = modified.ok().and_then(|time| time.elapsed().ok());
-        if age.is_some_and(|age| age > LEFT_OVER_AFTER) {
-            let _ = fs::remove_file(entry.path());
-        }
-    }
+/// The files in a directory that are being written, or that an interrupted backup has left over.
+pub(crate) fn unfinished(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let entries = entries.filter(|it| it.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX));
+    entries.map(|entry| entry.path())
 }

@@ -15,6 +15,7 @@
 //! - Nothing that another backup needs is changed or removed. A chunk found damaged is replaced by the
 //!   same content.
 //! - The last intact backup of a cluster or key space is never removed, and no origin is taken for another.
+//! - No clock decides the order of backups, or what is removed.
 //! - Memory is bounded by the size of a chunk, however large the parts are. For files it grows with the number of objects.
 //!
 //! # Tests
@@ -30,6 +31,7 @@ mod files_part;
 mod lock;
 mod manifest;
 mod manifest_text;
+mod name;
 mod read;
 mod remove;
 mod time;

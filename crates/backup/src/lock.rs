@@ -6,9 +6,14 @@ use crate::BackupError;
 use crate::files::io_error;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::Path;
+use std::thread::sleep;
+use std::time::Duration;
 
 /// The lock file, which stays, and has no meaning by itself.
 const LOCK_FILE: &str = ".lock";
+
+/// How long a backup waits for the lock. Another one that begins holds it for a moment, to find out whether it is alone.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Held while a backup is written. Any number of them can be written at a time.
 #[derive(Debug)]
@@ -21,7 +26,11 @@ pub(crate) struct RemoveLock(#[expect(dead_code, reason = "dropping it releases 
 impl WriteLock {
     pub(crate) fn acquire(directory: &Path) -> Result<Self, BackupError> {
         let file = open(directory)?;
-        match file.try_lock_shared() {
+        let locked = file.try_lock_shared().or_else(|_| {
+            sleep(RETRY_DELAY);
+            file.try_lock_shared()
+        });
+        match locked {
             Err(TryLockError::WouldBlock) => Err(BackupError::InUse { path: directory.to_owned() }),
             // Without locks, a file system still stores backups, but removes none.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(Self(file)),

@@ -1,8 +1,10 @@
 //! Removes old backups, and the chunks that no other backup has.
 
-use crate::chunk::{CHUNK_DIRECTORIES, FILE_DATA_DIRECTORY, FILE_INDEX_DIRECTORY};
+use crate::chunk::{
+    CHUNK_DIRECTORIES, FILE_DATA_DIRECTORY, FILE_DIRECTORIES, FILE_INDEX_DIRECTORY,
+};
 use crate::directory::WHOLE_MANIFEST_SUFFIX;
-use crate::files::{io_error, read, sync_directory};
+use crate::files::{io_error, read, sync_directory, unfinished};
 use crate::lock::RemoveLock;
 use crate::manifest_text::TITLE;
 use crate::{Backup, BackupDirectory, BackupError, ChunkName, Origin, Verifier};
@@ -141,6 +143,16 @@ impl BackupDirectory {
                 remove_files(&self.path().join(directory), |path| !needed.paths.contains(path))?;
         }
         Ok(removed)
+    }
+
+    /// Removes the unfinished files of interrupted backups, unless a backup is being written. Failures do no harm.
+    pub(crate) fn remove_left_over(&self) {
+        let directories = [""].into_iter().chain(CHUNK_DIRECTORIES).chain(FILE_DIRECTORIES);
+        let found: Vec<_> = directories.flat_map(|it| unfinished(self.path().join(it))).collect();
+        // If the lock is free now, the writers of these files have ended. Later ones draw other names.
+        if !found.is_empty() && RemoveLock::acquire(self.path()).is_ok() {
+            found.iter().for_each(|path| drop(fs::remove_file(path)));
+        }
     }
 
     /// The backups to remove, and the files that the others need.

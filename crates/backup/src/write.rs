@@ -4,8 +4,10 @@ use crate::boundary::ends_chunk;
 use crate::chunk::{
     CHUNK_DIRECTORIES, ChunkContent, ChunkName, FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY,
 };
-use crate::files::{create_directory, io_error, prepare, remove_left_over, sync_directory};
+use crate::directory::MANIFEST_BYTES_MAX;
+use crate::files::{create_directory, io_error, prepare, sync_directory};
 use crate::lock::WriteLock;
+use crate::name;
 use crate::read::read_chunk;
 use crate::time::utc;
 use crate::{
@@ -16,7 +18,7 @@ use bytes::Bytes;
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
+use synod_clock::machine_time;
 
 /// What releases can restore a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,6 +36,8 @@ pub struct BackupWriter {
     pub(crate) directory: BackupDirectory,
     _lock: WriteLock,
     time: String,
+    /// The name of the backup, unless another one takes it first.
+    name: String,
     parts: Vec<Part>,
     sagas: Option<Part>,
     streams: Option<Streams>,
@@ -64,14 +68,14 @@ impl BackupDirectory {
     pub fn begin(&self) -> Result<BackupWriter, BackupError> {
         let chunks = CHUNK_DIRECTORIES.map(|name| self.path().join(name));
         chunks.iter().try_for_each(|path| create_directory(path))?;
+        self.remove_left_over();
         let lock = WriteLock::acquire(self.path())?;
-        remove_left_over(self.path());
-        chunks.iter().for_each(|path| remove_left_over(path));
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let time = utc(machine_time().as_secs());
         Ok(BackupWriter {
             directory: self.clone(),
             _lock: lock,
-            time: utc(now.as_secs()),
+            name: name::after(name::newest(&self.list()?), &time),
+            time,
             parts: Vec::new(),
             sagas: None,
             streams: None,
@@ -242,15 +246,25 @@ impl BackupWriter {
     /// back then, except for objects that an earlier backup has stored. With files, it is never for older releases.
     ///
     /// # Errors
-    /// See [`BackupError`].
+    /// See [`BackupError`]. A backup whose manifest would be too large to be read again is not completed.
     ///
     /// # Panics
     /// If the backup has no part.
     pub fn finish(self, cluster: Cluster, format: Format) -> Result<(Backup, u64), BackupError> {
+        self.finish_within(MANIFEST_BYTES_MAX, cluster, format)
+    }
+
+    fn finish_within(
+        self,
+        manifest_bytes_max: u64,
+        cluster: Cluster,
+        format: Format,
+    ) -> Result<(Backup, u64), BackupError> {
         let Self {
             directory,
             _lock,
             time,
+            mut name,
             parts,
             sagas,
             streams,
@@ -277,17 +291,15 @@ impl BackupWriter {
             leaves_out_files,
             is_restore_pending,
         };
-        for name in (1..).map(|number| name(&manifest.time, number)) {
-            // Another backup may have been begun in the same second.
-            if write_manifest(&directory, &name, &manifest, format)? {
-                sync_with_parent(directory.path())?;
-                return Ok((
-                    Backup { directory: directory.path().to_owned(), name, manifest },
-                    new_bytes,
-                ));
-            }
+        if manifest.encode().len() as u64 > manifest_bytes_max {
+            return Err(BackupError::TooLarge { path: directory.manifest_path(&name) });
         }
-        unreachable!("a directory has fewer files than there are numbers")
+        // Another backup may have been begun in the same second.
+        while !write_manifest(&directory, &name, &manifest, format)? {
+            name = name::after(Some(&name), &manifest.time);
+        }
+        sync_with_parent(directory.path())?;
+        Ok((Backup { directory: directory.path().to_owned(), name, manifest }, new_bytes))
     }
 }
 
@@ -322,12 +334,6 @@ fn create(directory: &BackupDirectory, path: &Path, text: &str) -> Result<bool, 
     }
 }
 
-/// The name of the backup with this number among those of one second.
-fn name(time: &str, number: u32) -> String {
-    let time = time.replace(':', "-");
-    if number == 1 { time } else { format!("{time}-{number:02}") }
-}
-
 /// Makes the names in the directory durable, and its own name, which may be new.
 fn sync_with_parent(directory: &Path) -> Result<(), BackupError> {
     sync_directory(directory)?;
@@ -336,4 +342,58 @@ fn sync_with_parent(directory: &Path) -> Result<(), BackupError> {
         let _ = sync_directory(parent);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::num::NonZero;
+    use std::time::SystemTime;
+
+    fn begin(directory: &BackupDirectory) -> BackupWriter {
+        let mut writer = directory.begin().unwrap();
+        writer.part().finish(Source { group: 1, applied: 1, revision: 1 }, None, &[]).unwrap();
+        writer
+    }
+
+    fn back_up(directory: &BackupDirectory) -> String {
+        begin(directory).finish(Cluster::default(), Format::Parts).unwrap().0.name
+    }
+
+    #[test]
+    fn a_backup_that_could_not_be_read_is_not_completed() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = BackupDirectory::at(root.path());
+        let refused = begin(&directory).finish_within(100, Cluster::default(), Format::Parts);
+        assert!(matches!(refused, Err(BackupError::TooLarge { .. })), "{refused:?}");
+        assert!(directory.list().unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_backup_of_a_clock_that_was_ahead_does_not_outlive_later_ones() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = BackupDirectory::at(root.path());
+        let [made, ahead] =
+            [&back_up(&directory), "2999-01-01T00-00-00Z"].map(|it| directory.manifest_path(it));
+        fs::rename(made, ahead).unwrap();
+        let later = [back_up(&directory), back_up(&directory)];
+        assert_eq!(directory.newest_cluster().unwrap().name, later[1]);
+        directory.remove_old(NonZero::new(2).unwrap()).unwrap();
+        assert_eq!(directory.list().unwrap(), later);
+    }
+
+    #[test]
+    fn an_unfinished_file_is_removed_once_no_backup_runs_whatever_its_age() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = BackupDirectory::at(root.path());
+        let running = begin(&directory);
+        let old = prepare(root.path(), b"old").unwrap();
+        old.as_file().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        let new = prepare(&root.path().join(FIRST_PART_DIRECTORY), b"new").unwrap();
+        back_up(&directory);
+        assert!(old.path().exists() && new.path().exists());
+        drop(running);
+        back_up(&directory);
+        assert!(!old.path().exists() && !new.path().exists());
+    }
 }

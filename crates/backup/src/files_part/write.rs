@@ -4,7 +4,7 @@ use super::earlier::EarlierBlobs;
 use super::record::{Content, Extent};
 use super::{BlobId, FileRecord, OWN_CHUNK_BYTES, SHARED_CHUNK_BYTES};
 use crate::chunk::{FILE_DATA_DIRECTORY, FILE_DIRECTORIES, FILE_INDEX_DIRECTORY};
-use crate::files::{create_directory, remove_left_over, sync_directory};
+use crate::files::{create_directory, sync_directory};
 use crate::{BackupError, BackupWriter, FilesPart, PartWriter, Record};
 use std::mem::take;
 
@@ -37,9 +37,6 @@ pub struct ObjectWriter<'a, 'b> {
 impl BackupWriter {
     /// Begins the files of the cluster with this id. Reads the index of its last backup.
     pub fn files(&mut self, cluster: u64) -> FilesWriter<'_> {
-        FILE_DIRECTORIES
-            .iter()
-            .for_each(|name| remove_left_over(&self.directory.path().join(name)));
         FilesWriter {
             earlier: EarlierBlobs::of(&self.directory, cluster),
             index: self.part_in(FILE_INDEX_DIRECTORY),

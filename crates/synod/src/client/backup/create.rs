@@ -108,6 +108,12 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
     for lack in lacks(manifest) {
         eprintln!("synod: the backup {name} has everything else, but {lack}");
     }
+    if !name.starts_with(&manifest.time.replace(':', "-")) {
+        eprintln!(
+            "WARNING: an earlier backup has a later time than this machine's clock, so one of the clocks is wrong. \
+             The name of the new backup keeps them in order"
+        );
+    }
     let mut files = files_json(manifest);
     if let Some(saved) = &manifest.files {
         eprintln!(
