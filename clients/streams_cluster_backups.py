@@ -33,13 +33,13 @@ def offsets(cluster: StreamsCluster) -> list[int]:
         return [max(0, connection.committed("g", CLIENT, partition)[1]) for partition in range(PARTITIONS)]
 
 
-def restore(cluster: StreamsCluster, source: str, *flags: str) -> str:
+def restore(cluster: StreamsCluster, source: str, *flags: str, code: int = 0) -> str:
     """Replaces the cluster by one with the only member n1. Returns the command's warnings."""
     cluster.kill(*cluster.running())
     cluster.wipe(*(name for name in cluster.members if (cluster.directory / name).exists()))
     ended = cluster.attempt("backup", "restore", source, "--name=n1", "--data-dir=n1",
                             f"--initial-advertise-peer-urls={cluster.peer_url('n1')}", *flags)
-    expect(ended.returncode == 0, f"the restore fails: {ended.stderr}")
+    expect(ended.returncode == code, f"the restore ends with {ended.returncode}: {ended.stderr}")
     cluster.members = ["n1"]
     cluster.start("n1")
     return ended.stderr
@@ -137,7 +137,8 @@ def lost_majority(run: Run) -> None:
         eventually(lambda: cluster.run("topic", "delete", CLIENT))
         write_and_read(run, cluster, 100)
 
-        expect("begin empty" in restore(cluster, "partial"), "a restore without some messages gives no warning")
+        warnings = restore(cluster, "partial", code=INCOMPLETE)
+        expect("begin empty" in warnings, "a restore without some messages gives no warning")
         kept = ends(cluster)
         expect(0 in kept and any(kept) and all(end in (0, written[at]) for at, end in enumerate(kept)), f"ends: {kept}")
         expect(offsets(cluster) == kept, f"the offsets {offsets(cluster)} do not fit the ends {kept}")

@@ -19,7 +19,7 @@ mod target;
 mod upload;
 mod uploads;
 
-pub(super) use abandon_restore::end_restore;
+pub(super) use abandon_restore::{end_restore, lost_objects};
 pub(super) use health::warnings;
 
 use super::connection::Cluster;

@@ -46,6 +46,9 @@ starts in it, and the same command continues. With --keys-first the cluster begi
 --files replaces no object, and can be repeated:
   synod backup restore /mnt/backups --files --backup NAME
 
+Exit code 4: the backup lacks a key space, messages or objects, or objects of the running cluster are
+still lost. Everything else is restored.
+
 Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
 skips 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from
 before is told to start over. If no such client is left, --bump-revision 0 keeps revisions and
@@ -279,12 +282,21 @@ impl Restore {
             }
         };
         let exit_code = files.as_ref().and_then(Verified::exit_code);
+        let exit_code = exit_code.or(self.misses_groups(&backup).then_some(4));
         if let Some(files) = files {
             let restored = files_offline::restore(&member, files).await?;
             eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
         }
         self.describe(&backup);
         Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
+    }
+
+    /// Whether the backup lacks a key space or messages that the operator has not chosen to do without.
+    fn misses_groups(&self, backup: &Backup) -> bool {
+        let manifest = backup.manifest();
+        let lacks_messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
+        (lacks_messages && !self.skip_streams)
+            || manifest.missing.iter().any(|it| !self.skip_keyspaces.contains(&it.key_space))
     }
 
     /// Whether the new data directory gets files. A cluster begins without those that it had only if the operator says so.
@@ -322,9 +334,11 @@ impl Restore {
     /// The key spaces of the new cluster.
     fn key_spaces(&self, backup: &Backup) -> Result<Vec<RestoredKeySpace<Records>>, Problem> {
         let others = &backup.manifest().parts[1..];
-        if let Some(name) =
-            self.skip_keyspaces.iter().find(|name| others.iter().all(|it| it.name() != Some(name)))
-        {
+        let is_unknown = |name: &&String| {
+            others.iter().all(|it| it.name() != Some(name))
+                && backup.manifest().missing.iter().all(|it| it.key_space != **name)
+        };
+        if let Some(name) = self.skip_keyspaces.iter().find(is_unknown) {
             return Err(Problem::Usage(format!(
                 "--skip-keyspaces: the backup {} has no key space {name}",
                 backup.name()

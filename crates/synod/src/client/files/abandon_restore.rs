@@ -5,7 +5,7 @@ use super::super::output::Report;
 use super::super::problem::Problem;
 use super::remote::{Client, Remote};
 use serde_json::json;
-use synod_api::synod::files::v1::EndRestoreRequest;
+use synod_api::synod::files::v1::{EndRestoreRequest, LostRequest, Name};
 use synod_client::Kind;
 
 /// Notes for the help.
@@ -30,4 +30,10 @@ pub(super) async fn run(cluster: &Cluster) -> Result<Report, Problem> {
 pub(in crate::client) async fn end_restore(cluster: &Cluster) -> Result<bool, Problem> {
     let end = |mut client: Client, request| async move { client.end_restore(request).await };
     Ok(Remote(cluster).call(Kind::Repeatable, EndRestoreRequest {}, end).await?.was_pending)
+}
+
+/// The first objects that the members know to be lost.
+pub(in crate::client) async fn lost_objects(cluster: &Cluster) -> Result<Vec<Name>, Problem> {
+    let call = async |mut client: Client| client.lost(LostRequest {}).await;
+    Ok(Remote(cluster).long_call(call).await?.names)
 }

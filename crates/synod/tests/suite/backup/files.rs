@@ -200,6 +200,14 @@ async fn damaged_and_lost_objects_are_named_and_left_out_only_on_request() {
     assert_ends(&old.run(&["backup", "create", &backups]), 5, "\\\"photos/lost\\\"");
     assert_eq!(BackupDirectory::at(&backups).list().unwrap().len(), 2);
     assert_ends(&old.run(&["backup", "create", &backups, "--skip-lost-files"]), 4, "photos/lost");
+    assert_ends(&restore(&backups, &format!("{new}-lost"), &[]), 4, "lost before the backup");
+
+    let only = |prefix| old.run(&["backup", "restore", &backups, "--files", "--only", prefix]);
+    assert_ends(&old.run(&["files", "check"]), 1, "photos/damaged");
+    assert_ends(&only("photos/damaged"), 4, "is still lost");
+    assert_ends(&only("photos/intact"), 0, "skipped");
+    old.delete("damaged").await;
+    assert_eq!(json(&only("photos/damaged"))["restored"], 1);
 
     let chunks =
         fs::read_dir(Path::new(&backups).join("file-data")).unwrap().map(|it| it.unwrap().path());

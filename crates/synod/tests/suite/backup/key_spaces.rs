@@ -158,7 +158,9 @@ fn a_key_space_without_a_majority_shows_everywhere_and_is_missing_from_the_backu
     let data = cluster.directory.path().join("new");
     let restored =
         synod(&[], &["backup", "restore", &backups, "--data-dir", data.to_str().unwrap()]);
-    assert_ends(&restored, 0, "--keyspace orders");
+    assert_ends(&restored, 4, "--keyspace orders");
+    let data = format!("--data-dir={}-without", data.display());
+    json(&synod(&[], &["backup", "restore", &backups, &data, "--skip-keyspaces=orders"]));
 }
 
 /// The samples were written when their formats were new.

@@ -28,6 +28,10 @@ impl Only {
         synod_files::check_bucket_name(bucket).map_err(|refusal| refusal.to_string())?;
         Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
     }
+
+    pub(super) fn contains(&self, bucket: &str, key: &str) -> bool {
+        bucket == self.bucket && key.starts_with(&self.prefix)
+    }
 }
 
 /// Files of a backup whose every byte was checked.
@@ -80,9 +84,14 @@ impl Verified {
         Ok(Self { backup: backup.clone(), only, damage })
     }
 
-    /// The exit code of a restore that has ended: 4 if it has left out damaged files.
+    /// The exit code of a restore that has ended: 4 if it has left out objects that are damaged in the backup, or that
+    /// were lost before it.
     pub(super) fn exit_code(&self) -> Option<u8> {
-        (!self.damage.errors.is_empty()).then_some(4)
+        let has_lost = self.backup.manifest().files.iter().any(|files| files.lost > 0);
+        let is_wanted_and_lost =
+            |record: FileRecord| record.is_lost() && is_selected(self.only.as_ref(), &record.key);
+        let lacks_lost = has_lost && self.backup.file_records().flatten().any(is_wanted_and_lost);
+        (lacks_lost || !self.damage.errors.is_empty()).then_some(4)
     }
 
     /// Reads the records behind a key, with their bytes.

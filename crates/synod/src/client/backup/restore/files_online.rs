@@ -7,7 +7,7 @@ use crate::client::backup::create::cluster_id;
 use crate::client::backup::refused;
 use crate::client::backup::upload::until_silent;
 use crate::client::connection::Cluster;
-use crate::client::files::end_restore;
+use crate::client::files::{end_restore, lost_objects};
 use crate::client::output::Report;
 use crate::client::problem::Problem;
 use serde_json::json;
@@ -19,6 +19,7 @@ use synod_api::synod::backup::v1::{
 use synod_backup::{Backup, BackupDirectory};
 use synod_client::{Kind, UserChannel};
 use synod_files::RestoreItem;
+use synod_files::limits::REPORTED_NAMES_MAX;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -51,6 +52,9 @@ impl Restore {
                 ))
             })?;
         }
+        if self.leaves_lost_objects(&cluster).await? {
+            exit_code = Some(4);
+        }
         let row =
             [backup.name().to_owned(), objects.to_string(), skipped.to_string(), bytes.to_string()];
         Ok(Report {
@@ -61,6 +65,29 @@ impl Restore {
             exit_code,
             ..Report::default()
         })
+    }
+
+    /// Names the selected objects whose bytes the cluster has lost. They exist, so the restore has skipped them.
+    async fn leaves_lost_objects(&self, cluster: &Cluster) -> Result<bool, Problem> {
+        let mut lost = lost_objects(cluster).await.map_err(|problem| {
+            Problem::Incomplete(format!(
+                "the absent objects are restored, but others may be lost: {}. Run `synod files lost`",
+                problem.reason()
+            ))
+        })?;
+        let is_truncated = lost.len() >= REPORTED_NAMES_MAX;
+        lost.retain(|it| self.only.as_ref().is_none_or(|only| only.contains(&it.bucket, &it.key)));
+        for name in &lost {
+            eprintln!("WARNING: {:?} is still lost", format!("{}/{}", name.bucket, name.key));
+        }
+        let leaves_lost = is_truncated || !lost.is_empty();
+        if leaves_lost {
+            eprintln!(
+                "a restore replaces no object: delete what `synod files lost` lists with `synod files rm`, and \
+                 restore with --files --only BUCKET[/PREFIX]"
+            );
+        }
+        Ok(leaves_lost)
     }
 
     fn backup_with_files(&self, cluster: u64) -> Result<Backup, Problem> {
