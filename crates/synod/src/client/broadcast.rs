@@ -1,7 +1,7 @@
 //! `synod broadcast`.
 
 use super::connection::Cluster;
-use super::output::{Format, Report, write};
+use super::output::{Format, Report, deliver};
 use super::problem::Problem;
 use super::{Global, text};
 use clap::{Subcommand, ValueEnum};
@@ -137,8 +137,7 @@ async fn listen(
                 Format::Table => text::readable(&message).into_bytes(),
                 Format::Plain | Format::Csv => message.to_vec(),
             };
-            // The reader may have closed the pipe.
-            if write(&[&line[..], b"\n"].concat()).is_err() {
+            if !deliver(&[&line[..], b"\n"].concat())? {
                 return Ok(Report::default());
             }
             left -= 1;

@@ -1,7 +1,7 @@
 //! `synod lease`.
 
 use super::connection::Cluster;
-use super::output::{Format, Report, write};
+use super::output::{Format, Report, deliver};
 use super::problem::Problem;
 use super::{Global, text};
 use bytes::Bytes;
@@ -129,7 +129,7 @@ async fn keep_alive(cluster: &Cluster, id: i64, format: Format) -> Result<Report
         let pause = match renew(cluster, id).await {
             Ok(ttl) if ttl <= 0 => return Ok(renewed(id, ttl)),
             Ok(ttl) => {
-                if write(&renewed(id, ttl).render(format)).is_err() {
+                if !deliver(&renewed(id, ttl).render(format))? {
                     return Ok(Report::default());
                 }
                 let ttl = Duration::from_secs(ttl.unsigned_abs());

@@ -1,8 +1,9 @@
 //! Prints the results of commands: text or tables for people, JSON for programs.
 
+use super::problem::Problem;
 use clap::ValueEnum;
 use serde_json::Value;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::process::ExitCode;
 
 /// Output format.
@@ -38,9 +39,8 @@ pub(super) struct Report {
 impl Report {
     /// Prints the result to standard output. Returns the exit code.
     pub(super) fn print(&self, format: Format) -> ExitCode {
-        if write(&self.render(format)).is_err() {
-            // The reader has closed the pipe because it needs no more.
-            return ExitCode::SUCCESS;
+        if let Err(problem) = deliver(&self.render(format)) {
+            return problem.print(format);
         }
         let default = if self.negative { 1 } else { 0 };
         ExitCode::from(self.exit_code.unwrap_or(default))
@@ -62,6 +62,15 @@ pub(crate) fn write(bytes: &[u8]) -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
     out.write_all(bytes)?;
     out.flush()
+}
+
+/// Writes a result to standard output. Returns false if the reader has closed the pipe because it needs no more.
+pub(super) fn deliver(bytes: &[u8]) -> Result<bool, Problem> {
+    match write(bytes) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        Err(error) => Err(Problem::Incomplete(format!("cannot write the output: {error}"))),
+    }
 }
 
 /// Writes to standard output and ignores errors: work in progress, and its cleanup, must continue

@@ -1,7 +1,7 @@
 //! `synod watch`.
 
 use super::connection::Cluster;
-use super::output::{Format, Report, write};
+use super::output::{Format, Report, deliver};
 use super::problem::Problem;
 use super::{Global, get, range, text};
 use clap::Args;
@@ -51,8 +51,7 @@ impl Watch {
         loop {
             let changes = watcher.next().await.map_err(|error| self.explain(error))?;
             for event in &changes.events {
-                // The reader has closed the pipe.
-                if write(&line(event, global.output)).is_err() {
+                if !deliver(&line(event, global.output))? {
                     return Ok(Report::default());
                 }
                 left = left.saturating_sub(1);

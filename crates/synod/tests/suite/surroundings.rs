@@ -145,3 +145,24 @@ fn is_healthy(node: &Node) -> bool {
     let asked = socket.write_all(request).and_then(|()| socket.read_to_string(&mut answer));
     asked.is_ok() && answer.contains("\"health\":\"true\"")
 }
+
+#[test]
+fn output_that_cannot_be_written_is_no_success() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("damaged.backup"), "").unwrap();
+    let exit_code = |command, output: Stdio| {
+        let mut synod = Command::new(SYNOD);
+        synod
+            .args(["backup", command])
+            .arg(directory.path())
+            .stdout(output)
+            .output()
+            .unwrap()
+            .status
+            .code()
+    };
+    let closed_pipe = || std::io::pipe().unwrap().1.into();
+    assert_eq!(exit_code("list", File::create("/dev/full").unwrap().into()), Some(4));
+    assert_eq!(exit_code("list", closed_pipe()), Some(0));
+    assert_eq!(exit_code("verify", closed_pipe()), Some(1));
+}

@@ -38,7 +38,7 @@ impl Ls {
     pub(super) async fn run(self, remote: Remote<'_>, format: Format) -> Result<Report, Problem> {
         let Some(prefix) = self.prefix else {
             let lines = remote.buckets().await?.into_iter().map(|it| bucket(it, format));
-            print(&["created", "bucket"], lines.collect(), format);
+            print(&["created", "bucket"], lines.collect(), format)?;
             return Ok(Report::default());
         };
         let mut pages = pin!(remote.pages(&prefix, if self.recursive { "" } else { "/" }));
@@ -46,7 +46,7 @@ impl Ls {
         while let Some(page) = pages.try_next().await? {
             let lines = lines(&prefix, &page);
             is_empty &= lines.is_empty();
-            if !print(&["modified", "bytes", "name"], lines, format) {
+            if !print(&["modified", "bytes", "name"], lines, format)? {
                 break;
             }
         }
@@ -79,14 +79,18 @@ fn lines(prefix: &Location, page: &pb::ListResponse) -> Vec<Line> {
 }
 
 /// Prints a page. Returns false once the reader has closed the pipe.
-pub(super) fn print(columns: &[&'static str], lines: Vec<Line>, format: Format) -> bool {
+pub(super) fn print(
+    columns: &[&'static str],
+    lines: Vec<Line>,
+    format: Format,
+) -> Result<bool, Problem> {
     let (rows, documents): (Vec<_>, Vec<_>) = lines.into_iter().unzip();
     let text: String = match format {
         Format::Json => documents.iter().map(|document| format!("{document}\n")).collect(),
         Format::Table if !rows.is_empty() => output::table(columns, &rows),
         _ => rows.iter().map(|cells| cells.join("\t") + "\n").collect(),
     };
-    output::write(text.as_bytes()).is_ok()
+    output::deliver(text.as_bytes())
 }
 
 /// A time in whole seconds.

@@ -77,7 +77,7 @@ impl Uploads {
                 progress.each(stream::iter(page.uploads.iter().map(Ok)), abort).await?;
             }
             let lines = page.uploads.iter().map(|upload| line(prefix, upload)).collect();
-            let is_read = print(&["created", "upload", "name"], lines, format);
+            let is_read = print(&["created", "upload", "name"], lines, format)?;
             if !page.more || !(is_read || self.abort) {
                 return Ok(());
             }
