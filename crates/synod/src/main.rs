@@ -15,6 +15,7 @@ mod demo;
 mod dev;
 mod etcd;
 mod exit;
+mod local_paths;
 mod manual;
 mod placement;
 mod process;
@@ -123,7 +124,7 @@ const WITHOUT_CLUSTER: [&str; 11] = [
 /// Returns the definition of the command line.
 fn cli() -> clap::Command {
     let hidden = hidden_client_flags();
-    WITHOUT_CLUSTER.iter().fold(CommandLine::command(), |cli, name| {
+    WITHOUT_CLUSTER.iter().fold(local_paths::refuse_urls(CommandLine::command()), |cli, name| {
         cli.mut_subcommand(name, |command| command.args(&hidden))
     })
 }
