@@ -207,6 +207,7 @@ CHECKS = (
     Check("packages", "the packages are built, installed and used; so are the libraries for other projects", (
         ("packaging/build",),
         (sys.executable, "clients/packages.py"),
+        (sys.executable, "clients/interpreters.py"),
         (sys.executable, "clients/containers.py"),
         ("cargo", "package", "--locked", "--allow-dirty", *(f"--package={name}" for name in LIBRARIES)),
     ), sources=(*EVERYTHING_IN_RUST, "clients", "packaging", "docs/examples")),
