@@ -22,8 +22,9 @@ from collections.abc import Iterator
 
 from cluster import TIMEOUT_SECONDS
 from installs import release, use_python_packages
+from lifecycle_clocks import ShiftableCluster, set_wrong_clocks
 from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Topics
-from secure_cluster import NAMES, Failed, SecureCluster, eventually, expect
+from secure_cluster import NAMES, Failed, eventually, expect
 from streams_installs import library
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -51,7 +52,7 @@ def slow_network() -> Iterator[None]:
 class Lifecycle:
     """The steps, which follow the procedures in docs/guides/."""
 
-    def __init__(self, cluster: SecureCluster, released: str) -> None:
+    def __init__(self, cluster: ShiftableCluster, released: str) -> None:
         self.cluster, self.old, self.new = cluster, released, cluster.synod
         self.kinds = [kind(cluster) for kind in KINDS]
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
@@ -140,6 +141,10 @@ class Lifecycle:
         self.start(self.new, *NAMES)
         self.check("all nodes were killed and started again")
 
+    def wrong_clocks(self) -> None:
+        set_wrong_clocks(self.cluster, self.topics)
+        self.check("each clock was 30 days ahead and behind, and then all were wrong")
+
     def replace_member(self) -> None:
         lost = self.hosts("orders")[0]
         self.cluster.kill(lost)
@@ -198,6 +203,8 @@ class Lifecycle:
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
         self.start(self.new, "n1")
         self.monitoring.backups.clear()
+        eventually(lambda: expect(self.cluster.read("cluster", "clock")["state"] == "restored", "expiry does not wait"))
+        self.cluster.run("cluster", "clock", "accept")
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*NAMES[1:])
         self.cluster.run("cluster", "apply")
@@ -241,11 +248,11 @@ class Lifecycle:
 def check(consensus: str, synod: str, released: str) -> None:
     print(consensus, flush=True)
     with tempfile.TemporaryDirectory() as directory:
-        cluster = SecureCluster(pathlib.Path(directory), synod, consensus)
+        cluster = ShiftableCluster(pathlib.Path(directory), synod, consensus)
         life = Lifecycle(cluster, released)
         try:
-            for step in (life.begin, life.upgrade, life.restart, life.replace_member, life.replace_all_disks,
-                         life.restore_key_space, life.restore_cluster, life.recover):
+            for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.replace_member,
+                         life.replace_all_disks, life.restore_key_space, life.restore_cluster, life.recover):
                 step()
         except (Failed, SystemExit) as failure:
             cluster.print_logs()
@@ -257,7 +264,7 @@ def check(consensus: str, synod: str, released: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--consensus", choices=("raft", "paxos"), help="consensus protocol; default: both")
-    parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary; default: %(default)s")
+    parser.add_argument("--synod", default=TARGET / "debug" / "synod", help="the binary; default: %(default)s")
     parser.add_argument("--released", help=f"the binary of {RELEASED}; default: built from the history")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()

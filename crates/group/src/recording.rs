@@ -132,7 +132,7 @@ fn put_input(out: &mut Writer, input: &Input) {
             out.u8(15).varint(request.0).u64(to.0).varint(deadline.0);
         }
         Input::HandOver { request, deadline } => {
-            out.u8(20).varint(request.0).varint(deadline.0);
+            out.u8(22).varint(request.0).varint(deadline.0);
         }
         Input::ChangeMembership { request, change, deadline } => {
             out.u8(16).varint(request.0).varint(deadline.0);

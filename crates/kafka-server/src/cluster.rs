@@ -30,7 +30,7 @@ impl Streams {
     }
 
     /// The cluster time to stamp with, in milliseconds since 1970.
-    pub(crate) fn stamp_ms(&self) -> i64 {
-        self.0.meta.environment().clock.now_ms().cast_signed()
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.clock().now_ms().cast_signed()
     }
 }

@@ -15,9 +15,6 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info};
 
-/// The cluster version that brings [`PartitionCommand::RewindArrivals`].
-const REWIND_CLUSTER_VERSION: u32 = 4;
-
 /// What this node has accepted for topics with a limit of size.
 #[derive(Default)]
 pub(crate) struct Growth {
@@ -109,7 +106,7 @@ impl Streams {
             }
         }
         if let Some(now_ms) = self.clock().confirmed_ms()
-            && node.status().cluster_version >= REWIND_CLUSTER_VERSION
+            && self.has_version_4()
         {
             let rewind = self.on_disk(move || retention::rewind(&state, now_ms.cast_signed()));
             if let Some(command) = rewind.await.map_err(unreadable)? {

@@ -27,7 +27,7 @@ impl Streams {
             }
             // Spares producers the check of `require_existing`.
             _ = self.confirm_topics().await;
-            self.0.meta.environment().clock.sleep(MARK_SWEEP_INTERVAL).await;
+            self.clock().sleep(MARK_SWEEP_INTERVAL).await;
         }
     }
 
@@ -51,7 +51,7 @@ impl Streams {
     }
 
     async fn confirm_topics(&self) -> Result<(), Failure> {
-        let began_ms = self.stamp_ms();
+        let began_ms = self.now_ms();
         self.current_topics().await?;
         self.0.topics_confirmed_ms.store(began_ms, Ordering::Relaxed);
         Ok(())
@@ -64,7 +64,7 @@ impl Streams {
         group: GroupId,
     ) -> Result<(), Error> {
         let confirmed_ms = self.0.topics_confirmed_ms.load(Ordering::Relaxed);
-        if self.stamp_ms().abs_diff(confirmed_ms) > TOPICS_TRUSTED_MS {
+        if self.now_ms().abs_diff(confirmed_ms) > TOPICS_TRUSTED_MS {
             // A partition with messages was not dropped, and works without the service group.
             let state = self.0.meta.in_group(group).reader_now().map_err(|_| not_leader())?;
             if state.partition(id)?.end > 0 {

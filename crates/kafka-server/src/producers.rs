@@ -29,12 +29,12 @@ impl Streams {
     pub(crate) fn issue_producer_id(&self) -> ProducerId {
         let broker = self.brokers().ok().and_then(|it| Some(it.records.get(&self.0.store)?.id));
         let counter = self.0.producers.issued.fetch_add(1, Ordering::Relaxed);
-        ProducerId::new(self.stamp_ms(), broker.unwrap_or(0), counter)
+        ProducerId::new(self.now_ms(), broker.unwrap_or(0), counter)
     }
 
     /// See [`Resumptions::arrived`].
     pub(crate) fn may_resume(&self, partition: PartitionId, sequence: Sequence) -> bool {
-        let now_ms = self.stamp_ms();
+        let now_ms = self.now_ms();
         lock(&self.0.producers.resumptions).arrived(partition, sequence, now_ms)
     }
 
@@ -45,7 +45,7 @@ impl Streams {
         partition: PartitionId,
         sequence: Sequence,
     ) -> bool {
-        let (producers, now_ms) = (&self.0.producers, self.stamp_ms());
+        let (producers, now_ms) = (&self.0.producers, self.now_ms());
         // Since then, nothing can have made the partition forget a producer.
         let since_ms =
             producers.started_ms.max(topic.created_ms.unwrap_or(0)).max(now_ms - PRODUCER_NEW_MS);

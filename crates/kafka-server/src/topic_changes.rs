@@ -52,7 +52,7 @@ impl Streams {
             }
             let (partitions, settings) = asked.clone()?;
             let mut topic = topics.create((name, id), partitions, settings, groups)?;
-            topic.created_ms = self.has_version_4().then(|| self.stamp_ms());
+            topic.created_ms = self.has_version_4().then(|| self.now_ms());
             // The state is at least as new as `topics`, and a later deletion makes the command fail.
             if self.is_being_deleted(name).map_err(|failure| of_topics(&failure))? {
                 let text = format!(

@@ -29,7 +29,7 @@ use crate::recovery;
 use crate::restore::check_not_restoring;
 use std::net::TcpListener;
 use std::sync::Arc;
-use synod_backend::{ClusterClock, Environment, MemberProblems};
+use synod_backend::{ClusterClock, Environment};
 use synod_consensus::Protocol;
 use synod_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
 use synod_transport::Transport;
@@ -148,7 +148,7 @@ fn run(
         environment: Environment {
             kind: bootstrap.kind,
             clock: ClusterClock::unconfirmed(),
-            problems: MemberProblems::default(),
+            ..Environment::default()
         },
         bootstrap,
         transport,

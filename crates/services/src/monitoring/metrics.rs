@@ -1,4 +1,4 @@
-//! The metrics of the data directory's disk and of backups.
+//! The metrics of the data directory's disk, of the cluster time and of backups.
 
 use super::machine::disk_bytes;
 use super::observation::last_backups;
@@ -12,6 +12,12 @@ pub(super) fn write_disk(text: &mut MetricsText, data_directory: &Path) {
     text.single("synod_disk_free_bytes", "gauge", help, free);
     let help = "Size of the disk that has the data directory.";
     text.single("synod_disk_size_bytes", "gauge", help, size);
+}
+
+pub(super) fn write_time(text: &mut MetricsText, node: &Access) {
+    let help = "Whether the cluster time is confirmed. Otherwise nothing expires.";
+    let is_confirmed = node.environment().clock.confirmed_ms().is_some();
+    text.single("synod_cluster_time_confirmed", "gauge", help, u64::from(is_confirmed));
 }
 
 pub(super) fn write_backups(text: &mut MetricsText, node: &Access) -> Result<(), Failure> {

@@ -103,6 +103,7 @@ impl Monitor {
         let (node, directory) = (frontend.as_node(), facts.data_directory.clone());
         frontend.metrics.add_families(move |text| {
             metrics::write_disk(text, &directory);
+            metrics::write_time(text, &node);
             // If group 0 cannot be read, the other metrics matter all the more.
             let _ = metrics::write_backups(text, &node);
         });

@@ -288,6 +288,7 @@ impl Restore {
             eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
         }
         self.describe(&backup);
+        eprintln!("nothing in the new cluster expires until you run `synod cluster clock accept`");
         Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
     }
 
