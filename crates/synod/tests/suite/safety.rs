@@ -6,7 +6,6 @@ use crate::common::cluster::Cluster;
 use crate::common::command::json;
 use crate::common::teams::{assert_ends, at};
 use crate::common::until_some;
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -128,16 +127,4 @@ fn segments_that_are_deleted_under_a_running_node_are_fetched_again() {
         (sizes.sum::<u64>() > 100_000).then_some(())
     });
     until_verdict(&cluster, "n1", [true; 3]);
-}
-
-#[test]
-fn a_member_whose_clients_have_used_up_their_descriptors_is_not_healthy() {
-    let cluster = Cluster::start("raft");
-    let process = std::fs::read_to_string(cluster.nodes[2].data.join("LOCK")).unwrap();
-    let (process, limit) = (Pid::from_raw(process.trim().parse().unwrap()).unwrap(), Some(200));
-    let limit = Rlimit { current: limit, maximum: limit };
-    prlimit(Some(process), Resource::Nofile, limit).unwrap();
-    let _clients: Vec<_> =
-        (0..200).filter_map(|_| TcpStream::connect(cluster.nodes[2].client).ok()).collect();
-    until_finding(&cluster, "limit-reached");
 }

@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
+use crate::common::command::synod;
 use crate::common::process::SYNOD;
-use crate::common::{POLL_INTERVAL, TIMEOUT};
+use crate::common::{POLL_INTERVAL, TIMEOUT, until_some};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -134,6 +135,21 @@ fn idle_clients_leave_files_to_the_node_and_to_monitoring() {
     }
     let open = fs::read_dir(format!("/proc/{}/fd", node.child.id())).unwrap().count();
     assert!((LIMIT / 2..LIMIT * 3 / 4).contains(&open), "{open} files are open");
+    assert_eq!(node.stop(), Some(0));
+}
+
+#[test]
+fn health_says_that_clients_were_refused_for_lack_of_descriptors() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = start_limited("-n 256", directory.path());
+    until_some("the finding", || {
+        let idle = connect(&node, 256);
+        // The node accepts in order, so it has met its limit once it has served or closed this one.
+        is_healthy(&node);
+        drop(idle);
+        let health = synod(std::slice::from_ref(&node.client), &["cluster", "health"]);
+        String::from_utf8_lossy(&health.stdout).contains("limit-reached").then_some(())
+    });
     assert_eq!(node.stop(), Some(0));
 }
 
