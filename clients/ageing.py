@@ -15,6 +15,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import signal
 import tempfile
 import time
@@ -39,8 +40,14 @@ EXPIRIES = {
     "deleted-files": (f"--files-keep-deleted={TEN_YEARS}", "records of metadata of files"),
     "history": ("--auto-compaction-retention=0", "records of keys"),
 }
-# Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week.
-NOISE = {"resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1), "restart MiB read": (1.25, 1.0)}
+# Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week. Some
+# records and threads last for seconds of real time, so their number depends on the machine's speed.
+NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1),
+         "restart MiB read": (1.25, 1.0)}
+# A deleted key space leaves the records of its name and its group: see docs/guides/key-spaces.md.
+LEFT_BY_KEY_SPACES = tuple(f"records of members and users, kind {kind}" for kind in ("0x20 g", "0x20 k"))
+# The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
+CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
 
 # The values of each figure within a week.
 Figures = dict[str, list[float]]
@@ -85,6 +92,7 @@ class Ageing:
     def measure(self, node: str) -> dict[str, float]:
         login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
         counts = json.loads(self.get(node, "v3/synod/clock/countrecords", {}, json.loads(login)["token"]))["counts"]
+        metrics = [line for line in self.get(node, "metrics").splitlines() if not line.startswith("#")]
         resident_pages = int(self.process_file(node, "statm").read_text().split()[1])
         return {
             **{f"records of {it['group']}, kind {it['kind']}": int(it["count"]) for it in counts},
@@ -92,7 +100,7 @@ class Ageing:
             "descriptors": len(os.listdir(self.process_file(node, "fd"))),
             "threads": len(os.listdir(self.process_file(node, "task"))),
             "resident MiB": resident_pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
-            "metric series": sum(not line.startswith("#") for line in self.get(node, "metrics").splitlines()),
+            "metric series": len({CLOSED_LABELS.sub("", line.rsplit(" ", 1)[0]) for line in metrics}),
         }
 
     def measure_restart(self) -> dict[str, float]:
@@ -105,9 +113,9 @@ class Ageing:
         return {"restart CPU seconds": sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
                 "restart MiB read": read_bytes / (1 << 20)}
 
-    def live(self, days: int) -> tuple[Figures, Figures]:
-        """Returns the figures of the middle and of the end."""
-        ends = (min(180, days // 2), days)
+    def live(self, middle: int, days: int) -> tuple[Figures, Figures]:
+        """Returns the figures of the weeks that end on these days."""
+        ends = (middle, days)
         weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
         began = time.monotonic()
         self.start(*NODES)
@@ -137,18 +145,20 @@ def note(week: Figures, node: str, figures: dict[str, float]) -> None:
         week[f"{node}: {name}"].append(value)
 
 
-def growth(middle: Figures, end: Figures) -> list[str]:
+def growth(middle: Figures, end: Figures, weeks: int) -> list[str]:
     """Figures rise and fall within a week, so one has grown if its last low is above its earlier peak."""
     grown = []
     for name, values in sorted(end.items()):
         # A kind of record that is missing on some days was at zero.
         low = 0 if "records" in name and len(values) < WEEK else min(values)
         peak = max(middle.get(name, [0]))
-        factor, addend = NOISE.get(name.split(": ")[1], (1, 0))
+        figure = name.split(": ")[1]
+        factor, addend = NOISE.get(figure.split(" of ")[0], (1, 0))
+        addend += weeks if figure in LEFT_BY_KEY_SPACES else 0
         line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
         if low > peak * factor + addend:
             grown.append(line)
-        elif "records" not in name and name.startswith((HOME, RESTARTED)):
+        elif (figure in LEFT_BY_KEY_SPACES or "records" not in name) and name.startswith((HOME, RESTARTED)):
             print(f"  {line}")
     return grown
 
@@ -170,7 +180,8 @@ def main() -> None:
         cluster = SecureCluster(pathlib.Path(directory), os.path.abspath(arguments.synod), arguments.consensus)
         try:
             flags = [*FLAGS, *(EXPIRIES[it][0] for it in arguments.without)]
-            grown = growth(*Ageing(cluster, flags).live(arguments.days))
+            middle = min(180, arguments.days // 2)
+            grown = growth(*Ageing(cluster, flags).live(middle, arguments.days), (arguments.days - middle) // WEEK)
         except (Failed, SystemExit) as failure:
             cluster.print_logs()
             raise SystemExit(f"failed: {failure}") from failure
@@ -181,7 +192,7 @@ def main() -> None:
         raise SystemExit(f"failed: the check does not notice that these expiries are off: {unnoticed}")
     if grown and not arguments.without:
         raise SystemExit("failed: the cluster grows with its age")
-    print("the check notices each expiry that is off" if arguments.without else "nothing grows with the cluster's age")
+    print("the check notices each expiry that is off" if arguments.without else "no other figure grows")
 
 
 if __name__ == "__main__":

@@ -71,7 +71,7 @@ class Keys(Kind):
 
         lease = run("lease", "grant", "600").split()[0]
         run("put", f"{day.name}/large", day.name * 1000, "--lease", lease)
-        run("lock", day.name, "--", "true")
+        run("lock", f"lock-{day.name}", "--", "true")
         run("put", "day", day.name)
         run("lease", "revoke", lease)
 

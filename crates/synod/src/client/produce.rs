@@ -12,7 +12,6 @@ use bytes::Bytes;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use input::Input;
-use jiff::Timestamp;
 use std::collections::BTreeMap;
 use synod_kafka_client::{Client, IfMissing, Producer, Receipt, partition_of};
 use synod_kafka_wire::records::{BatchBuilder, Codec, Header, Record};
