@@ -141,7 +141,9 @@ impl ReferenceModel {
     }
 
     fn end_lease(&mut self, lease: LeaseId) {
-        let keys = self.lease_keys(lease);
+        let mut keys = self.lease_keys(lease);
+        // The events of znodes come before those of other keys.
+        keys.sort_by_key(|key| self.znode_path(key).is_none());
         self.in_one_revision(|model| {
             for key in &keys {
                 model.forget_znode(key);

@@ -277,14 +277,15 @@ impl ReferenceModel {
         Ok(())
     }
 
+    /// The path of the znode that a key stores, if there is one.
+    pub(crate) fn znode_path(&self, key: &Bytes) -> Option<String> {
+        let path = key.strip_prefix(TREE_PREFIX).and_then(|path| std::str::from_utf8(path).ok());
+        path.filter(|path| self.znodes.tree.contains_key(*path)).map(str::to_owned)
+    }
+
     /// Forgets the znode of a key that ends with its session.
     pub(crate) fn forget_znode(&mut self, key: &Bytes) {
-        let path = key.strip_prefix(TREE_PREFIX).and_then(|path| std::str::from_utf8(path).ok());
-        let Some(path) =
-            path.filter(|path| self.znodes.tree.contains_key(*path)).map(str::to_owned)
-        else {
-            return;
-        };
+        let Some(path) = self.znode_path(key) else { return };
         self.znodes.tree.remove(&path);
         self.note(&path, Happened::Deleted);
         let zxid = self.revision.0;

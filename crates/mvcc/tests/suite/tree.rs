@@ -135,6 +135,17 @@ fn znodes_end_with_their_session_in_one_revision() {
 }
 
 #[test]
+fn a_session_ends_with_znodes_and_other_keys_as_in_the_model() {
+    let mut rig = Rig::new(KeySpaceOptions::default());
+    apply(&mut rig, &Command::FoundTree { time_ms: 1 });
+    begin(&mut rig);
+    apply(&mut rig, &batch(1, vec![create("/a", Kind::Ephemeral)]));
+    apply(&mut rig, &Command::Put(Put { key: "a".into(), lease: SESSION, ..Put::default() }));
+    apply(&mut rig, &Command::LeaseRevoke { lease: SESSION });
+    rig.compare().unwrap();
+}
+
+#[test]
 fn an_expiry_that_is_late_does_not_end_a_session_that_was_taken_over() {
     let mut rig = Rig::new(KeySpaceOptions::default());
     apply(&mut rig, &Command::FoundTree { time_ms: 1 });
