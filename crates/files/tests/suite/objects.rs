@@ -141,7 +141,7 @@ async fn files_wait_for_cluster_version_3_and_leave_no_trace_before() {
     let Gateway { files, access } = cluster.at("n1");
     assert_eq!(files.create_bucket(&access, BUCKET).await, Err(Error::OldCluster));
     assert!(!cluster.data("n1").join(synod_files::DIRECTORY).exists());
-    until(async || access.upgrade_cluster().await.is_ok_and(|it| it.version == 3)).await;
+    until(async || access.upgrade_cluster().await.is_ok_and(|it| it.version >= 3)).await;
     cluster.until_ready("n1").await;
     assert_eq!(files.create_bucket(&access, BUCKET).await, Ok(()));
     cluster.stop().await;
