@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_backend::Access;
 use synod_mvcc::KeyRange;
+use synod_saga::limits::JUMP_MILLISECONDS;
 use synod_saga::store::{self, Expiry};
 use synod_saga::{Call, Refusal, Schedule, Summary, Task, Transaction};
 use tokio::task::{JoinSet, yield_now};
@@ -55,7 +56,11 @@ impl Term<'_> {
     async fn run(mut self) -> Result<Infallible, Error> {
         let (mut changes, _) = Changes::follow(self.node)?;
         let (mut unread, mut counted) = (Some(KeyRange::all()), Instant::now());
+        let mut last_ms = self.now_ms();
         loop {
+            if std::mem::replace(&mut last_ms, self.now_ms()) > last_ms + JUMP_MILLISECONDS {
+                unread = Some(KeyRange::all());
+            }
             unread = unread.map(|gids| self.read_open(gids)).transpose()?.flatten();
             let is_busy = self.start_due()? || unread.is_some();
             if counted.elapsed() >= SUMMARY_INTERVAL {

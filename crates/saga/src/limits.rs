@@ -41,3 +41,6 @@ pub const STUCK_MILLISECONDS: u64 = 60_000;
 
 /// How often the leader looks again at a timeout that is due while the time is in doubt.
 pub(crate) const PAUSED_TIMEOUT_MILLISECONDS: u64 = 5000;
+
+/// If the time goes back by more than this, retries are scheduled again. The members' times differ by less.
+pub const JUMP_MILLISECONDS: u64 = 60_000;

@@ -160,7 +160,7 @@ impl Transaction {
 }
 
 /// The wait after `count` calls without a result. `interval` is the transaction's, or 0.
-fn backoff_seconds(interval: u32, count: u32, is_ongoing: bool) -> u32 {
+pub(crate) fn backoff_seconds(interval: u32, count: u32, is_ongoing: bool) -> u32 {
     let (first, longest) = match (interval, is_ongoing) {
         (0, true) => (BACKOFF_SECONDS, POLL_SECONDS_MAX),
         (0, false) => (BACKOFF_SECONDS, BACKOFF_SECONDS_MAX),

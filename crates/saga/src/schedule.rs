@@ -3,7 +3,10 @@
 //! It keeps a timer and a place in a queue for each, but no payloads. Each service has a queue of its own, so one that hangs
 //! delays only the transactions that call it.
 
-use crate::limits::{PAUSED_TIMEOUT_MILLISECONDS, SERVICE_CALLS_MAX, STUCK_MILLISECONDS};
+use crate::limits::{
+    JUMP_MILLISECONDS, PAUSED_TIMEOUT_MILLISECONDS, SERVICE_CALLS_MAX, STUCK_MILLISECONDS,
+};
+use crate::results::backoff_seconds;
 use crate::{Due, Task, Transaction};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -80,6 +83,15 @@ impl Schedule {
             .filter(|it| !it.url.is_empty() && it.attempts.is_none_or(|it| !it.is_ongoing));
         entry.waiting =
             calls.min_by_key(|it| it.since_ms).map(|it| (it.since_ms, service_of(it.url).into()));
+        let interval = transaction.map_or(0, |it| it.definition.options.retry_interval_seconds);
+        for due in &mut agenda {
+            let Some(attempts) = due.attempts else { continue };
+            let backoff = backoff_seconds(interval, attempts.count, attempts.is_ongoing);
+            // The last attempt was made while the clocks were ahead.
+            if due.due_ms > now_ms + 1000 * u64::from(backoff) + JUMP_MILLISECONDS {
+                due.due_ms = now_ms;
+            }
+        }
         if self.are_timeouts_paused {
             for due in agenda.iter_mut().filter(|it| matches!(it.task, Task::TimeOut | Task::Query))
             {

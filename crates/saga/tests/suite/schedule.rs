@@ -53,3 +53,12 @@ fn nothing_times_out_while_the_time_is_in_doubt() {
     assert_eq!(schedule.pop(again_ms).as_deref(), Some("g"));
     assert_eq!(schedule.update("g", Some(&tcc), again_ms)[0].task, Task::TimeOut);
 }
+
+#[test]
+fn a_retry_does_not_wait_for_the_time_of_clocks_that_were_ahead() {
+    let (mut saga, ahead_ms) = (submitted(definition(Kind::Saga, 1)), 1 << 40);
+    let call = saga.call(&saga.agenda()[0]).unwrap();
+    saga.record(&call, &Outcome::Unknown("500".into()), ahead_ms);
+    assert!(Schedule::default().update("g", Some(&saga), ahead_ms).is_empty());
+    assert_eq!(Schedule::default().update("g", Some(&saga), 5)[0].task, Task::Forward(0));
+}
