@@ -302,7 +302,9 @@ impl KeySpaces {
     /// [`KeySpaceRefusal::NotFound`].
     pub fn delete(&self, name: &str) -> Result<Command, KeySpaceRefusal> {
         let record = self.get(name).ok_or(KeySpaceRefusal::NotFound)?;
-        self.groups.delete(record.group).ok_or(KeySpaceRefusal::NotFound)
+        let deletion = self.groups.deletion(record.group).ok_or(KeySpaceRefusal::NotFound)?;
+        // No other key space can have the name while the group's record is unchanged.
+        Ok(deletion.and_delete(key(name)).and_delete(crate::sizes::key(record.group)).command())
     }
 }
 
@@ -367,7 +369,7 @@ mod tests {
         }
         assert_eq!(create(&mut meta, "stock", 0), Err(KeySpaceRefusal::BadPort));
         assert!(meta.apply(&spaces(&meta).delete("orders").unwrap()));
-        assert_eq!(spaces(&meta).get("orders"), None);
+        assert!(!spaces(&meta).records.contains_key("orders"));
         assert_eq!(spaces(&meta).delete("orders"), Err(KeySpaceRefusal::NotFound));
         let again = create(&mut meta, "orders", 4000).unwrap();
         assert!(again > group, "its data is another one's");

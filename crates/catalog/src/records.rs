@@ -255,9 +255,13 @@ impl GroupRecords {
     /// The command that deletes a group, or gives up one that is being founded; `None` if there is no such group.
     #[must_use]
     pub fn delete(&self, group: GroupId) -> Option<Command> {
+        self.deletion(group).map(PutIfUnchanged::command)
+    }
+
+    pub(crate) fn deletion(&self, group: GroupId) -> Option<PutIfUnchanged> {
         let record = self.get(group).filter(|record| record.state != GroupState::Deleted)?;
         let deleted = GroupRecord { state: GroupState::Deleted, ..record.clone() };
-        Some(self.replace(group, &deleted))
+        Some(self.replacement(group, &deleted))
     }
 
     /// The command that gives a group the replicas that it lacks, and forgets hosts that are gone; `None` if nothing has

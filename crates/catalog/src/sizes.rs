@@ -41,7 +41,7 @@ pub fn group_size(meta: &Reader, group: GroupId) -> Result<u64, ReadError> {
     size.transpose().map(Option::unwrap_or_default)
 }
 
-fn key(group: GroupId) -> Bytes {
+pub(crate) fn key(group: GroupId) -> Bytes {
     Bytes::from(format!("{PREFIX}{:016x}", group.0))
 }
 
