@@ -22,8 +22,8 @@ from collections.abc import Iterator
 
 from cluster import TIMEOUT_SECONDS
 from installs import release, use_python_packages
-from lifecycle_clocks import ShiftableCluster, set_wrong_clocks
-from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Topics
+from lifecycle_clocks import ShiftableCluster, set_all_clocks_wrong, set_each_clock_wrong
+from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Sagas, Topics
 from secure_cluster import NAMES, Failed, eventually, expect
 from streams_installs import library
 
@@ -142,8 +142,13 @@ class Lifecycle:
         self.check("all nodes were killed and started again")
 
     def wrong_clocks(self) -> None:
-        set_wrong_clocks(self.cluster, self.topics)
-        self.check("each clock was 30 days ahead and behind, and then all were wrong")
+        set_each_clock_wrong(self.cluster, self.topics)
+        self.check("each clock was 30 days ahead and behind")
+        set_all_clocks_wrong(self.cluster, self.topics)
+        # Calls are not paused, so the jump has made the retry of the waiting saga due.
+        statuses = next(kind for kind in self.kinds if isinstance(kind, Sagas)).statuses
+        statuses.update({gid: "succeed" for gid, status in statuses.items() if status == "submitted"})
+        self.check("all clocks have jumped, and then disagreed")
 
     def replace_member(self) -> None:
         lost = self.hosts("orders")[0]

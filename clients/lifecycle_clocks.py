@@ -73,8 +73,8 @@ def canaries(cluster: SecureCluster) -> int:
     return sum(it["end_offset"] - it["start_offset"] for it in partitions)
 
 
-def set_wrong_clocks(cluster: ShiftableCluster, topics: Topics) -> None:
-    """The caller checks afterwards that no data has expired."""
+def set_each_clock_wrong(cluster: ShiftableCluster, topics: Topics) -> None:
+    """Retention must go on by the right time. The caller checks afterwards that no other data has expired."""
     cluster.run("topic", "create", CANARY, f"--partitions={topics.partitions}", f"--config={CANARY_RETENTION}")
     for name in NAMES:
         for days in (30, -30):
@@ -85,6 +85,10 @@ def set_wrong_clocks(cluster: ShiftableCluster, topics: Topics) -> None:
             told = datetime.datetime.fromisoformat(cluster.read("cluster", "clock", at=name)["time"])
             expect(abs(told.timestamp() - time.time()) < DAY_SECONDS, f"{name} has the cluster time {told}")
             cluster.shift(0, name)
+
+
+def set_all_clocks_wrong(cluster: ShiftableCluster, topics: Topics) -> None:
+    """Expiry must pause, and resume when the clocks are right again."""
     for shifts, state, cause in (((30,) * 5, "jumped", "ahead"), ((30, 20, 10, -10, -20), "disagreement", "agrees")):
         for name, days in zip(NAMES, shifts, strict=True):
             cluster.shift(days, name)
