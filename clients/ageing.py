@@ -44,8 +44,8 @@ EXPIRIES = {
 # records and threads last for seconds of real time, so their number depends on the machine's speed.
 NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1),
          "restart MiB read": (1.25, 1.0)}
-# A deleted key space leaves the records of its name and its group: see docs/guides/key-spaces.md.
-LEFT_BY_KEY_SPACES = tuple(f"records of members and users, kind {kind}" for kind in ("0x20 g", "0x20 k"))
+# A deleted key space leaves the record of its group: see docs/guides/key-spaces.md.
+LEFT_BY_KEY_SPACES = "records of members and users, kind 0x20 g"
 # The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
 CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
 
@@ -154,11 +154,11 @@ def growth(middle: Figures, end: Figures, weeks: int) -> list[str]:
         peak = max(middle.get(name, [0]))
         figure = name.split(": ")[1]
         factor, addend = NOISE.get(figure.split(" of ")[0], (1, 0))
-        addend += weeks if figure in LEFT_BY_KEY_SPACES else 0
+        addend += weeks if figure == LEFT_BY_KEY_SPACES else 0
         line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
         if low > peak * factor + addend:
             grown.append(line)
-        elif (figure in LEFT_BY_KEY_SPACES or "records" not in name) and name.startswith((HOME, RESTARTED)):
+        elif (figure == LEFT_BY_KEY_SPACES or "records" not in name) and name.startswith((HOME, RESTARTED)):
             print(f"  {line}")
     return grown
 

@@ -4,6 +4,7 @@ use crate::tuning::Tuning;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_consensus::{Protocol, StoreId};
+use synod_mvcc::KeySpaceOptions;
 
 /// What the groups on one node have in common.
 #[derive(Clone, Debug)]
@@ -27,6 +28,8 @@ pub struct HostConfig {
     pub trailing_bytes: usize,
     /// How much of each group's applied log stays in memory, in bytes.
     pub log_memory_bytes: usize,
+    /// The caches of each group's key space.
+    pub key_space: KeySpaceOptions,
     /// Where recordings of the groups' inputs are written; `None` records nothing.
     pub journal: Option<PathBuf>,
     /// How often the engines are flushed when little is written.

@@ -10,7 +10,7 @@ use crate::random;
 use crate::recording::Recording;
 use crate::shared_status::CoreStatus;
 use std::sync::Arc;
-use synod_consensus::{Config, GroupId, LogIndex, StoreId};
+use synod_consensus::{Config, GroupId, LogIndex};
 use synod_group::GroupConfig;
 use synod_group::recording::{InitialState, RecordedGroup};
 use synod_mvcc::{Keeper, KeySpace};
@@ -36,9 +36,9 @@ impl OpenGroup {
     ) -> Result<Self, HostError> {
         let keeper = Keeper::new(config.store, config.incarnation);
         let generation = log.generation;
-        let (is_lost, (engine, key_space)) = match open_state(engines, group, &log) {
+        let (is_lost, (engine, key_space)) = match open_state(config, engines, group, &log) {
             Ok(state) => (false, state),
-            Err(error) => (true, stand_in(engines, config.store, group, &log, error)?),
+            Err(error) => (true, stand_in(config, engines, group, &log, error)?),
         };
         let applied = key_space.applied();
         let recording = config.journal.as_deref();
@@ -59,16 +59,23 @@ impl OpenGroup {
 type State = (Arc<dyn Engine>, KeySpace);
 
 fn open_key_space(
+    config: &HostConfig,
     engine: Arc<dyn Engine>,
     group: GroupId,
     log: &GroupLog,
 ) -> Result<State, HostError> {
-    let key_space = KeySpace::open(Arc::clone(&engine), group, log.generation);
+    let key_space =
+        KeySpace::open_with(Arc::clone(&engine), group, log.generation, config.key_space);
     Ok((engine, key_space.map_err(HostError::State)?))
 }
 
-fn open_state(engines: &Engines, group: GroupId, log: &GroupLog) -> Result<State, HostError> {
-    let state = open_key_space(engines.of(group).map_err(HostError::Engine)?, group, log)?;
+fn open_state(
+    config: &HostConfig,
+    engines: &Engines,
+    group: GroupId,
+    log: &GroupLog,
+) -> Result<State, HostError> {
+    let state = open_key_space(config, engines.of(group).map_err(HostError::Engine)?, group, log)?;
     let (applied, first) = (state.1.applied(), log.snapshot.index);
     if applied < first {
         return Err(HostError::EngineLost { group, engine: applied, log: first });
@@ -78,21 +85,21 @@ fn open_state(engines: &Engines, group: GroupId, log: &GroupLog) -> Result<State
 
 /// The state to publish until a damaged or lost one is rebuilt. Returns `error` if the node must not start like that.
 fn stand_in(
+    config: &HostConfig,
     engines: &Engines,
-    store: StoreId,
     group: GroupId,
     log: &GroupLog,
     error: HostError,
 ) -> Result<State, HostError> {
     let is_damaged = engines.damage_of(group).is_some();
-    if log.snapshot.membership.stores().all(|member| member == store) {
+    if log.snapshot.membership.stores().all(|member| member == config.store) {
         return Err(error);
     }
     if BOOTSTRAP_GROUPS.contains(&group) {
         // The node needs its members and rights. After an interrupted rebuild, it has older ones.
         return match error {
             HostError::EngineLost { engine, .. } if is_damaged && engine > LogIndex::ZERO => {
-                open_key_space(engines.of(group).map_err(HostError::Engine)?, group, log)
+                open_key_space(config, engines.of(group).map_err(HostError::Engine)?, group, log)
             }
             error => Err(error),
         };
@@ -102,7 +109,7 @@ fn stand_in(
     }
     engines
         .note_lost(group, EngineError("its files are missing, or older than its log".to_owned()));
-    open_key_space(Arc::new(MemoryEngine::new()), group, log)
+    open_key_space(config, Arc::new(MemoryEngine::new()), group, log)
 }
 
 fn group_config(config: &HostConfig, group: GroupId) -> Result<GroupConfig, HostError> {

@@ -80,6 +80,12 @@ impl KeySpace {
         Self::open_with(engine, group, generation, KeySpaceOptions::default())
     }
 
+    /// What it was opened with.
+    #[must_use]
+    pub fn options(&self) -> KeySpaceOptions {
+        self.options
+    }
+
     /// Opens a generation of a group, and loads all its leases.
     pub fn open_with(
         engine: Arc<dyn Engine>,

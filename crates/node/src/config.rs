@@ -11,7 +11,7 @@ use synod_balance::Policy;
 use synod_catalog::PlaceSettings;
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
 use synod_host::Tuning;
-use synod_mvcc::Retention;
+use synod_mvcc::{KeySpaceOptions, Retention};
 use synod_transport::PeerTls;
 
 /// The configuration of a node. Listening sockets are passed separately.
@@ -85,6 +85,8 @@ pub struct NodeConfig {
     pub trailing_bytes: usize,
     /// How much of the applied log stays in memory, in bytes, for each group; tests make it small.
     pub log_memory_bytes: usize,
+    /// The caches of each group's key space.
+    pub key_space: KeySpaceOptions,
     /// The log's segment length in bytes; tests make it small.
     pub segment_bytes: u64,
     /// How many files the engine keeps open.
@@ -139,6 +141,7 @@ impl NodeConfig {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             trailing_bytes: crate::limits::TRAILING_BYTES,
             log_memory_bytes: crate::limits::LOG_MEMORY_BYTES,
+            key_space: KeySpaceOptions::default(),
             segment_bytes: synod_storage::SEGMENT_BYTES_DEFAULT,
             engine_open_files: synod_storage::OPEN_FILES_DEFAULT,
             journal: None,

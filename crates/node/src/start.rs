@@ -177,6 +177,7 @@ fn host_config(config: &NodeConfig, identity: &Identity, consensus: Protocol) ->
         quota_bytes: config.quota_bytes,
         trailing_bytes: config.trailing_bytes,
         log_memory_bytes: config.log_memory_bytes,
+        key_space: config.key_space,
         journal: config.journal.clone(),
         flush_interval: config.flush_interval,
         tuning: config.tuning,

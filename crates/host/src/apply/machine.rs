@@ -291,7 +291,8 @@ impl StateMachine {
         generation: Generation,
         index: LogIndex,
     ) -> Result<(), Fatal> {
-        self.key_space = KeySpace::open(Arc::clone(&engine), self.group, generation)?;
+        let options = self.key_space.options();
+        self.key_space = KeySpace::open_with(Arc::clone(&engine), self.group, generation, options)?;
         let applied = self.key_space.applied();
         assert!(applied >= index, "an installed generation holds what it was to hold");
         self.shared.set_reader(self.key_space.reader());

@@ -157,7 +157,7 @@ pub(crate) struct StartFlags {
     pub(crate) auto_upgrade: bool,
 
     /// Create a cluster for tests, whose time `synod cluster clock step` can move ahead, and keep the
-    /// log short. Pass it to every node. A cluster that exists never becomes one
+    /// log and caches small. Pass it to every node. A cluster that exists never becomes one
     #[arg(long)]
     pub(crate) test_cluster: bool,
 

@@ -10,8 +10,9 @@ use synod_node::identity::{IDENTITY_FILE, IdentityFile};
 use synod_node::{JoinTarget, NodeConfig};
 use synod_storage::RealDisk;
 
-/// The applied entries that a group of a cluster for tests keeps. So its log reaches its final size within simulated weeks.
-const TEST_LOG_BYTES: usize = 16 << 10;
+/// The applied log and each cache of a group in a cluster for tests. They reach their final size within simulated weeks, so
+/// whatever grows after that is a leak.
+const TEST_BUFFER_BYTES: usize = 16 << 10;
 
 /// `client` and `peer` are the URLs that were bound.
 pub(super) fn node_config(
@@ -30,8 +31,11 @@ pub(super) fn node_config(
     let mut defaults = NodeConfig::new(&plan.name, &plan.data_directory);
     if plan.test_cluster {
         defaults.founding_kind = ClusterKind::Test;
-        (defaults.trailing_bytes, defaults.log_memory_bytes) = (TEST_LOG_BYTES, TEST_LOG_BYTES);
-        defaults.segment_bytes = 16 * TEST_LOG_BYTES as u64;
+        (defaults.trailing_bytes, defaults.log_memory_bytes) =
+            (TEST_BUFFER_BYTES, TEST_BUFFER_BYTES);
+        defaults.segment_bytes = 16 * TEST_BUFFER_BYTES as u64;
+        defaults.key_space.value_cache_bytes_max = TEST_BUFFER_BYTES;
+        defaults.key_space.znode_cache_bytes_max = TEST_BUFFER_BYTES;
     }
     Ok(NodeConfig {
         consensus: consensus_of(plan)?,
