@@ -80,7 +80,7 @@ impl<C: Consensus> Group<C> {
         (own.damage, own.repair) = (damage, repair);
     }
 
-    /// Called when the host is told to switch to a rebuilt state.
+    /// Called when the group asks the host to switch to a rebuilt state.
     pub(crate) fn end_damage(&mut self) {
         (self.damages.own, self.damages.is_switching) = (None, true);
     }

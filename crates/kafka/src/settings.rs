@@ -198,7 +198,7 @@ impl Settings {
 }
 
 impl Setting {
-    /// The type that tools are told.
+    /// The type that the broker reports to tools.
     #[must_use]
     pub fn value_type(&self) -> Type {
         match self.values {
