@@ -34,7 +34,7 @@ class Check:
 def sources_of(package: str) -> tuple[str, ...]:
     """Returns the directories of a package and of those that it depends on."""
     manifests = {path.parent.relative_to(ROOT): tomllib.loads(path.read_text())
-                 for place in ("crates", "tools") for path in ROOT.glob(f"{place}/*/Cargo.toml")}
+                 for place in ("crates", "tools") for path in ROOT.glob(f"{place}/**/Cargo.toml")}
     directories = {manifest["package"]["name"]: directory for directory, manifest in manifests.items()}
     found, waiting = set(), {package}
     while waiting:
@@ -196,10 +196,10 @@ CHECKS = (
     ), (("SYNOD_SEEDS", "1000"), ("SYNOD_SCOPE", "large"), ("SYNOD_STATES", "1000000")),
         sources_of("synod-consensus")),
     Check("differential", "random requests, also of users with limited rights, answered as by a real etcd", (
-        ("cargo", "run", "--locked", "--release", "--package", "synod-etcd",
+        ("cargo", "run", "--locked", "--release", "--package", "synod-etcd-server",
          "--features", "measure", "--example", "differential", "--", "--requests", "100000"),
         ("sh", "-c", 'SYNOD_ETCD="$(bench/fetch-etcd.sh 3.7.4)" SYNOD_SEARCH=whole exec "$@"', "sh",
-         *cargo_test("--release", "--package", "synod-etcd", "--test", "suite", "--", "accounts::")),
+         *cargo_test("--release", "--package", "synod-etcd-server", "--test", "suite", "--", "accounts::")),
     ), sources=(*EVERYTHING_IN_RUST, "bench")),
     Check("peers", "the core beside other consensus libraries, and raft-rs behind the same host", (
         cargo_test("--manifest-path", "peers/Cargo.toml", "--workspace"),
@@ -240,7 +240,7 @@ CHECKS = (
         ("bench/streams.py", "--rounds=1", "--seconds=1", "--warm-up=5", f"--directory={BENCH_DIRECTORY}"),
         ("bench/commits.py", "--rounds=1", "--requests=100", "--outage=6", f"--directory={BENCH_DIRECTORY}"),
         ("sh", "-c", 'd=$(mktemp -d "$0/walk.XXXXXX") && "$@" "$d" 10000 && rm -r "$d"', BENCH_DIRECTORY,
-         "cargo", "run", "--locked", "--release", "-p", "synod-objects", "--features=measure", "--example=walk"),
+         "cargo", "run", "--locked", "--release", "-p", "synod-files-rules", "--features=measure", "--example=walk"),
         ("peers/run", "time", "1"),
     ), sources=(*EVERYTHING_IN_RUST, "bench", "clients", "peers")),
 )

@@ -106,7 +106,7 @@ def backup(run: Run) -> None:
 def golden(run: Run) -> None:
     """The first backup with topics is restored: its messages, and the offset of its consumer group."""
     with streams_nodes(run, size=1) as cluster:
-        sample = HERE.parent / "crates" / "backup" / "tests" / "golden_with_streams"
+        sample = HERE.parent / "crates" / "core" / "backup" / "tests" / "golden_with_streams"
         restore(cluster, str(sample), f"--consensus={run.consensus}")
         with leader(cluster.brokers(), "orders") as connection:
             found = connection.fetch("orders", 0), connection.produce("orders", batch([b"four"]))

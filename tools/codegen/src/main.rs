@@ -10,10 +10,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The crates with definitions in `proto/`. Their code is written to `src/generated/`.
-const CRATES: [&str; 2] = ["crates/api", "crates/compute"];
+const CRATES: [&str; 2] = ["crates/libs/api", "crates/services/compute/compute"];
 
 /// The crate that also embeds its definitions as encoded descriptors, and the name of their file.
-const DESCRIPTORS_CRATE: &str = "crates/api";
+const DESCRIPTORS_CRATE: &str = "crates/libs/api";
 const DESCRIPTORS: &str = "descriptors.bin";
 
 /// File contents by name.

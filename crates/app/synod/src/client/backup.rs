@@ -1,0 +1,268 @@
+//! `synod backup`.
+
+mod create;
+mod export;
+mod restore;
+mod upload;
+
+use super::Global;
+use super::output::Report;
+use super::problem::Problem;
+use clap::Subcommand;
+use create::Create;
+use restore::Restore;
+use serde_json::{Value, json};
+use std::num::NonZero;
+use std::path::PathBuf;
+use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
+
+/// Notes for the help of `synod backup remove`.
+const REMOVE_HELP: &str = "\
+Backups of each cluster and of each single key space are counted separately. The last intact backup
+of a cluster, of its files, or of a key space always stays; to remove it, delete its .backup file.
+
+Example:
+  synod backup remove /mnt/backups --keep 30";
+
+/// Notes for the help of `synod backup verify`.
+const VERIFY_HELP: &str = "\
+Exit code 1 if anything is damaged or missing, also a key space or an object that a backup lacks.
+Without Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use
+NAME.manifest where there is one. That leaves out the bytes of objects in file-data/, whose names
+begin with their SHA-256.";
+
+/// Subcommands of `synod backup`.
+#[derive(Subcommand, Clone, Debug)]
+pub(crate) enum Backup {
+    /// Back up everything that the cluster stores
+    #[command(after_help = create::HELP)]
+    Create(Create),
+    /// List the backups in a directory with revision, size, origin and key spaces, the oldest first
+    List {
+        /// The directory of `synod backup create`
+        directory: PathBuf,
+    },
+    /// Read every byte of the backups in a directory, and name the files that are damaged
+    #[command(after_help = VERIFY_HELP)]
+    Verify {
+        /// The directory of `synod backup create`
+        directory: PathBuf,
+        /// Only this backup [default: all]
+        #[arg(long, value_name = "NAME")]
+        backup: Option<String>,
+    },
+    /// Remove old backups from a directory, and the data that no other backup has
+    #[command(after_help = REMOVE_HELP)]
+    Remove {
+        /// The directory of `synod backup create`
+        directory: PathBuf,
+        /// Number of backups to keep of each origin, newest first
+        #[arg(long, value_name = "COUNT")]
+        keep: NonZero<usize>,
+    },
+    /// Create the data directory of a new cluster from a backup, or a key space or files in a running cluster
+    #[command(after_help = restore::HELP)]
+    Restore(Box<Restore>),
+}
+
+impl Backup {
+    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+        match self {
+            Self::Create(create) => create.run(global).await,
+            Self::List { directory } => list(&BackupDirectory::at(directory)),
+            Self::Verify { directory, backup } => verify(&BackupDirectory::at(directory), backup),
+            Self::Remove { directory, keep } => remove(&BackupDirectory::at(directory), keep),
+            Self::Restore(restore) => restore.run(global).await,
+        }
+    }
+}
+
+/// Nothing was added or changed that counts.
+fn refused(error: BackupError) -> Problem {
+    Problem::Refused(error.to_string())
+}
+
+fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
+    let names = directory.list().map_err(refused)?;
+    let opened = |name: &String| directory.open(name).map(|backup| backup.manifest().clone());
+    let found: Vec<_> = names.iter().map(|name| (name, opened(name))).collect();
+    let mut rows: Vec<Vec<String>> =
+        found.iter().map(|(name, manifest)| row(name, manifest)).collect();
+    let mut columns =
+        vec!["backup", "revision", "bytes", "cluster", "origin", "key spaces", "missing"];
+    let files: Vec<_> = found.iter().map(|(_, it)| it.as_ref().ok().and_then(files_cell)).collect();
+    if files.iter().any(Option::is_some) {
+        columns.push("files");
+        rows.iter_mut().zip(files).for_each(|(row, cell)| row.push(cell.unwrap_or("-".to_owned())));
+    }
+    let object = |(name, manifest): &(&String, Result<Manifest, BackupError>)| match manifest {
+        Ok(manifest) => json!({
+            "backup": name,
+            "revision": manifest.first().source.revision,
+            "bytes": manifest.bytes(),
+            "cluster": format!("{:x}", manifest.origin().id_for_clients()),
+            "origin": origin(manifest),
+            "consensus": manifest.cluster.consensus,
+            "key_spaces": saved(manifest),
+            "missing": missing(manifest),
+            "files": files_json(manifest),
+            "sagas": manifest.sagas.is_some(),
+            "streams": manifest.streams.is_some(),
+        }),
+        Err(error) => json!({ "backup": name, "problem": error.to_string() }),
+    };
+    Ok(Report {
+        plain: lines(&rows),
+        columns,
+        json: found.iter().map(object).collect(),
+        rows,
+        ..Report::default()
+    })
+}
+
+fn row(name: &str, manifest: &Result<Manifest, BackupError>) -> Vec<String> {
+    let list = |names: Vec<&str>| if names.is_empty() { "-".to_owned() } else { names.join(",") };
+    let cells = match manifest {
+        Ok(manifest) => [
+            manifest.first().source.revision.to_string(),
+            manifest.bytes().to_string(),
+            format!("{:x}", manifest.origin().id_for_clients()),
+            origin(manifest),
+            list(saved(manifest)),
+            list(missing(manifest)),
+        ],
+        Err(error) => ["-", "-", &error.to_string(), "-", "-", "-"].map(str::to_owned),
+    };
+    std::iter::once(name.to_owned()).chain(cells).collect()
+}
+
+/// The number of objects, if a backup says anything of files.
+fn files_cell(manifest: &Manifest) -> Option<String> {
+    let saved = manifest.files.as_ref().map(|files| files.objects.to_string());
+    if manifest.is_restore_pending {
+        return Some(format!("{}, incomplete", saved.as_deref().unwrap_or("0")));
+    }
+    saved.or(manifest.leaves_out_files.then(|| "left out".to_owned()))
+}
+
+fn files_json(manifest: &Manifest) -> Value {
+    let mut json = match &manifest.files {
+        Some(FilesPart { buckets, objects, bytes, lost, definitions, .. }) => {
+            let mut json =
+                json!({ "buckets": buckets, "objects": objects, "bytes": bytes, "lost": lost });
+            if *definitions > 0 {
+                json["definitions"] = (*definitions).into();
+            }
+            json
+        }
+        None if manifest.leaves_out_files => json!({ "left_out": true }),
+        None => Value::Null,
+    };
+    if manifest.is_restore_pending {
+        json["restore_pending"] = true.into();
+    }
+    json
+}
+
+/// The name of the object with this key in a backup, quoted for a terminal.
+fn file_name(key: &[u8]) -> String {
+    let name = synod_files_server::Saved::name_in(key).map(|name| name.to_string());
+    format!("{:?}", name.unwrap_or_default())
+}
+
+/// What a backup is of, for people.
+fn origin(manifest: &Manifest) -> String {
+    match manifest.origin() {
+        origin if origin.is_cluster() => "cluster".to_owned(),
+        origin => format!("{} in cluster {:x}", manifest.first(), origin.cluster),
+    }
+}
+
+/// The names of the key spaces that a backup has.
+fn saved(manifest: &Manifest) -> Vec<&str> {
+    manifest.parts.iter().filter_map(Part::name).collect()
+}
+
+/// The short form of [`lacks`]: the names of key spaces, and other kinds of data in parentheses.
+fn missing(manifest: &Manifest) -> Vec<&str> {
+    let key_spaces = manifest.missing.iter().map(|missing| missing.key_space.as_str());
+    let messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
+    let files = manifest.is_restore_pending || manifest.files.iter().any(|files| files.lost > 0);
+    key_spaces.chain(messages.then_some("(messages)")).chain(files.then_some("(files)")).collect()
+}
+
+/// One sentence for each key space that a backup lacks, and then those about its messages and files.
+fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
+    let lost = manifest.files.iter().map(|files| files.lost).filter(|lost| *lost > 0);
+    let key_spaces = manifest
+        .missing
+        .iter()
+        .map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason));
+    let lost = lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}"));
+    let pending = "lacks files: their restore from an earlier backup was still pending";
+    let messages = manifest.streams.iter().flat_map(|streams| &streams.missing);
+    let messages =
+        messages.map(|(group, reason)| format!("lacks the messages of group {group}: {reason}"));
+    key_spaces
+        .chain(messages)
+        .chain(lost)
+        .chain(manifest.is_restore_pending.then(|| pending.to_owned()))
+}
+
+fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, Problem> {
+    let names = match only {
+        Some(name) => vec![name],
+        None => directory.list().map_err(refused)?,
+    };
+    if names.is_empty() {
+        // Says that there is none.
+        directory.newest_cluster().map_err(refused)?;
+    }
+    let mut verifier = Verifier::default();
+    let mut rows = Vec::new();
+    let mut objects: Vec<Value> = Vec::new();
+    let mut negative = false;
+    for name in names {
+        let problems: Vec<String> = match directory.open(&name) {
+            Ok(backup) => {
+                let damage = verifier.verify(&backup);
+                damage.iter().map(ToString::to_string).chain(lacks(backup.manifest())).collect()
+            }
+            Err(error) => vec![error.to_string()],
+        };
+        negative |= !problems.is_empty();
+        if problems.is_empty() {
+            rows.push(vec![name.clone(), "good".to_owned()]);
+        }
+        rows.extend(problems.iter().map(|problem| vec![name.clone(), problem.clone()]));
+        objects.push(json!({ "backup": name, "problems": problems }));
+    }
+    Ok(Report {
+        plain: lines(&rows),
+        columns: vec!["backup", "result"],
+        json: objects.into(),
+        rows,
+        negative,
+        ..Report::default()
+    })
+}
+
+fn remove(directory: &BackupDirectory, keep: NonZero<usize>) -> Result<Report, Problem> {
+    let Removed { backups, bytes, spared } = directory.remove_old(keep).map_err(refused)?;
+    for (name, origins) in &spared {
+        eprintln!("{name} stays: no later backup can replace it for: {origins}");
+    }
+    let spared: Vec<&String> = spared.iter().map(|(name, _)| name).collect();
+    let row = vec![backups.len().to_string(), bytes.to_string()];
+    Ok(Report {
+        plain: lines(std::slice::from_ref(&row)),
+        columns: vec!["removed", "bytes"],
+        json: json!({ "removed": backups, "bytes": bytes, "spared": spared }),
+        rows: vec![row],
+        ..Report::default()
+    })
+}
+
+fn lines(rows: &[Vec<String>]) -> Vec<u8> {
+    rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes()
+}

@@ -1,0 +1,469 @@
+//! `synod backup restore`.
+
+mod files;
+mod files_offline;
+mod files_online;
+mod key_space;
+mod streams;
+
+use super::{lacks, lines, origin, refused, saved};
+use crate::client::output::Report;
+use crate::client::problem::Problem;
+use crate::client::user::read_master_secret;
+use crate::client::{Global, etcd_data};
+use crate::process::create_private_files;
+use crate::server::{HostPort, check_name, has_etcd_member};
+use clap::{ArgAction, Args};
+use files::{Only, Verified};
+use serde_json::json;
+use std::path::PathBuf;
+use synod_access::KeySpaceSettings;
+use synod_auth::Accounts;
+use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
+use synod_consensus::{GroupId, LogIndex, Protocol};
+use synod_etcd_file::{FileError, Member};
+use synod_etcd_server::accounts_of_etcd;
+use synod_mvcc::RevisionPolicy;
+use synod_node::bootstrap::RestoredFrom;
+use synod_node::{
+    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredServices,
+    RestoredState,
+};
+
+/// Notes for the help.
+pub(super) const HELP: &str = "\
+Works offline. The new cluster has this one member, and a new id; `synod member add` adds others. It
+has the keys, versions and leases of the backup, the users with their passwords and roles, and the
+key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
+on one node only: every restore is a cluster of its own. Access keys are kept only with
+--key-secret-file.
+
+Topics keep their messages, and consumer groups their offsets.
+
+Files are checked first, and then written to the data directory too. If that is interrupted, no node
+starts in it, and the same command continues. With --keys-first the cluster begins without them, and
+--files adds them while it runs. Until then the restore is pending, and new backups are incomplete.
+--files replaces no object, and can be repeated:
+  synod backup restore /mnt/backups --files --backup NAME
+
+Exit code 4: the backup lacks a key space, messages or objects, or objects of the running cluster are
+still lost. Everything else is restored.
+
+Writes after the backup are lost, but clients may have seen their revisions. So the new cluster
+skips 1,000,000,000 revisions, and its history is compacted: a watch or a cache that continues from
+before is told to start over. If no such client is left, --bump-revision 0 keeps revisions and
+history.
+
+Example:
+  synod backup restore /mnt/backups --name n1 --data-dir /var/lib/synod \\
+      --initial-advertise-peer-urls http://10.0.0.1:2380
+
+With --keyspace, one key space is created in the running cluster of --endpoints instead. An existing
+one is never changed: delete it first, or choose another name and port. Restoring one key space alone
+can cut a commit over several key spaces in half.
+  synod backup restore /mnt/backups --keyspace orders
+  synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
+
+The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after
+a crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards,
+clients can continue their watches with --bump-revision 0:
+  etcdctl --endpoints old:2379 snapshot save etcd.db
+  synod backup restore etcd.db --name n1 --bump-revision 0
+  synod backup restore /var/lib/etcd --name n1 --bump-revision 0";
+
+/// More revisions than a cluster uses between two backups: 11 days at 1,000 writes per second.
+const BUMP_DEFAULT: u64 = 1_000_000_000;
+
+/// The flags that have no meaning for a running cluster.
+const OF_NEW_CLUSTER: [&str; 9] = [
+    "skip_sagas",
+    "skip_streams",
+    "keys_first",
+    "name",
+    "data_dir",
+    "initial_advertise_peer_urls",
+    "consensus",
+    "skip_keyspaces",
+    "key_secret_file",
+];
+
+/// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Restore {
+    /// The directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
+    /// directory of a stopped etcd
+    source: PathBuf,
+    /// The backup, as shown by `synod backup list` [default: the newest of the cluster, or with the key space]
+    #[arg(long, value_name = "NAME")]
+    backup: Option<String>,
+    /// Restore only this key space, into the running cluster
+    #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER)]
+    keyspace: Option<String>,
+    /// Name of the restored key space [default: the one that it had]
+    #[arg(long = "as", value_name = "NAME", requires = "keyspace", conflicts_with_all = OF_NEW_CLUSTER)]
+    new_name: Option<String>,
+    /// Port of the restored key space [default: the one that it had]
+    #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(conflicts_with_all = OF_NEW_CLUSTER)]
+    port: Option<u16>,
+    /// Restore only the files, into the running cluster
+    #[arg(long, conflicts_with_all = OF_NEW_CLUSTER)]
+    #[arg(conflicts_with_all = ["keyspace", "new_name", "port", "bump_revision", "mark_compacted"])]
+    files: bool,
+    /// Restore the absent objects of this bucket and prefix, also those that were deleted
+    #[arg(long, value_name = "BUCKET[/PREFIX]", requires = "files", value_parser = Only::parse)]
+    #[arg(conflicts_with_all = OF_NEW_CLUSTER, conflicts_with = "keyspace")]
+    only: Option<Only>,
+    /// Create the new cluster without its files, so that it serves keys sooner; --files adds them
+    #[arg(long)]
+    keys_first: bool,
+    /// Omit the objects that are damaged in the backup, and exit with 4
+    #[arg(long, conflicts_with_all = ["keyspace", "keys_first"])]
+    skip_damaged_files: bool,
+    /// Key spaces to omit from the new cluster, such as damaged ones
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    skip_keyspaces: Vec<String>,
+    /// Omit the sagas from the new cluster, so that those that were open do not continue
+    #[arg(long)]
+    skip_sagas: bool,
+    /// Omit the topics, messages and consumer groups from the new cluster
+    #[arg(long)]
+    skip_streams: bool,
+    /// The file of `synod user key export-secret`; without it, access keys must be created anew
+    #[arg(long, value_name = "FILE")]
+    key_secret_file: Option<PathBuf>,
+    /// Name of the node
+    #[arg(long, default_value = "default", value_name = "NAME")]
+    name: String,
+    /// The new data directory, which must be empty or missing [default: NAME.synod]
+    #[arg(long, value_name = "DIRECTORY")]
+    data_dir: Option<PathBuf>,
+    /// URLs where other nodes will reach the node
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "http://127.0.0.1:2380",
+        value_name = "URLS"
+    )]
+    initial_advertise_peer_urls: Vec<String>,
+    /// Consensus protocol of the new cluster, raft or paxos [default: that of the backup, or raft]
+    #[arg(long, value_name = "PROTOCOL")]
+    consensus: Option<Protocol>,
+    /// Number of revisions to skip after that of the backup
+    #[arg(long, default_value_t = BUMP_DEFAULT, value_name = "COUNT")]
+    bump_revision: u64,
+    /// Whether to compact all history [default: true, unless --bump-revision is 0]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", action = ArgAction::Set)]
+    mark_compacted: Option<bool>,
+}
+
+impl Restore {
+    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+        match &self.keyspace {
+            Some(name) => self.restore_key_space(name, global).await,
+            None if self.files => self.restore_files(global).await,
+            None => self.restore_cluster().await,
+        }
+    }
+
+    fn policy(&self) -> RevisionPolicy {
+        let compact = self.mark_compacted.unwrap_or(self.bump_revision > 0);
+        RevisionPolicy { skipped: self.bump_revision, compact }
+    }
+
+    async fn restore_cluster(&self) -> Result<Report, Problem> {
+        check_name("name", &self.name).map_err(Problem::Usage)?;
+        let flag = "initial-advertise-peer-urls";
+        let parse = |url: &String| HostPort::parse(flag, url.trim());
+        let urls =
+            self.initial_advertise_peer_urls.iter().map(parse).collect::<Result<Vec<_>, _>>();
+        let urls = urls.map_err(Problem::Usage)?;
+        if urls.iter().any(|url| url.port == 0) {
+            let text = format!("--{flag}: other nodes cannot connect to port 0; name the real one");
+            return Err(Problem::Usage(text));
+        }
+        let default_directory = || PathBuf::from(format!("{}.synod", self.name));
+        let member = FirstMember {
+            name: self.name.clone(),
+            data_directory: self.data_dir.clone().unwrap_or_else(default_directory),
+            consensus: self.consensus.unwrap_or_default(),
+            peer_url: urls[0].to_string(),
+            accounts: Accounts::default(),
+            // The members of an etcd have different files, so all its data counts as one backup.
+            restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
+            awaits_files: false,
+            lacks_files: false,
+        };
+        let policy = self.policy();
+        create_private_files();
+        let is_of_etcd = self.source.is_file() || has_etcd_member(&self.source);
+        let Restored { name, cluster: restored, exit_code } = if is_of_etcd {
+            self.restore_etcd(member.clone(), policy)?
+        } else {
+            self.restore_backup(member.clone(), policy).await?
+        };
+        let urls: Vec<String> = urls.iter().map(HostPort::to_string).collect();
+        eprintln!(
+            "start the node with its own --listen-client-urls and --listen-peer-urls, and:\n  --name {} \
+             --data-dir {} --initial-advertise-peer-urls {}",
+            member.name,
+            member.data_directory.display(),
+            urls.join(",")
+        );
+        let (cluster, store) = (restored.cluster.to_string(), format!("{:x}", restored.store.0));
+        let json = json!({ "backup": name, "cluster": cluster, "member": store });
+        let row = vec![name, cluster, store];
+        Ok(Report {
+            plain: lines(std::slice::from_ref(&row)),
+            columns: vec!["backup", "cluster", "member"],
+            rows: vec![row],
+            json,
+            exit_code,
+            ..Report::default()
+        })
+    }
+
+    async fn restore_backup(
+        &self,
+        mut member: FirstMember,
+        policy: RevisionPolicy,
+    ) -> Result<Restored, Problem> {
+        let directory = BackupDirectory::at(&self.source);
+        let backup = self
+            .backup
+            .as_ref()
+            .map_or_else(|| directory.newest_cluster(), |name| directory.open(name));
+        let backup = backup.map_err(refused)?;
+        let manifest = backup.manifest();
+        member.accounts = accounts(&backup, manifest.first())?;
+        self.add_master_secret(&mut member.accounts)?;
+        member.restored_from = RestoredFrom {
+            backup: backup.fingerprint(),
+            cluster: ClusterId(manifest.origin().id_for_clients()),
+        };
+        if let (None, Some(protocol)) = (self.consensus, &manifest.cluster.consensus) {
+            let unknown = |_| {
+                Problem::Refused(format!(
+                    "the backup names the protocol {protocol}: choose one with --consensus"
+                ))
+            };
+            member.consensus = protocol.parse().map_err(unknown)?;
+        }
+        let key_spaces = self.key_spaces(&backup)?;
+        member.awaits_files = self.restores_files(&backup)?;
+        member.lacks_files = self.keys_first && manifest.mentions_files();
+        let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
+        let unfinished = unfinished.map_err(not_restored)?.flatten();
+        let check = || Verified::check(&backup, None, self.skip_damaged_files);
+        let files = member.awaits_files.then(check).transpose()?;
+        let cluster = match unfinished {
+            Some(cluster) => {
+                eprintln!(
+                    "continuing with the files; the keys stay as the first run has written them"
+                );
+                cluster
+            }
+            None => {
+                let keys = state(&backup, manifest.first());
+                let sagas = manifest.sagas.as_ref().filter(|_| !self.skip_sagas);
+                let sagas = sagas.map(|part| (GroupId(part.source.group), state(&backup, part)));
+                let streams = streams::of(&backup).filter(|_| !self.skip_streams);
+                let cluster = member
+                    .restore_with_services(
+                        keys,
+                        key_spaces,
+                        RestoredServices { sagas, streams },
+                        policy,
+                    )
+                    .map_err(not_restored)?;
+                warn_of_lost_keys(&member.accounts);
+                cluster
+            }
+        };
+        let exit_code = files.as_ref().and_then(Verified::exit_code);
+        let exit_code = exit_code.or(self.misses_groups(&backup).then_some(4));
+        if let Some(files) = files {
+            let restored = files_offline::restore(&member, files).await?;
+            eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
+        }
+        self.describe(&backup);
+        eprintln!("nothing in the new cluster expires until you run `synod cluster clock accept`");
+        Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
+    }
+
+    /// Whether the backup lacks a key space or messages that the operator has not chosen to do without.
+    fn misses_groups(&self, backup: &Backup) -> bool {
+        let manifest = backup.manifest();
+        let lacks_messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
+        (lacks_messages && !self.skip_streams)
+            || manifest.missing.iter().any(|it| !self.skip_keyspaces.contains(&it.key_space))
+    }
+
+    /// Whether the new data directory gets files. A cluster begins without those that it had only if the operator says so.
+    fn restores_files(&self, backup: &Backup) -> Result<bool, Problem> {
+        if backup.manifest().leaves_out_files && !self.keys_first {
+            return Err(Problem::Refused(format!(
+                "the backup {} was made without the cluster's files: choose another --backup, or restore \
+                 this one with --keys-first, and then the files of another with --files",
+                backup.name()
+            )));
+        }
+        if backup.manifest().is_restore_pending && !self.keys_first {
+            return Err(Problem::Refused(format!(
+                "the backup {} was made while a restore of files was pending, and lacks some: choose another \
+                 --backup, or restore this one with --keys-first, and then with --files its files and those \
+                 of the earlier backup",
+                backup.name()
+            )));
+        }
+        Ok(backup.manifest().files.is_some() && !self.keys_first)
+    }
+
+    fn add_master_secret(&self, accounts: &mut Accounts) -> Result<(), Problem> {
+        let Some(file) = &self.key_secret_file else { return Ok(()) };
+        if accounts.restore_master_secret(read_master_secret(file)?) {
+            return Ok(());
+        }
+        Err(Problem::Refused(format!(
+            "the access keys of this backup were not derived from the secret in {}: it is of another cluster, or \
+             of another time. Give the right file, or omit --key-secret-file and create the keys anew",
+            file.display()
+        )))
+    }
+
+    /// The key spaces of the new cluster.
+    fn key_spaces(&self, backup: &Backup) -> Result<Vec<RestoredKeySpace<Records>>, Problem> {
+        let others = &backup.manifest().parts[1..];
+        let is_unknown = |name: &&String| {
+            others.iter().all(|it| it.name() != Some(name))
+                && backup.manifest().missing.iter().all(|it| it.key_space != **name)
+        };
+        if let Some(name) = self.skip_keyspaces.iter().find(is_unknown) {
+            return Err(Problem::Usage(format!(
+                "--skip-keyspaces: the backup {} has no key space {name}",
+                backup.name()
+            )));
+        }
+        let mut key_spaces = Vec::new();
+        for part in others {
+            let Some(KeySpace { name, port, quota_bytes }) = part.key_space.clone() else {
+                continue;
+            };
+            if !self.skip_keyspaces.contains(&name) {
+                let (group, quota_bytes) =
+                    (GroupId(part.source.group), (quota_bytes > 0).then_some(quota_bytes));
+                let settings = KeySpaceSettings { name, group, port, quota_bytes };
+                key_spaces.push(RestoredKeySpace {
+                    settings,
+                    accounts: accounts(backup, part)?,
+                    state: state(backup, part),
+                });
+            }
+        }
+        Ok(key_spaces)
+    }
+
+    /// Tells the operator what the new cluster has, and what it lacks.
+    fn describe(&self, backup: &Backup) {
+        let manifest = backup.manifest();
+        if !manifest.origin().is_cluster() {
+            return eprintln!(
+                "the new cluster has the keys and users of one team as its own: {}. --keyspace restores \
+                 them as a key space instead",
+                origin(manifest)
+            );
+        }
+        let mut names = saved(manifest);
+        names.retain(|name| !self.skip_keyspaces.iter().any(|skipped| skipped == name));
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        eprintln!(
+            "restored cluster {:x} as of {}; key spaces: {names}",
+            manifest.cluster.id, manifest.time
+        );
+        if manifest.sagas.is_some() && !self.skip_sagas {
+            eprintln!(
+                "sagas that were open continue as of the backup, although they may have ended since. To look at \
+                 them first, start the node without --saga-urls, and run `synod saga list`"
+            );
+        }
+        if !self.skip_streams {
+            streams::describe(manifest);
+        }
+        if self.keys_first && manifest.mentions_files() {
+            eprintln!(
+                "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}\n\
+                 To do without them: synod files abandon-restore",
+                self.source.display(),
+                if manifest.files.is_some() { backup.name() } else { "NAME" }
+            );
+        }
+        for (missing, lack) in manifest.missing.iter().zip(lacks(manifest)) {
+            eprintln!(
+                "WARNING: the backup {lack}. Once the cluster runs, `synod backup restore {} --keyspace {}` \
+                 takes it from the newest backup that has it",
+                self.source.display(),
+                missing.key_space
+            );
+        }
+    }
+
+    /// Restores a snapshot or a data directory of an etcd.
+    fn restore_etcd(
+        &self,
+        mut member: FirstMember,
+        policy: RevisionPolicy,
+    ) -> Result<Restored, Problem> {
+        let name = self.source.display().to_string();
+        if self.backup.is_some() || self.key_secret_file.is_some() {
+            let flag = if self.backup.is_some() { "--backup" } else { "--key-secret-file" };
+            return Err(Problem::Usage(format!(
+                "{flag} is for directories of `synod backup create`, and {name} is the data of an etcd"
+            )));
+        }
+        let unreadable = |error: FileError| Problem::Refused(format!("{name}: {error}"));
+        let Member { mut database, writes, accounts_changes } =
+            etcd_data::open(&self.source).map_err(unreadable)?;
+        let accounts = database.accounts().map_err(unreadable)?;
+        member.accounts = accounts_of_etcd(accounts, accounts_changes).map_err(unreadable)?;
+        let history = etcd_data::history(&mut database, writes).map_err(unreadable)?;
+        let cluster = member.restore_history(history, policy).map_err(not_restored)?;
+        Ok(Restored { name, cluster, exit_code: None })
+    }
+}
+
+fn warn_of_lost_keys(accounts: &Accounts) {
+    let keys = accounts.keys().count();
+    if keys > 0 && accounts.master_secret().is_none() {
+        eprintln!(
+            "WARNING: the new cluster lacks the access keys of the backup ({keys}), because backups leave out their \
+             secret. Create them anew with `synod user key create`, or restore again with --key-secret-file"
+        );
+    }
+}
+
+fn state(backup: &Backup, part: &Part) -> RestoredState<Records> {
+    RestoredState { records: backup.records(part), applied: LogIndex(part.source.applied) }
+}
+
+fn accounts(backup: &Backup, part: &Part) -> Result<Accounts, Problem> {
+    Accounts::of_records(backup.accounts(part).map_err(refused)?).map_err(|error| {
+        let text = "the users and roles cannot be read; use the release that wrote the backup";
+        Problem::Refused(format!("{text}: {error}"))
+    })
+}
+
+fn not_restored(error: RestoreError) -> Problem {
+    match error {
+        RestoreError::Member(_) => Problem::Usage(error.to_string()),
+        error => Problem::Refused(error.to_string()),
+    }
+}
+
+/// A new cluster.
+struct Restored {
+    /// The name of the backup, or the path of an etcd's data.
+    name: String,
+    cluster: RestoredCluster,
+    exit_code: Option<u8>,
+}

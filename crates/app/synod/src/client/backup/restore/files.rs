@@ -1,0 +1,148 @@
+//! Reads the files of a backup for a restore.
+
+use crate::client::backup::file_name;
+use crate::client::problem::Problem;
+use bytes::Bytes;
+use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Verifier};
+use synod_files_server::{RestoreItem, Saved};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::task::JoinHandle;
+
+/// The bytes of one item: less than any member accepts in a request.
+const DATA_BYTES_MAX: usize = 128 << 10;
+
+/// The number of items that are read ahead: a chunk of the backup, so that the next one is read meanwhile.
+const QUEUED_ITEMS_MAX: usize = 64;
+
+/// A bucket, and the prefix of some of its objects.
+#[derive(Clone, Debug)]
+pub(super) struct Only {
+    bucket: String,
+    prefix: String,
+}
+
+impl Only {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let text = text.strip_prefix("s3://").unwrap_or(text);
+        let (bucket, prefix) = text.split_once('/').unwrap_or((text, ""));
+        synod_files_server::check_bucket_name(bucket).map_err(|refusal| refusal.to_string())?;
+        Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
+    }
+
+    pub(super) fn contains(&self, bucket: &str, key: &str) -> bool {
+        bucket == self.bucket && key.starts_with(&self.prefix)
+    }
+}
+
+/// Files of a backup whose every byte was checked.
+pub(super) struct Verified {
+    backup: Backup,
+    only: Option<Only>,
+    damage: FilesDamage,
+}
+
+/// The thread that reads the items.
+pub(super) struct Reading(JoinHandle<Result<(), BackupError>>);
+
+fn is_selected(only: Option<&Only>, key: &[u8]) -> bool {
+    only.is_none_or(|only| Saved::is_within(key, &only.bucket, &only.prefix))
+}
+
+impl Verified {
+    /// Reads all files, or `only` some. Refuses damage, unless what it affects is to be left out.
+    pub(super) fn check(
+        backup: &Backup,
+        only: Option<Only>,
+        skips_damaged: bool,
+    ) -> Result<Self, Problem> {
+        let is_wanted = |key: &[u8]| is_selected(only.as_ref(), key);
+        let damage = Verifier::default().verify_files(backup, is_wanted);
+        if let (Some(first), false) = (damage.errors.first(), skips_damaged) {
+            return Err(Problem::Refused(format!(
+                "{first}. `synod backup verify` lists all damage. Take the file from a copy of the \
+                 directory, choose another --backup, or restore the other files with --skip-damaged-files"
+            )));
+        }
+        damage.errors.iter().for_each(|error| eprintln!("WARNING: {error}"));
+        let is_selected = |record: FileRecord| is_wanted(&record.key);
+        if let Some(only) =
+            only.as_ref().filter(|_| !backup.file_records().flatten().any(is_selected))
+        {
+            let (name, bucket) = (backup.name(), &only.bucket);
+            return Err(Problem::Refused(format!("the backup {name} has no bucket {bucket}")));
+        }
+        let is_object =
+            |record: FileRecord| is_wanted(&record.key) && Saved::name_in(&record.key).is_some();
+        if let Some(Only { bucket, prefix }) = only.as_ref().filter(|it| !it.prefix.is_empty())
+            && !backup.file_records().flatten().any(is_object)
+        {
+            return Err(Problem::Refused(format!(
+                "the backup {} has no object in {bucket} that begins with {prefix:?}: check the prefix, or choose an older --backup",
+                backup.name()
+            )));
+        }
+        Ok(Self { backup: backup.clone(), only, damage })
+    }
+
+    /// The exit code of a restore that has ended: 4 if it has left out objects that are damaged in the backup, or that
+    /// were lost before it.
+    pub(super) fn exit_code(&self) -> Option<u8> {
+        let has_lost = self.backup.manifest().files.iter().any(|files| files.lost > 0);
+        let is_wanted_and_lost =
+            |record: FileRecord| record.is_lost() && is_selected(self.only.as_ref(), &record.key);
+        let lacks_lost = has_lost && self.backup.file_records().flatten().any(is_wanted_and_lost);
+        (lacks_lost || !self.damage.errors.is_empty()).then_some(4)
+    }
+
+    /// Reads the records behind a key, with their bytes.
+    pub(super) fn read_after(self, position: Bytes) -> (Receiver<RestoreItem>, Reading) {
+        let (items, received) = mpsc::channel(QUEUED_ITEMS_MAX);
+        (received, Reading(tokio::task::spawn_blocking(move || self.send(&position, &items))))
+    }
+
+    /// Stops early if the restore takes no more, which then says why.
+    fn send(mut self, position: &Bytes, items: &Sender<RestoreItem>) -> Result<(), BackupError> {
+        let known: Vec<String> = self.damage.errors.drain(..).map(|it| it.to_string()).collect();
+        let mut bytes = self.backup.file_bytes();
+        for record in self.backup.file_records() {
+            let record = match record {
+                Err(error) if known.contains(&error.to_string()) => continue,
+                record => record?,
+            };
+            if record.key <= *position || !self.is_restored(&record) {
+                continue;
+            }
+            let _ = items
+                .blocking_send(RestoreItem::Record(record.key.clone(), record.metadata.clone()));
+            for data in bytes.of(&record).take_while(|_| !items.is_closed()) {
+                let data = data?;
+                for piece in data.chunks(DATA_BYTES_MAX) {
+                    let _ = items.blocking_send(RestoreItem::Data(data.slice_ref(piece)));
+                }
+            }
+            if items.is_closed() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Names a selected object that cannot be restored.
+    fn is_restored(&self, record: &FileRecord) -> bool {
+        let why = match record {
+            _ if !is_selected(self.only.as_ref(), &record.key) => return false,
+            _ if record.is_lost() => "it was lost before the backup",
+            _ if self.damage.affects(record) => "it is damaged in the backup",
+            _ => return true,
+        };
+        eprintln!("WARNING: {} is not restored: {why}", file_name(&record.key));
+        false
+    }
+}
+
+impl Reading {
+    /// Why the items have ended early, if they have. Ask once they are no longer received.
+    pub(super) async fn error(self) -> Option<BackupError> {
+        self.0.await.expect("reading a backup never panics").err()
+    }
+}

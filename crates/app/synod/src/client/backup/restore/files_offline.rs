@@ -1,0 +1,87 @@
+//! Writes the files of a backup to the data directory of a new cluster, through a node without ports.
+
+use super::files::Verified;
+use crate::client::problem::Problem;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
+use synod_consensus::GroupId;
+use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, Restored};
+use synod_node::{FirstMember, NodeHandle};
+
+/// The space that the restore leaves free, in bytes. Only its own entries need room in the log.
+const RESERVE_BYTES: u64 = 256 << 20;
+
+/// How long the node may take to elect itself and to create the group of files. It takes seconds.
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How often the restore looks whether it has.
+const READY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Completes once a node can start in the member's directory.
+pub(super) async fn restore(member: &FirstMember, verified: Verified) -> Result<Restored, Problem> {
+    let node = member.start_for_files().await.map_err(|error| incomplete(&error.to_string()))?;
+    let restored = with_store(member, &node.handle(), verified).await;
+    node.stop().await;
+    let restored = restored.map_err(|cause| incomplete(&cause))?;
+    member.finish_files().map_err(|error| incomplete(&error.to_string()))?;
+    Ok(restored)
+}
+
+fn incomplete(cause: &str) -> Problem {
+    Problem::Incomplete(format!(
+        "the files are not all restored: {cause}. No node starts in the data directory until the same \
+         command has continued and ended. If the files do not fit on one node, delete the directory, and \
+         restore with --keys-first"
+    ))
+}
+
+async fn with_store(
+    member: &FirstMember,
+    node: &NodeHandle,
+    verified: Verified,
+) -> Result<Restored, String> {
+    let control =
+        AccessControl::new(Arc::new(node.clone()), LoginOptions::default(), Audit::default());
+    let access = control.as_node(Context::new(GroupId::DEFAULT));
+    let options = FilesOptions {
+        reserve_bytes: Some(RESERVE_BYTES),
+        ..FilesOptions::new(member.data_directory.join(DIRECTORY))
+    };
+    let service = FilesService::start(control, Arc::new(node.clone()), options).await?;
+    let files = service.files();
+    let restored = tokio::select! {
+        restored = write(&files, &access, member.restored_from.backup, verified) => restored,
+        reason = node.stopped() => Err(reason.to_string()),
+        reason = service.failed() => Err(reason),
+    };
+    service.stop().await;
+    restored
+}
+
+async fn write(
+    files: &Files,
+    access: &Access,
+    backup: u64,
+    verified: Verified,
+) -> Result<Restored, String> {
+    let deadline = Instant::now() + READY_TIMEOUT;
+    let restore = loop {
+        match files.begin_restore(access, Some(backup)).await {
+            Err(synod_files_server::Error::Unavailable(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(READY_INTERVAL).await
+            }
+            begun => break begun.map_err(|error| error.to_string())?,
+        }
+    };
+    let (items, reading) = verified.read_after(restore.position());
+    let restored = restore.run(items).await;
+    match (reading.error().await, restored) {
+        (Some(error), _) => Err(error.to_string()),
+        (None, Err(synod_files_server::Error::Full)) => Err("the disk is full".to_owned()),
+        (None, Err(error)) => Err(error.to_string()),
+        (None, Ok(restored)) => {
+            files.end_restore(access).await.map(|_| restored).map_err(|error| error.to_string())
+        }
+    }
+}

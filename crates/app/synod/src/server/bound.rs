@@ -1,0 +1,63 @@
+//! Binds the URLs of a flag.
+
+use super::listen::listen;
+use super::serve::Failed;
+use super::url::{HostPort, Scheme};
+use crate::exit::Exit;
+use std::io;
+use std::net::TcpListener;
+use synod_frontend::{ClientPort, DescriptorLimit};
+use synod_tls::ServerTls;
+
+/// Listening sockets, and their URLs with the ports that were bound.
+pub(super) struct Bound {
+    /// One for each address of a URL's host.
+    pub(super) listeners: Vec<(TcpListener, Scheme)>,
+    pub(super) urls: Vec<String>,
+}
+
+impl Bound {
+    pub(super) fn bind_all(flag: &str, urls: &[HostPort]) -> Result<Self, Failed> {
+        let mut bound = Self { listeners: Vec::new(), urls: Vec::new() };
+        for url in urls {
+            let (listeners, port) = listen(&url.host, url.port).map_err(|error| Failed {
+                exit: Exit::CannotStart,
+                text: bind_error(flag, url, &error),
+            })?;
+            let with_scheme = |listener| (listener, url.scheme);
+            bound.listeners.extend(listeners.into_iter().map(with_scheme));
+            bound.urls.push(url.with_port(port).to_string());
+        }
+        Ok(bound)
+    }
+
+    /// The sockets as ports for clients, with TLS where the URL asks for it.
+    pub(super) fn into_ports(
+        self,
+        tls: Option<&ServerTls>,
+        descriptors: DescriptorLimit,
+    ) -> Result<Vec<ClientPort>, Failed> {
+        let port = |(listener, scheme)| {
+            let listener = to_tokio(listener).map_err(Failed::cannot_start)?;
+            Ok(ClientPort::new(listener, tls.filter(|_| scheme == Scheme::Https).cloned())
+                .with_descriptors(descriptors))
+        };
+        self.listeners.into_iter().map(port).collect()
+    }
+}
+
+fn bind_error(flag: &str, address: &HostPort, error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::AddrInUse {
+        let port = address.port;
+        format!(
+            "port {port} is taken ({address}): stop what uses it, or choose another with --{flag}"
+        )
+    } else {
+        format!("cannot listen on {address}: {error}; choose another address with --{flag}")
+    }
+}
+
+pub(super) fn to_tokio(listener: TcpListener) -> Result<tokio::net::TcpListener, String> {
+    listener.set_nonblocking(true).map_err(|error| error.to_string())?;
+    tokio::net::TcpListener::from_std(listener).map_err(|error| error.to_string())
+}

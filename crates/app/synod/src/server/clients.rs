@@ -1,0 +1,228 @@
+//! Serves the clients of a node that has started, until it stops.
+
+use super::advertised::kafka_addresses;
+use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
+use super::logins::log_state;
+use super::notify::{notify_ready, print_state};
+use super::plan::Plan;
+use super::root_password::{self, RootPassword};
+use super::root_reset::serve_resets;
+use super::serve::Failed;
+use super::signals::StopRequests;
+use crate::compute::ComputeEngine;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_access::{AccessControl, Backend, Context};
+use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, StreamsMonitor};
+use synod_consensus::GroupId;
+use synod_files_server::Files;
+use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
+use synod_kafka_server::Streams;
+use synod_node::{NodeHandle, StopReason};
+use synod_saga_server::{Sagas, SagasOptions};
+use synod_tls::ServerTls;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tracing::{info, warn};
+
+/// Interval between the reads that test whether the node serves. Without a leader, a read fails at
+/// once.
+const READY_RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// How long a node that stops may take to hand over its leadership. That takes milliseconds, and an election timeout more for each
+/// successor that fails.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The same after the clients have left, for groups that the node has begun to lead since. With the 5 s for open requests, a stop
+/// stays below the 10 s after which Docker kills.
+const LAST_HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The servers of a node's ports. One that ends stops the node.
+type Servers = JoinSet<Result<(), String>>;
+
+/// The ports for clients, and what they need.
+pub(super) struct ClientPorts {
+    /// For etcd's API and Synod's own.
+    pub(super) api: Vec<ClientPort>,
+    pub(super) metrics: Vec<ClientPort>,
+    /// The protocols with ports of their own.
+    pub(super) protocols: Vec<Opened>,
+    /// Their URLs, for clients that ask.
+    pub(super) advertised: ProtocolPorts,
+    pub(super) tls: Option<ServerTls>,
+    /// The same for ports that ask for no client certificate.
+    pub(super) anonymous_tls: Option<ServerTls>,
+    pub(super) descriptors: DescriptorLimit,
+    /// The counters of all of them.
+    pub(super) counters: Metrics,
+    /// What a diagnosis needs to know.
+    pub(super) facts: NodeFacts,
+    pub(super) sagas: SagasOptions,
+    /// If it is set, the cluster's own clients wait until it has an administrator.
+    pub(super) root_password: Option<RootPassword>,
+    /// For the line that tells that the node is ready.
+    pub(super) client_urls: Vec<String>,
+    pub(super) peer_urls: Vec<String>,
+}
+
+/// What clients reach through the ports.
+pub(super) struct Services<'a> {
+    pub(super) access_control: AccessControl,
+    pub(super) compute: &'a ComputeEngine,
+    pub(super) files: Files,
+}
+
+/// Serves clients until the node fails or is asked to stop. An error means that it refuses to serve.
+pub(super) async fn serve_clients(
+    plan: &Plan,
+    node: &NodeHandle,
+    Services { access_control, compute, files }: Services<'_>,
+    ports: ClientPorts,
+    requests: &mut StopRequests,
+) -> Result<StopReason, Failed> {
+    let (closer, closing) = watch::channel(false);
+    let mut servers = Servers::new();
+    // They end with this function, so that open requests and probes are served while the node stops.
+    let (_open, never_closing) = watch::channel(false);
+    let mut probes = Servers::new();
+    let mut tasks = JoinSet::new();
+    if let Some(tls) = ports.tls.clone() {
+        tasks.spawn(tls.watch_files("clients"));
+    }
+    if let Some(tls) = ports.anonymous_tls {
+        tasks.spawn(tls.watch_files("clients without certificates"));
+    }
+    let audit = access_control.audit().clone();
+    let metrics = ports.counters;
+    let key_spaces =
+        KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors, metrics.clone());
+    servers.spawn(serve_key_spaces(node.clone(), key_spaces, closing.clone()));
+    tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit));
+    let origins = Origins::of(&plan.cors);
+    let mut frontend =
+        Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
+    synod_admin_server::add_file_metrics(&frontend.metrics, files.clone());
+    compute.add_metrics(&frontend.metrics);
+    if let Some(tls) = ports.sagas.tls.clone() {
+        tasks.spawn(tls.watch_files("sagas"));
+    }
+    let sagas = Sagas::new(&frontend.access_control, &frontend.metrics, ports.sagas);
+    tasks.spawn(sagas.clone().run());
+    frontend.extensions.insert(sagas);
+    let streams = Streams::new(&frontend.access_control, kafka_addresses(&ports.advertised));
+    tasks.spawn(streams.clone().run());
+    tasks.spawn(StreamsMonitor::install(&mut frontend, streams.clone(), Arc::new(node.clone())));
+    frontend.extensions.insert(streams);
+    let pages = synod_etcd_server::pages(frontend.clone(), &plan.limits);
+    let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);
+    tasks.spawn(monitor.clone().serve_peers());
+    frontend.extensions.insert(monitor);
+    frontend.extensions.insert(files);
+    frontend.extensions.insert(ports.advertised);
+    frontend.extensions.insert(super::sagas::SITE);
+    for port in ports.metrics {
+        let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
+        probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));
+    }
+    let secured = async {
+        let Some(password) = ports.root_password else { return Ok(()) };
+        let (cost, audit) = (plan.logins.hash_cost, frontend.access_control.audit());
+        root_password::secure(node, &password, cost, audit).await?;
+        tasks.spawn(root_password::warn_if_unused(node.clone(), password));
+        Ok(())
+    };
+    let early_end = tokio::select! {
+        biased;
+        reason = next_stop(node, requests, &mut servers, &mut probes) => Some(reason),
+        secured = secured => secured.map(|()| None)?,
+    };
+    let reason = match early_end {
+        Some(reason) => reason,
+        None => {
+            log_state(node);
+            for port in ports.api {
+                let extend = |routes| compute.add_services(routes);
+                let (frontend, limits) = (frontend.clone(), plan.limits.clone());
+                servers.spawn(never_fails(synod_admin_server::serve_with(
+                    port, frontend, limits, extend,
+                )));
+            }
+            for serve in ports.protocols {
+                let served = serve(frontend.clone());
+                servers.spawn(async { served.await.map_err(|failure| failure.to_string()) });
+            }
+            tasks.spawn(announce_ready(node.clone(), ports.client_urls, ports.peer_urls));
+            next_stop(node, requests, &mut servers, &mut probes).await
+        }
+    };
+    if reason != StopReason::Requested {
+        // They need a node that works.
+        tasks.abort_all();
+    }
+    tokio::select! {
+        () = wind_down(node, &reason, &closer, &mut servers) => {}
+        () = requests.next_signal() => warn!("second signal: not waiting for clients any longer"),
+    }
+    Ok(reason)
+}
+
+/// Hands over the leadership before the ports close, so that clients that lose their connection find the new leaders at once.
+async fn wind_down(
+    node: &NodeHandle,
+    reason: &StopReason,
+    closer: &watch::Sender<bool>,
+    servers: &mut Servers,
+) {
+    let is_requested = *reason == StopReason::Requested;
+    if is_requested {
+        info!("stopping: handing over the leadership");
+        node.hand_over_leadership(HAND_OVER_TIMEOUT).await;
+        info!("stopping: closing client connections");
+    }
+    closer.send_replace(true);
+    while servers.join_next().await.is_some() {}
+    if is_requested {
+        node.hand_over_leadership(LAST_HAND_OVER_TIMEOUT).await;
+    }
+}
+
+async fn never_fails(server: impl Future<Output = ()>) -> Result<(), String> {
+    server.await;
+    Ok(())
+}
+
+/// Waits until the node fails, is asked to stop, or loses a listener.
+async fn next_stop(
+    node: &NodeHandle,
+    requests: &mut StopRequests,
+    servers: &mut Servers,
+    probes: &mut Servers,
+) -> StopReason {
+    tokio::select! {
+        reason = node.stopped() => reason,
+        () = requests.next() => StopReason::Requested,
+        Some(ended) = servers.join_next() => server_ended(ended),
+        Some(ended) = probes.join_next() => server_ended(ended),
+    }
+}
+
+/// Why a client listener ended, which none does by itself.
+fn server_ended(ended: Result<Result<(), String>, tokio::task::JoinError>) -> StopReason {
+    match ended {
+        Ok(Err(error)) => StopReason::State(error),
+        // It also ends if the task that accepts its TLS connections panicked.
+        Ok(Ok(())) | Err(_) => StopReason::Panicked("client listener"),
+    }
+}
+
+/// Prints the `ready` line and notifies systemd after the first linearizable read.
+async fn announce_ready(node: NodeHandle, client: Vec<String>, peer: Vec<String>) {
+    while node.linearize(&Context::new(GroupId::DEFAULT)).await.is_err() {
+        if node.stop_reason().is_some() {
+            return;
+        }
+        tokio::time::sleep(READY_RETRY_DELAY).await;
+    }
+    print_state("ready", &client, &peer);
+    notify_ready();
+}

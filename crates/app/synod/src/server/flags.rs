@@ -1,0 +1,262 @@
+//! The flags of `synod start`. They have etcd's names where etcd has such a flag.
+
+use super::LogLevel;
+use super::duration::parse_duration;
+use super::files::FilesFlags;
+use super::logins::LoginFlags;
+use super::protocols::ProtocolFlags;
+use super::sagas::SagaFlags;
+use super::tls::TlsFlags;
+use super::tuning::TuningFlags;
+use crate::compute::ComputeFlags;
+use crate::exit::EXIT_CODES;
+use clap::{Args, ValueEnum};
+use std::num::ParseIntError;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_balance::Policy;
+use synod_consensus::Protocol;
+use synod_etcd_server::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
+use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
+use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
+
+pub(crate) const HELP: &str = EXIT_CODES;
+
+/// Checks the name of a zone.
+fn zone(name: &str) -> Result<String, String> {
+    if name.len() > ZONE_BYTES_MAX || name.chars().any(char::is_control) {
+        return Err(format!(
+            "a zone's name has at most {ZONE_BYTES_MAX} bytes, without control characters"
+        ));
+    }
+    Ok(name.to_owned())
+}
+
+/// Whether the node may bootstrap a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+pub(crate) enum ClusterState {
+    /// Bootstrap a cluster of the listed nodes, unless they belong to one already.
+    New,
+    /// Wait for the members of an existing cluster; never bootstrap one.
+    Existing,
+}
+
+/// Flags of a node.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct StartFlags {
+    /// Name of the node, unique in its cluster
+    #[arg(long, default_value = "default", value_name = "NAME")]
+    pub(crate) name: String,
+
+    /// Data directory [default: NAME.synod]
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(crate) data_dir: Option<PathBuf>,
+
+    /// URLs to listen on for clients; port 0 selects a free port
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "http://127.0.0.1:2379",
+        value_name = "URLS"
+    )]
+    pub(crate) listen_client_urls: Vec<String>,
+
+    /// Additional client URLs that are not advertised, for probes that expect a separate HTTP port.
+    /// Every client port serves both HTTP and gRPC
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    pub(crate) listen_client_http_urls: Vec<String>,
+
+    /// URLs to advertise to clients [default: --listen-client-urls]
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    pub(crate) advertise_client_urls: Vec<String>,
+
+    /// URLs to listen on for other nodes
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "http://127.0.0.1:2380",
+        value_name = "URLS"
+    )]
+    pub(crate) listen_peer_urls: Vec<String>,
+
+    /// URLs to also serve /metrics, /health, /livez and /readyz on, besides the client port
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    pub(crate) listen_metrics_urls: Vec<String>,
+
+    #[command(flatten)]
+    pub(crate) protocols: ProtocolFlags,
+
+    #[command(flatten)]
+    pub(crate) files: FilesFlags,
+
+    #[command(flatten)]
+    pub(crate) sagas: SagaFlags,
+
+    #[command(flatten)]
+    pub(crate) compute: ComputeFlags,
+
+    /// Host on which to serve the key spaces of `synod keyspace` [default: that of --listen-client-urls]. For several
+    /// nodes on one machine, which cannot share the port of a key space
+    #[arg(long, value_name = "HOST")]
+    pub(crate) keyspace_host: Option<String>,
+
+    /// Failure domain of this node, such as a rack or a data centre. Replicas of a key space are
+    /// placed in different zones, if there are enough
+    #[arg(long, default_value = "", value_name = "NAME", hide_default_value = true, value_parser = zone)]
+    pub(crate) zone: String,
+
+    /// Weight of this node in the placement of replicas, relative to the other nodes
+    #[arg(long, default_value_t = 1, value_name = "NUMBER",
+          value_parser = clap::value_parser!(u32).range(0..=i64::from(CAPACITY_MAX)))]
+    pub(crate) capacity: u32,
+
+    /// Recreate a member's replicas of key spaces elsewhere once it has been unreachable this long.
+    /// The same on every node
+    #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
+    pub(crate) repair_after: Duration,
+
+    /// Load balancing policy for relaying clients of key spaces that have no replica on this node:
+    /// two-choices, least-requests, round-robin, random or key
+    #[arg(long, default_value_t = Policy::default(), value_name = "POLICY")]
+    pub(crate) relay_policy: Policy,
+
+    /// Origins of web pages that may send requests to the client port; * allows all
+    #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
+    pub(crate) cors: Vec<String>,
+
+    /// URLs to advertise to other nodes [default: --listen-peer-urls]
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    pub(crate) initial_advertise_peer_urls: Vec<String>,
+
+    /// All nodes of the new cluster, including this one, with their peer URLs; the same on every
+    /// node [default: this node alone]
+    #[arg(long, value_delimiter = ',', value_name = "NAME=URL")]
+    pub(crate) initial_cluster: Vec<String>,
+
+    /// Join a running cluster through the member with this peer address, instead of --initial-cluster.
+    /// Has no effect once the node is a member
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "initial_cluster")]
+    pub(crate) join: Option<String>,
+
+    /// File with a token of `synod cluster token`, for --join
+    #[arg(long, value_name = "FILE", requires = "join")]
+    pub(crate) token_file: Option<PathBuf>,
+
+    /// Whether the nodes of --initial-cluster bootstrap a new cluster
+    #[arg(long, value_enum, default_value_t = ClusterState::New)]
+    pub(crate) initial_cluster_state: ClusterState,
+
+    /// Recover from permanent loss of quorum, with this node as the only member. Acts once, and is
+    /// refused while a majority is reachable; see `synod recover`
+    #[arg(long)]
+    pub(crate) force_new_cluster: bool,
+
+    /// Raise the cluster's version as soon as every member supports a newer one, like `synod cluster
+    /// upgrade`. Older releases can then no longer take part
+    #[arg(long)]
+    pub(crate) auto_upgrade: bool,
+
+    /// Create a cluster for tests, whose time `synod cluster clock step` can move ahead, and keep the
+    /// log and caches small. Pass it to every node. A cluster that exists never becomes one
+    #[arg(long)]
+    pub(crate) test_cluster: bool,
+
+    /// Token of the cluster; tells apart clusters whose nodes have the same names
+    #[arg(long, default_value = "synod-cluster", value_name = "TOKEN")]
+    pub(crate) initial_cluster_token: String,
+
+    /// Consensus protocol, raft or paxos; fixed when the data directory is created [default: raft]
+    #[arg(long, value_name = "PROTOCOL")]
+    pub(crate) consensus: Option<Protocol>,
+
+    /// Lowest level of the log lines on stderr
+    #[arg(long, value_enum, default_value_t = LogLevel::Info, value_name = "LEVEL")]
+    pub(crate) log_level: LogLevel,
+
+    /// Size of the data, in bytes, above which writes that add data are refused; 0 and negative
+    /// numbers set no limit
+    #[arg(long, default_value = "0", value_parser = parse_quota, allow_negative_numbers = true)]
+    #[arg(value_name = "BYTES")]
+    pub(crate) quota_backend_bytes: u64,
+
+    /// Size of the messages of topics on this node, in bytes, above which producers are refused; 0
+    /// sets no limit
+    #[arg(long, default_value_t = 0, value_name = "BYTES")]
+    pub(crate) streams_quota_bytes: u64,
+
+    /// Free space of the disk, in bytes, below which producers are refused [default: 1 GiB, or a
+    /// quarter of a smaller disk]
+    #[arg(long, value_name = "BYTES")]
+    pub(crate) streams_reserve_bytes: Option<u64>,
+
+    /// Least share of the time, in percent, for large values, uploads, flushes and merges while
+    /// other key spaces have small writes. More makes them faster, and small writes slower; 100
+    /// never lets them wait
+    #[arg(long, default_value_t = SHARE_PERCENT_MIN_DEFAULT, value_name = "PERCENT")]
+    #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
+    pub(crate) bulk_share_min: u8,
+
+    #[command(flatten)]
+    pub(crate) tuning: TuningFlags,
+
+    /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
+    /// revisions)
+    #[arg(long, default_value = "periodic", value_name = "MODE")]
+    pub(crate) auto_compaction_mode: String,
+
+    /// How much history to keep, such as 30m; without a unit, a period is a number of hours. 0 keeps
+    /// all history until a client compacts it
+    #[arg(long, default_value = "0", value_name = "RETENTION")]
+    pub(crate) auto_compaction_retention: String,
+
+    /// Maximum size of a client's request, in bytes, up to 2 MiB
+    #[arg(long, default_value_t = REQUEST_BYTES_MAX, value_name = "BYTES")]
+    pub(crate) max_request_bytes: usize,
+
+    /// Maximum number of operations in a transaction
+    #[arg(long, default_value_t = TXN_OPERATIONS_MAX, value_name = "COUNT")]
+    pub(crate) max_txn_ops: usize,
+
+    /// Interval of progress notifications for idle watches that request them, such as 30s
+    #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
+    pub(crate) watch_progress_notify_interval: Duration,
+
+    /// Interval between the leader's heartbeats, in milliseconds [default: 100]
+    #[arg(long, value_name = "MILLISECONDS")]
+    pub(crate) heartbeat_interval: Option<String>,
+
+    /// Time without a heartbeat after which a node may start an election, in milliseconds: at least
+    /// five heartbeat intervals [default: 500, or five heartbeat intervals]
+    #[arg(long, value_name = "MILLISECONDS")]
+    pub(crate) election_timeout: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) tls: TlsFlags,
+
+    #[command(flatten)]
+    pub(crate) logins: LoginFlags,
+
+    /// Allow http:// URLs beyond loopback, without encryption or authentication: anyone who can
+    /// connect can read and write all data
+    #[arg(long)]
+    pub(crate) insecure: bool,
+
+    /// Record the inputs of the node's groups in this directory, for `synod replay`
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(crate) journal: Option<PathBuf>,
+
+    /// Stop when stdin is closed, because the parent process has ended
+    #[arg(long, hide = true)]
+    pub(crate) exit_with_stdin: bool,
+
+    /// Settings of etcd that Synod cannot carry out. Only a node that already has data starts
+    /// nevertheless
+    #[arg(skip)]
+    pub(crate) objections: Vec<String>,
+}
+
+/// Parses a quota. Negative numbers set none, as in etcd.
+fn parse_quota(text: &str) -> Result<u64, ParseIntError> {
+    let negative = text.parse::<i64>().is_ok_and(i64::is_negative);
+    if negative { Ok(0) } else { text.parse() }
+}

@@ -1,0 +1,59 @@
+//! How a node treats logins.
+
+use super::tokens::{TTL_DEFAULT, parse_tokens};
+use clap::Args;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_access::{Backend, LoginOptions, TokenKind};
+use synod_auth::HashCost;
+use synod_node::NodeHandle;
+use tracing::info;
+
+/// Flags on users and their logins.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct LoginFlags {
+    /// Create the user `root` with the password in this file together with a new cluster, and enable
+    /// authentication. All nodes of the new cluster need the same file. It changes no
+    /// existing user, and the node refuses to start in a cluster that was always open
+    #[arg(long, value_name = "FILE")]
+    pub(crate) root_password_file: Option<PathBuf>,
+
+    /// What a login returns: `simple` tokens, or JSON Web Tokens, with etcd's options: `jwt,sign-method=METHOD`,
+    /// then `,priv-key=FILE`, `,pub-key=FILE` or both, and `,ttl=5m`. The same on every node
+    #[arg(long, default_value = "simple", value_name = "KIND")]
+    pub(crate) auth_token: String,
+
+    /// How long a simple token is valid after its last use, in seconds
+    #[arg(long, default_value = "300", value_name = "SECONDS")]
+    pub(crate) auth_token_ttl: u64,
+
+    /// Cost of the hash with which a new password is stored, from 4 to 31; one more doubles it
+    #[arg(long, default_value = "10", value_name = "COST", value_parser = clap::value_parser!(u32).range(4..=31))]
+    pub(crate) bcrypt_cost: u32,
+}
+
+impl LoginFlags {
+    /// Reads the keys for tokens. Instead of what cannot be carried out, it returns the default and an objection.
+    pub(super) fn login_options(&self) -> (LoginOptions, Option<String>) {
+        let ttl = match self.auth_token_ttl {
+            // As in etcd.
+            0 => TTL_DEFAULT,
+            seconds => Duration::from_secs(seconds),
+        };
+        let (tokens, objection) = match parse_tokens(&self.auth_token, ttl) {
+            Ok(tokens) => (tokens, None),
+            Err(error) => (TokenKind::Simple(ttl), Some(format!("--auth-token: {error}"))),
+        };
+        let hash_cost = HashCost { bcrypt: self.bcrypt_cost };
+        (LoginOptions { tokens, hash_cost }, objection)
+    }
+}
+
+/// Says in the log whether requests need a user.
+pub(super) fn log_state(node: &NodeHandle) {
+    if node.accounts().read().settings().enabled {
+        info!("requests need a user with the right to them");
+    } else {
+        info!("whoever reaches a client port may do everything; see `synod auth enable --help`");
+    }
+}

@@ -1,0 +1,76 @@
+//! Divides the files that this process may open between the node and its clients. Each connection
+//! counts as one.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use synod_frontend::DescriptorLimit;
+use synod_storage::OPEN_FILES_DEFAULT;
+
+/// A node needs some forty files when it is idle, and as many again when it merges those of its
+/// engine. The rest is for clients.
+const OPEN_FILES_MIN: usize = 256;
+
+/// What the node keeps beside the files of its engine: for its log, merges of the engine, and
+/// connections to other nodes and from monitoring, and 48 for the store of chunks.
+const OTHER_FILES_MAX: usize = 128 + 48;
+
+/// The number of files that this process may open.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OpenFiles(usize);
+
+impl OpenFiles {
+    /// Raises the soft limit to the hard one, as far as the system allows it.
+    ///
+    /// # Errors
+    /// The limit is too low for a node.
+    pub(super) fn raise_limit() -> Result<Self, String> {
+        Self::of_limit(raise_open_files())
+    }
+
+    /// Divides `limit` files.
+    pub(super) fn of_limit(limit: usize) -> Result<Self, String> {
+        if limit < OPEN_FILES_MIN {
+            return Err(format!(
+                "this process may open only {limit} files, and a node needs {OPEN_FILES_MIN}: raise \
+                 the hard limit (ulimit -Hn, or LimitNOFILE= of a systemd unit)"
+            ));
+        }
+        Ok(Self(limit))
+    }
+
+    /// How many files the engine may keep open.
+    pub(super) fn of_engine(self) -> usize {
+        (self.0 / 4).min(OPEN_FILES_DEFAULT)
+    }
+
+    /// The descriptors that clients may use: at least half.
+    pub(super) fn of_clients(self) -> DescriptorLimit {
+        let others = (self.0 / 4).min(OTHER_FILES_MAX);
+        DescriptorLimit::before(self.0 - self.of_engine() - others)
+    }
+}
+
+/// Raises the soft limit of open files to the hard one, as far as the system allows it, and returns it.
+pub(crate) fn raise_open_files() -> usize {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    // Some systems have a lower limit than the one that they report. Then this changes nothing.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    let current = getrlimit(Resource::Nofile).current;
+    current.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_get_what_the_node_does_not_need() {
+        let divided = |limit| {
+            let files = OpenFiles::of_limit(limit).unwrap();
+            (files.of_engine(), files.of_clients())
+        };
+        assert_eq!(divided(256), (64, DescriptorLimit::before(128)));
+        assert_eq!(divided(1024), (256, DescriptorLimit::before(592)));
+        assert_eq!(divided(usize::MAX), (256, DescriptorLimit::NONE));
+        assert!(OpenFiles::of_limit(255).unwrap_err().contains("LimitNOFILE"));
+    }
+}

@@ -1,0 +1,473 @@
+//! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
+
+use super::files::FilesFlags;
+use super::flags::{ClusterState, StartFlags};
+use super::members::{contradictions, unadvertised};
+use super::protocols::{NodeSettings, Offer};
+use super::retention::parse_retention;
+use super::sagas::SagaFlags;
+use super::timing::Timing;
+use super::tls::{TlsPlan, Urls};
+use super::url::{HostPort, Scheme};
+use crate::compute::ComputeFlags;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_access::LoginOptions;
+use synod_balance::Policy;
+use synod_consensus::Protocol;
+use synod_etcd_server::Limits;
+use synod_mvcc::Retention;
+use synod_node::{PlaceSettings, Tuning};
+
+/// The checked settings of a node.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    pub(crate) name: String,
+    pub(crate) data_directory: PathBuf,
+    pub(crate) listen_client: Vec<HostPort>,
+    pub(crate) listen_peer: Vec<HostPort>,
+    /// Further listeners for clients, which are not advertised.
+    pub(crate) listen_client_http: Vec<HostPort>,
+    /// Additional listeners for `/metrics` and `/health`.
+    pub(crate) listen_metrics: Vec<HostPort>,
+    /// The protocols that are served on ports of their own.
+    pub(super) protocols: Vec<Offer<HostPort>>,
+    /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
+    pub(super) advertise_kafka: Vec<HostPort>,
+    pub(super) files: FilesFlags,
+    pub(super) sagas: SagaFlags,
+    pub(crate) compute: ComputeFlags,
+    /// Where to serve the key spaces of teams; the ports do not count.
+    pub(crate) listen_key_spaces: Vec<HostPort>,
+    /// The host of these, if it is another one than that of the other client ports.
+    pub(crate) key_space_host: Option<String>,
+    pub(crate) place: PlaceSettings,
+    pub(crate) repair_after: Duration,
+    pub(crate) relay_policy: Policy,
+    /// Origins of web pages that may send requests to the client port.
+    pub(crate) cors: Vec<String>,
+    /// Empty: the URLs that it listens on.
+    pub(crate) advertise_client: Vec<String>,
+    /// Empty: the URLs that it listens on.
+    pub(crate) advertise_peer: Vec<String>,
+    /// Name to peer URL. Empty: this node alone.
+    pub(crate) initial_cluster: BTreeMap<String, String>,
+    pub(crate) tls: TlsPlan,
+    pub(crate) may_bootstrap: bool,
+    /// The peer address of a member through which the node joins.
+    pub(crate) join: Option<String>,
+    /// The file with its join token.
+    pub(crate) token_file: Option<PathBuf>,
+    pub(crate) force_new_cluster: bool,
+    pub(crate) auto_upgrade: bool,
+    pub(crate) test_cluster: bool,
+    pub(crate) cluster_token: String,
+    /// `None`: the protocol of the data directory, or the default for a new one.
+    pub(crate) consensus: Option<Protocol>,
+    pub(crate) quota_bytes: Option<u64>,
+    pub(crate) stream_limits: synod_node::StreamLimits,
+    pub(crate) bulk_share_percent_min: u8,
+    pub(crate) tuning: Tuning,
+    pub(crate) timing: Timing,
+    /// How much history is kept; `None`: all.
+    pub(crate) auto_compaction: Option<Retention>,
+    /// Limits of clients' requests.
+    pub(crate) limits: Limits,
+    pub(crate) logins: LoginOptions,
+    pub(crate) root_password_file: Option<PathBuf>,
+    pub(crate) journal: Option<PathBuf>,
+    pub(crate) exit_with_stdin: bool,
+    /// Settings that only a node that already has data may have: earlier releases accepted them.
+    pub(crate) objections: Vec<String>,
+}
+
+/// The largest request that every node accepts from another one, in bytes. Older nodes cannot take
+/// larger commands.
+const REQUEST_BYTES_ALLOWED_MAX: usize = synod_group::limits::PAYLOAD_BYTES_MAX;
+
+/// The shortest interval of progress notifications: shorter ones would keep idle watches busy.
+/// etcd's value.
+const WATCH_PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
+
+/// Maximum length of a node's name, in bytes.
+const NAME_BYTES_MAX: usize = 255;
+
+impl Plan {
+    /// Checks the flags.
+    ///
+    /// # Errors
+    /// Returns a message that names the invalid flag.
+    pub(crate) fn of_flags(flags: StartFlags) -> Result<Self, String> {
+        let protocols = flags.protocols.clone();
+        Self::with_protocols(flags, |node| protocols.offers(node))
+    }
+
+    /// Like [`Plan::of_flags`], for the protocols of `offers`.
+    pub(super) fn with_protocols(
+        flags: StartFlags,
+        offers: impl FnOnce(&NodeSettings<'_>) -> Result<Vec<Offer>, String>,
+    ) -> Result<Self, String> {
+        check_name("name", &flags.name)?;
+        let listen_client = parse_all("listen-client-urls", &flags.listen_client_urls)?;
+        let listen_client_http =
+            parse_all_if_any("listen-client-http-urls", &flags.listen_client_http_urls)?;
+        let listen_peer = parse_all("listen-peer-urls", &flags.listen_peer_urls)?;
+        let listen_metrics = parse_all_if_any("listen-metrics-urls", &flags.listen_metrics_urls)?;
+        let listen_key_spaces = key_space_addresses(&listen_client, flags.keyspace_host.as_ref());
+        let advertise_client =
+            parse_all_if_any("advertise-client-urls", &flags.advertise_client_urls)?;
+        let advertised = "initial-advertise-peer-urls";
+        let advertise_peer = parse_all_if_any(advertised, &flags.initial_advertise_peer_urls)?;
+        let members = parse_members(&flags.initial_cluster)?;
+        let cluster = first_urls(&members);
+        if !flags.insecure {
+            check_loopback("listen-client-urls", &listen_client)?;
+            check_loopback("listen-client-http-urls", &listen_client_http)?;
+            check_loopback("listen-peer-urls", &listen_peer)?;
+            check_loopback("listen-metrics-urls", &listen_metrics)?;
+            check_loopback("keyspace-host", &listen_key_spaces)?;
+        }
+        let default_directory = || PathBuf::from(format!("{}.synod", flags.name));
+        let data_directory = flags.data_dir.clone().unwrap_or_else(default_directory);
+        let urls = Urls {
+            listen_client: &[listen_client.as_slice(), &listen_client_http].concat(),
+            advertise_client: &advertise_client,
+            listen_peer: &listen_peer,
+            advertise_peer: &advertise_peer,
+            cluster: &cluster.values().cloned().collect::<Vec<_>>(),
+        };
+        let tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
+        check_certificate("listen-metrics-urls", &listen_metrics, &tls)?;
+        let mut objections = flags.objections.clone();
+        objections.extend(contradictions(&flags.name, &members, &urls));
+        objections.extend(unadvertised("listen-client-urls", &listen_client, &advertise_client));
+        objections.extend(unadvertised("listen-peer-urls", &listen_peer, &advertise_peer));
+        objections.extend(too_large(flags.max_request_bytes));
+        let (heartbeat, election) = (&flags.heartbeat_interval, &flags.election_timeout);
+        let timing = Timing::of_flags(heartbeat.as_deref(), election.as_deref());
+        let timing = timing.unwrap_or_else(|objection| {
+            objections.push(objection);
+            Timing::default()
+        });
+        let retention =
+            parse_retention(&flags.auto_compaction_mode, &flags.auto_compaction_retention);
+        let auto_compaction = retention.unwrap_or_else(|error| {
+            objections.push(error);
+            None
+        });
+        let (logins, objection) = flags.logins.login_options();
+        objections.extend(objection);
+        let node = NodeSettings {
+            name: &flags.name,
+            urls: &[urls.listen_client, &advertise_client, &listen_peer, &advertise_peer].concat(),
+            data_directory: &data_directory,
+            timing,
+            compacts: auto_compaction.is_some(),
+        };
+        let protocols = served(offers(&node)?, flags.insecure, &tls)?;
+        Ok(Self {
+            data_directory,
+            tls,
+            listen_client,
+            listen_client_http,
+            listen_peer,
+            listen_metrics,
+            protocols,
+            advertise_kafka: advertised_kafka(&flags.protocols.advertise_kafka_urls)?,
+            files: flags.files.clone(),
+            sagas: flags.sagas.clone(),
+            compute: flags.compute.clone(),
+            listen_key_spaces,
+            key_space_host: flags.keyspace_host.clone(),
+            place: PlaceSettings { zone: flags.zone.clone(), capacity: flags.capacity },
+            repair_after: flags.repair_after,
+            relay_policy: flags.relay_policy,
+            cors: items(&flags.cors).map(str::to_owned).collect(),
+            advertise_client: advertise_client.iter().map(HostPort::to_string).collect(),
+            advertise_peer: advertise_peer.iter().map(HostPort::to_string).collect(),
+            initial_cluster: cluster.into_iter().map(|(name, at)| (name, at.to_string())).collect(),
+            may_bootstrap: flags.initial_cluster_state == ClusterState::New && flags.join.is_none(),
+            join: flags.join.clone(),
+            token_file: flags.token_file.clone(),
+            force_new_cluster: flags.force_new_cluster,
+            auto_upgrade: flags.auto_upgrade,
+            test_cluster: flags.test_cluster,
+            cluster_token: flags.initial_cluster_token.clone(),
+            consensus: flags.consensus,
+            quota_bytes: Some(flags.quota_backend_bytes).filter(|bytes| *bytes > 0),
+            stream_limits: synod_node::StreamLimits {
+                quota_bytes: Some(flags.streams_quota_bytes).filter(|bytes| *bytes > 0),
+                reserve_bytes: flags.streams_reserve_bytes,
+            },
+            bulk_share_percent_min: flags.bulk_share_min,
+            tuning: flags.tuning.tuning(),
+            timing,
+            auto_compaction,
+            limits: limits(&flags, timing),
+            logins,
+            root_password_file: flags.logins.root_password_file,
+            journal: flags.journal,
+            exit_with_stdin: flags.exit_with_stdin,
+            objections,
+            name: flags.name,
+        })
+    }
+}
+
+/// Checks the URLs of the protocols, and returns those that have any.
+fn served(
+    offers: Vec<Offer>,
+    insecure: bool,
+    tls: &TlsPlan,
+) -> Result<Vec<Offer<HostPort>>, String> {
+    let mut served = Vec::new();
+    for Offer { flag, urls, protocol, waives_certificates } in offers {
+        let urls = parse_all_if_any(flag, &urls)?;
+        if !insecure {
+            check_loopback(flag, &urls)?;
+        }
+        check_certificate(flag, &urls, tls)?;
+        if !urls.is_empty() {
+            served.push(Offer { flag, urls, protocol, waives_certificates });
+        }
+    }
+    Ok(served)
+}
+
+fn advertised_kafka(urls: &[String]) -> Result<Vec<HostPort>, String> {
+    let urls = parse_all_if_any("advertise-kafka-urls", urls)?;
+    match urls.iter().find(|url| url.is_every_address() || url.port == 0) {
+        Some(url) => Err(format!(
+            "--advertise-kafka-urls: clients cannot connect to '{url}': name a host and a port"
+        )),
+        None => Ok(urls),
+    }
+}
+
+fn check_certificate(flag: &str, urls: &[HostPort], tls: &TlsPlan) -> Result<(), String> {
+    if urls.iter().any(|url| url.scheme == Scheme::Https) && tls.client.is_none() {
+        return Err(format!("--{flag}: https needs a certificate: set --cert-file and --key-file"));
+    }
+    Ok(())
+}
+
+fn limits(flags: &StartFlags, timing: Timing) -> Limits {
+    let default = Limits::default();
+    Limits {
+        request_bytes_max: flags.max_request_bytes.min(REQUEST_BYTES_ALLOWED_MAX),
+        txn_operations_max: flags.max_txn_ops,
+        watch_progress_interval: match flags.watch_progress_notify_interval {
+            // etcd uses its default, too.
+            Duration::ZERO => default.watch_progress_interval,
+            interval => interval.max(WATCH_PROGRESS_INTERVAL_MIN),
+        },
+        quota_bytes: flags.quota_backend_bytes,
+        leaderless_grace: default.leaderless_grace.max(timing.leader_wait()),
+        lease_ttl_seconds_min: default.lease_ttl_seconds_min.max(timing.lease_ttl_seconds_min()),
+        ..default
+    }
+}
+
+/// Where to listen for the clients of key spaces: wherever other clients are served.
+fn key_space_addresses(listen_client: &[HostPort], host: Option<&String>) -> Vec<HostPort> {
+    let mut addresses: Vec<HostPort> = Vec::new();
+    for url in listen_client {
+        let address = HostPort { port: 0, host: host.unwrap_or(&url.host).clone(), ..url.clone() };
+        if !addresses.iter().any(|known| known.host == address.host) {
+            addresses.push(address);
+        }
+    }
+    addresses
+}
+
+fn too_large(request_bytes: usize) -> Option<String> {
+    (request_bytes > REQUEST_BYTES_ALLOWED_MAX).then(|| {
+        format!(
+            "--max-request-bytes: nodes accept requests of at most {REQUEST_BYTES_ALLOWED_MAX} \
+             bytes: set that, and store larger values in several keys"
+        )
+    })
+}
+
+/// Checks the name of a node that was given with `flag`.
+pub(crate) fn check_name(flag: &str, name: &str) -> Result<(), String> {
+    if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(['=', ',']) {
+        return Err(format!(
+            "--{flag}: '{name}' is not a valid name: use 1 to {NAME_BYTES_MAX} bytes without '=' \
+             and ','"
+        ));
+    }
+    Ok(())
+}
+
+fn parse_all(flag: &str, urls: &[String]) -> Result<Vec<HostPort>, String> {
+    let parsed = parse_all_if_any(flag, urls)?;
+    if parsed.is_empty() {
+        return Err(format!("--{flag}: at least one URL is needed, such as http://127.0.0.1:2379"));
+    }
+    Ok(parsed)
+}
+
+fn parse_all_if_any(flag: &str, urls: &[String]) -> Result<Vec<HostPort>, String> {
+    items(urls).map(|url| HostPort::parse(flag, url)).collect()
+}
+
+/// Returns the items of a list without spaces around them. An empty one is due to a trailing comma.
+fn items(list: &[String]) -> impl Iterator<Item = &str> {
+    list.iter().map(|item| item.trim()).filter(|item| !item.is_empty())
+}
+
+fn check_loopback(flag: &str, addresses: &[HostPort]) -> Result<(), String> {
+    let is_open = |address: &&HostPort| address.scheme == Scheme::Http && !address.is_loopback();
+    match addresses.iter().find(is_open) {
+        None => Ok(()),
+        Some(address) => Err(format!(
+            "--{flag}: {address} can be reached from other machines and is not encrypted. Listen on \
+             127.0.0.1, use an https:// URL with a certificate (--cert-file, --peer-cert-file), or \
+             add --insecure if you trust the network: anyone who can connect can read and write \
+             all data"
+        )),
+    }
+}
+
+/// Parses `name=url,name=url`.
+fn parse_members(list: &[String]) -> Result<Vec<(String, HostPort)>, String> {
+    let flag = "initial-cluster";
+    let parse = |item: &str| {
+        let (name, url) = item
+            .split_once('=')
+            .ok_or_else(|| format!("--{flag}: '{item}' is not NAME=URL (n1=http://host:2380)"))?;
+        check_name(flag, name)?;
+        let address = HostPort::parse(flag, url)?;
+        if address.port == 0 {
+            return Err(format!("--{flag}: '{item}' needs a port that other nodes can connect to"));
+        }
+        Ok((name.to_owned(), address))
+    };
+    items(list).map(parse).collect()
+}
+
+/// Returns the first URL of each name.
+fn first_urls(members: &[(String, HostPort)]) -> BTreeMap<String, HostPort> {
+    // Of equal names, the last one stays.
+    members.iter().rev().cloned().collect()
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        flags: StartFlags,
+    }
+
+    /// The plan of these arguments of `synod start`.
+    pub(in crate::server) fn plan(arguments: &[&str]) -> Result<Plan, String> {
+        let line = Line::try_parse_from([&["synod"], arguments].concat()).unwrap();
+        Plan::of_flags(line.flags)
+    }
+
+    #[test]
+    fn without_flags_it_is_one_node_on_loopback() {
+        let plan = plan(&[]).unwrap();
+        assert_eq!(plan.listen_client[0].to_string(), "http://127.0.0.1:2379");
+        assert_eq!(plan.data_directory, PathBuf::from("default.synod"));
+        assert!(plan.initial_cluster.is_empty() && plan.may_bootstrap);
+        assert_eq!((plan.quota_bytes, plan.consensus), (None, None));
+    }
+
+    #[test]
+    fn nothing_listens_beyond_loopback_unless_it_is_said() {
+        for flag in ["--listen-client-urls", "--listen-peer-urls"] {
+            for url in
+                ["http://0.0.0.0:2379", "http://10.0.0.1:2379", "http://[::]:1", "http://h:1"]
+            {
+                let error = plan(&[flag, url]).unwrap_err();
+                assert!(error.contains(flag) && error.contains("--insecure"), "{error}");
+                assert!(plan(&[flag, url, "--insecure"]).is_ok());
+            }
+        }
+    }
+
+    #[test]
+    fn a_cluster_is_read_name_by_name() {
+        let list = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,a=http://127.0.0.1:3";
+        let plan = plan(&["--initial-cluster", list]).unwrap();
+        let names: Vec<_> = plan.initial_cluster.into_iter().collect();
+        let expected = [("a", "http://127.0.0.1:1"), ("b", "http://127.0.0.1:2")];
+        assert_eq!(names, expected.map(|(name, url)| (name.to_owned(), url.to_owned())));
+    }
+
+    #[test]
+    fn lists_may_have_spaces_and_a_trailing_comma() {
+        let plan = plan(&[
+            "--initial-cluster=default=http://127.0.0.1:2380, b=HTTP://127.0.0.1:2,",
+            "--listen-client-urls=http://127.0.0.1:1, http://[::1]:1 ,",
+        ]);
+        let plan = plan.unwrap();
+        assert_eq!(plan.initial_cluster["b"], "http://127.0.0.1:2");
+        assert_eq!(plan.listen_client.len(), 2);
+        assert_eq!(plan.objections, Vec::<String>::new());
+    }
+
+    #[test]
+    fn limits_of_requests_are_taken_from_the_flags() {
+        let flags = ["--max-txn-ops=9", "--watch-progress-notify-interval=1m30s"];
+        let limits = plan(&flags).unwrap().limits;
+        assert_eq!(limits.txn_operations_max, 9);
+        assert_eq!(limits.watch_progress_interval.as_secs(), 90);
+        assert_eq!(plan(&["--max-request-bytes=2097152"]).unwrap().objections.len(), 0);
+        let large = plan(&["--max-request-bytes=2097153"]).unwrap();
+        assert_eq!(large.limits.request_bytes_max, 2_097_152);
+        assert!(large.objections[0].contains("--max-request-bytes"));
+        assert_eq!(plan(&["--quota-backend-bytes", "-1"]).unwrap().quota_bytes, None);
+    }
+
+    /// Earlier releases ignored these flags, so a node that has data starts with any value.
+    #[test]
+    fn a_retention_that_cannot_be_read_is_an_objection() {
+        let kept = plan(&["--auto-compaction-retention=2"]).unwrap();
+        let two_hours = Retention::Period(Duration::from_secs(7200));
+        assert_eq!((kept.auto_compaction, kept.objections.len()), (Some(two_hours), 0));
+        for flag in ["--auto-compaction-retention=-1", "--auto-compaction-mode=daily"] {
+            let plan = plan(&[flag]).unwrap();
+            assert_eq!((plan.auto_compaction, plan.objections.len()), (None, 1), "{flag}");
+        }
+    }
+
+    #[test]
+    fn a_port_is_not_served_in_the_clear_by_mistake() {
+        for flag in ["listen-metrics-urls", "listen-zookeeper-urls", "listen-s3-urls"] {
+            let refused = plan(&[&format!("--{flag}=https://127.0.0.1:1")]).unwrap_err();
+            assert!(refused.contains(flag) && refused.contains("--cert-file"), "{refused}");
+        }
+    }
+
+    #[test]
+    fn clients_wait_for_leaders_as_long_as_elections_take() {
+        let default = plan(&[]).unwrap();
+        assert_eq!((default.timing, default.limits), (Timing::default(), Limits::default()));
+        let slow = plan(&["--election-timeout=5000", "--heartbeat-interval=500"]).unwrap();
+        assert_eq!(slow.timing.heartbeat_interval.as_millis(), 500);
+        assert_eq!(slow.limits.leaderless_grace.as_secs(), 15);
+        assert_eq!(slow.limits.lease_ttl_seconds_min, 8);
+    }
+
+    #[test]
+    fn only_a_node_with_data_starts_with_an_election_timeout_that_cannot_be() {
+        let plan = plan(&["--election-timeout=1s", "--heartbeat-interval=50"]).unwrap();
+        assert!(plan.objections[0].contains("--election-timeout"), "{:?}", plan.objections);
+        assert_eq!(plan.timing, Timing::default());
+    }
+
+    #[test]
+    fn a_list_that_cannot_be_dialled_is_refused() {
+        for list in ["a", "a=127.0.0.1:1", "=http://127.0.0.1:1", "a=http://127.0.0.1:0"] {
+            assert!(plan(&["--initial-cluster", list]).unwrap_err().contains("--initial-cluster"));
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! The client protocols that have ports of their own. A new one gets its flags in [`ProtocolFlags`], and a line in
+//! [`ProtocolFlags::offers`]. Checking its URLs, binding, TLS, limits, starting and stopping are the same for all.
+
+#[cfg(test)]
+mod tests;
+
+use super::timing::Timing;
+use super::url::HostPort;
+use super::zookeeper::ZookeeperFlags;
+use clap::Args;
+use std::path::Path;
+use std::sync::Arc;
+use synod_frontend::Protocol;
+use synod_s3_server::{Domain, S3};
+
+/// The flags of all such protocols.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ProtocolFlags {
+    /// URLs to serve ZooKeeper's protocol on
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_zookeeper_urls: Vec<String>,
+
+    #[command(flatten)]
+    zookeeper: ZookeeperFlags,
+
+    /// URLs to serve files on, with S3's API
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_s3_urls: Vec<String>,
+
+    /// Host names of S3's endpoint whose subdomains are buckets, as in BUCKET.s3.example.org
+    #[arg(long, value_delimiter = ',', value_name = "DOMAINS")]
+    s3_domains: Vec<Domain>,
+
+    /// Ask clients of S3 for no certificate, despite --trusted-ca-file: its tools and browsers have
+    /// none. Enable authentication first, or anyone who can connect can read and write all files
+    #[arg(long)]
+    s3_without_client_certs: bool,
+
+    /// URLs to serve files on with WebHDFS, for Hadoop and Spark
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_webhdfs_urls: Vec<String>,
+
+    /// Ask clients of WebHDFS for no certificate, despite --trusted-ca-file: jobs send tokens instead.
+    /// Enable authentication first, or anyone who can connect can read and write all files
+    #[arg(long)]
+    webhdfs_without_client_certs: bool,
+
+    /// URLs to serve Kafka's protocol on
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_kafka_urls: Vec<String>,
+
+    /// URLs that this node advertises to Kafka's clients, one with TLS and one without
+    /// [default: those that it listens on]
+    #[arg(
+        long,
+        alias = "advertise-kafka-url",
+        value_delimiter = ',',
+        value_name = "URLS",
+        requires = "listen_kafka_urls"
+    )]
+    pub(super) advertise_kafka_urls: Vec<String>,
+
+    /// Ask Kafka's clients for no certificate, despite --trusted-ca-file: they log in by SASL instead.
+    /// Enable authentication first, or anyone who can connect can read and write all topics
+    #[arg(long)]
+    kafka_without_client_certs: bool,
+}
+
+/// The settings of the node that those of a protocol may depend on.
+pub(super) struct NodeSettings<'a> {
+    pub(super) name: &'a str,
+    /// The URLs for clients and peers that it listens on or advertises.
+    pub(super) urls: &'a [HostPort],
+    pub(super) data_directory: &'a Path,
+    pub(super) timing: Timing,
+    /// Whether the node compacts history by itself.
+    pub(super) compacts: bool,
+}
+
+/// A protocol, and the URLs to serve it on.
+#[derive(Clone, Debug)]
+pub(super) struct Offer<Url = String> {
+    /// The flag with the URLs, without dashes.
+    pub(super) flag: &'static str,
+    pub(super) urls: Vec<Url>,
+    pub(super) protocol: Arc<dyn Protocol>,
+    /// Whether its clients need no certificate, whatever those of the client port need.
+    pub(super) waives_certificates: bool,
+}
+
+impl Offer {
+    fn new(flag: &'static str, urls: &[String], protocol: impl Protocol + 'static) -> Self {
+        Self { flag, urls: urls.to_vec(), protocol: Arc::new(protocol), waives_certificates: false }
+    }
+}
+
+impl ProtocolFlags {
+    /// Every protocol. One without URLs is not served.
+    ///
+    /// # Errors
+    /// Returns a message that names the invalid flag.
+    pub(super) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
+        let zookeeper = self.zookeeper.protocol(node)?;
+        Ok(vec![
+            Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),
+            Offer {
+                waives_certificates: self.s3_without_client_certs,
+                ..Offer::new("listen-s3-urls", &self.listen_s3_urls, self.s3(node))
+            },
+            Offer {
+                waives_certificates: self.webhdfs_without_client_certs,
+                ..Offer::new(
+                    "listen-webhdfs-urls",
+                    &self.listen_webhdfs_urls,
+                    synod_webhdfs_server::WebHdfs,
+                )
+            },
+            Offer {
+                waives_certificates: self.kafka_without_client_certs,
+                ..Offer::new(
+                    "listen-kafka-urls",
+                    &self.listen_kafka_urls,
+                    synod_kafka_server::Kafka,
+                )
+            },
+        ])
+    }
+
+    fn s3(&self, node: &NodeSettings<'_>) -> S3 {
+        let listened =
+            self.listen_s3_urls.iter().filter_map(|it| HostPort::parse("", it.trim()).ok());
+        let hosts = node.urls.iter().cloned().chain(listened).map(|url| url.host);
+        let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let own_names: Vec<_> =
+            hosts.chain([node.name, machine.trim()].map(str::to_owned)).collect();
+        S3::new(self.s3_domains.clone(), &own_names)
+    }
+}

@@ -1,0 +1,89 @@
+//! The flags for sagas, TCC, two-phase messages and XA.
+
+use super::duration::parse_duration;
+use super::serve::Failed;
+use clap::Args;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_frontend::{DescriptorLimit, Site};
+use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
+use synod_tls::{ClientFiles, ClientTls, Identity, Trust};
+
+/// Where Debian and Alpine, Fedora, SUSE and macOS keep the CAs that the system trusts.
+const SYSTEM_AUTHORITIES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// What the cluster's client port serves beside gRPC and etcd's pages: dtm's API, and the console.
+pub(super) const SITE: Site = Site(|frontend, calls, others| {
+    synod_saga_server::before(&frontend, synod_console::SITE.0(frontend.clone(), calls, others))
+});
+
+/// See the module's documentation.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SagaFlags {
+    /// The services that sagas may call, such as http://stock:9001 or https://pay.example/api; a
+    /// port of * allows all ports. The same on every node. Without it, sagas are refused
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    saga_urls: Vec<AllowedUrl>,
+
+    /// How long a finished saga can be queried, and its gid is recognized. The same on every node
+    #[arg(long, default_value = "24h", value_parser = parse_keep, value_name = "DURATION")]
+    saga_keep_finished: Duration,
+
+    /// CAs of the services with https (PEM) [default: those of the system]
+    #[arg(long, value_name = "FILE")]
+    saga_ca_file: Option<PathBuf>,
+
+    /// Client certificate for the services with https (PEM). Use one that the cluster itself does not trust
+    #[arg(long, value_name = "FILE", requires = "saga_key_file")]
+    saga_cert_file: Option<PathBuf>,
+
+    /// Private key of --saga-cert-file (PEM)
+    #[arg(long, value_name = "FILE", requires = "saga_cert_file")]
+    saga_key_file: Option<PathBuf>,
+}
+
+fn parse_keep(text: &str) -> Result<Duration, String> {
+    let too_short =
+        || "keep them for at least 1s: clients read the result after the end".to_owned();
+    Some(parse_duration(text)?).filter(|keep| keep.as_secs() >= 1).ok_or_else(too_short)
+}
+
+impl SagaFlags {
+    /// Reads the files of TLS.
+    pub(super) fn load(
+        &self,
+        descriptors: DescriptorLimit,
+        quota_bytes: Option<u64>,
+    ) -> Result<SagasOptions, Failed> {
+        let allowed = AllowList(self.saga_urls.clone());
+        let tls =
+            allowed.needs_tls().then(|| self.tls()).transpose().map_err(Failed::cannot_start)?;
+        Ok(SagasOptions {
+            allowed,
+            tls,
+            descriptors,
+            keep_finished: self.saga_keep_finished,
+            quota_bytes,
+        })
+    }
+
+    fn tls(&self) -> Result<ClientTls, String> {
+        let of_system =
+            || SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from).find(|it| it.is_file());
+        let authorities = self.saga_ca_file.clone().or_else(of_system);
+        let authorities = authorities
+            .ok_or("--saga-urls has https, but the system has no CAs: set --saga-ca-file")?;
+        let identity = self.saga_cert_file.clone().zip(self.saga_key_file.clone());
+        let identity = identity.map(|(certificate, key)| Identity { certificate, key });
+        let files =
+            ClientFiles { trust: Trust::Authorities(authorities), identity, self_signed: None };
+        let tls = ClientTls::for_clients(files)
+            .map_err(|error| format!("TLS for --saga-urls: {error}"))?;
+        Ok(tls.without_http2())
+    }
+}

@@ -1,0 +1,154 @@
+//! Starts a node and its client listeners, and stops them.
+
+use super::advertised;
+use super::audit;
+use super::bound::Bound;
+use super::clients::{ClientPorts, Services, serve_clients};
+use super::files::{FilesThreads, stop_on_failure};
+use super::node_config::node_config;
+use super::node_facts::node_facts;
+use super::notify::print_state;
+use super::open_files::OpenFiles;
+use super::plan::Plan;
+use super::port_tls::PortTls;
+use super::root_password;
+use super::signals::StopRequests;
+use crate::compute::ComputeEngine;
+use crate::exit::Exit;
+use std::net::TcpListener;
+use std::sync::Arc;
+use synod_access::AccessControl;
+use synod_node::identity::IDENTITY_FILE;
+use synod_node::{Node, NodeConfig, NodeHandle, StopReason};
+use tracing::info;
+
+/// The error that ended a node, with its exit code.
+#[derive(Debug)]
+pub(super) struct Failed {
+    pub(super) exit: Exit,
+    pub(super) text: String,
+}
+
+impl Failed {
+    pub(super) fn cannot_start(text: String) -> Self {
+        Self { exit: Exit::CannotStart, text }
+    }
+}
+
+/// Runs a node until it is asked to stop or fails.
+pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
+    let requests = StopRequests::listen(plan.exit_with_stdin)
+        .map_err(|error| Failed { exit: Exit::Other, text: format!("signals: {error}") })?;
+    let files = OpenFiles::raise_limit().map_err(Failed::cannot_start)?;
+    serve_until(plan, files, requests).await
+}
+
+/// Like [`serve`], with what that takes from the process.
+pub(super) async fn serve_until(
+    plan: Plan,
+    files: OpenFiles,
+    mut requests: StopRequests,
+) -> Result<(), Failed> {
+    let (config, peer_listeners, ports) = open_ports(&plan, files)?;
+    info!(name = %plan.name, data = %plan.data_directory.display(), consensus = %config.consensus, "starting");
+    let threads = FilesThreads::start()?;
+    let starting = Node::start(config, peer_listeners);
+    let node = tokio::select! {
+        started = starting => started.map_err(|error| Failed {
+            exit: Exit::of_start_error(&error),
+            text: error.to_string(),
+        })?,
+        () = requests.next() => return Ok(()),
+    };
+    let handle = node.handle();
+    let ended = serve_with_files(&plan, &handle, &threads, ports, &mut requests).await;
+    drop(handle);
+    node.stop().await;
+    match ended? {
+        StopReason::Requested => {
+            info!("stopped");
+            Ok(())
+        }
+        reason => Err(Failed { exit: Exit::of_stop(&reason), text: reason.to_string() }),
+    }
+}
+
+/// Runs the store of chunks and the compute engine for as long as clients are served.
+async fn serve_with_files(
+    plan: &Plan,
+    node: &NodeHandle,
+    threads: &FilesThreads,
+    ports: ClientPorts,
+    requests: &mut StopRequests,
+) -> Result<StopReason, Failed> {
+    let audit = audit::open(&plan.data_directory);
+    let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
+    let service =
+        plan.files.start(&plan.data_directory, node, access_control.clone(), threads).await?;
+    let ended = async {
+        let files = service.files();
+        let compute = ComputeEngine::start(plan, node, &access_control, &files)
+            .map_err(Failed::cannot_start)?;
+        let services = Services { access_control, compute: &compute, files };
+        let ended = tokio::select! {
+            ended = serve_clients(plan, node, services, ports, requests) => ended,
+            never = stop_on_failure(&service, node) => match never {},
+        };
+        compute.stop().await;
+        ended
+    }
+    .await;
+    service.stop().await;
+    ended
+}
+
+/// Binds all ports. Returns the configuration of the node, its listeners for other nodes, and its ports for clients.
+fn open_ports(
+    plan: &Plan,
+    files: OpenFiles,
+) -> Result<(NodeConfig, Vec<TcpListener>, ClientPorts), Failed> {
+    let root_password = match plan.root_password_file.as_deref().map(root_password::read) {
+        // Once the node has data, it may not need the file any more.
+        Some(Err(text)) if !plan.data_directory.join(IDENTITY_FILE).exists() => {
+            return Err(Failed::cannot_start(text));
+        }
+        password => password,
+    };
+    let client = Bound::bind_all("listen-client-urls", &plan.listen_client)?;
+    let peer = Bound::bind_all("listen-peer-urls", &plan.listen_peer)?;
+    let http = Bound::bind_all("listen-client-http-urls", &plan.listen_client_http)?;
+    let metrics = Bound::bind_all("listen-metrics-urls", &plan.listen_metrics)?;
+    let bound = plan.protocols.iter().map(|it| Bound::bind_all(it.flag, &it.urls));
+    let bound = bound.collect::<Result<Vec<_>, _>>()?;
+    print_state("listening", &client.urls, &peer.urls);
+    let (tls, descriptors) = (PortTls::load(plan)?, files.of_clients());
+    let advertised = advertised::protocol_ports(plan, &client.urls, &bound);
+    let mut protocols = Vec::new();
+    for (planned, bound) in plan.protocols.iter().zip(bound) {
+        let tls = if planned.waives_certificates { &tls.anonymous } else { &tls.client };
+        protocols.push(planned.protocol.open(bound.into_ports(tls.as_ref(), descriptors)?));
+    }
+    let mut config = node_config(plan, &client.urls, &peer.urls)?;
+    config.peer_tls = tls.peer.clone();
+    config.engine_open_files = files.of_engine();
+    let (client_urls, counters) = (client.urls.clone(), tls.metrics());
+    let facts = node_facts(plan, &tls);
+    let mut api = client.into_ports(tls.client.as_ref(), descriptors)?;
+    api.extend(http.into_ports(tls.client.as_ref(), descriptors)?);
+    let ports = ClientPorts {
+        api,
+        metrics: metrics.into_ports(tls.client.as_ref(), descriptors.for_monitoring())?,
+        protocols,
+        advertised,
+        counters,
+        facts,
+        sagas: plan.sagas.load(descriptors, plan.quota_bytes)?,
+        tls: tls.client,
+        anonymous_tls: tls.anonymous,
+        descriptors,
+        root_password,
+        client_urls,
+        peer_urls: peer.urls,
+    };
+    Ok((config, peer.listeners.into_iter().map(|(listener, _)| listener).collect(), ports))
+}

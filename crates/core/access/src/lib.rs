@@ -1,0 +1,99 @@
+//! The interface through which every client protocol reaches the cluster.
+//!
+//! A protocol crate translates: it decodes requests, calls the cluster, and encodes the answers. A
+//! node implements [`Backend`] for its data, [`Administration`] for the cluster as a whole, and [`Peers`] for the
+//! other nodes. Protocols reach the first two through [`AccessControl`], which decides who may do what: it turns
+//! the [`Credentials`] of a request into an [`Access`]. A protocol that needs more extends these types; it
+//! never defines its own.
+//!
+//! # Invariants
+//! - Every call names a [`Context`]. Rights are decided here, never in a protocol.
+//! - A request has exactly one outcome, and a [`Failure`] says what is known of it.
+//! - A proposal is submitted before [`Backend::propose`] returns, and is never submitted twice.
+//!
+//! # Tests
+//! [`MemoryBackend`] is a key space without replication for the tests of protocols. The node's
+//! implementation is tested in `crates/core/node/tests/`.
+
+mod access;
+mod access_control;
+mod access_keys;
+mod accounts;
+mod administration;
+mod alarms;
+mod audit;
+mod availability;
+mod backups;
+mod broadcasts;
+mod confirmations;
+mod context;
+mod data;
+mod environment;
+mod events;
+mod failure;
+mod jwt;
+mod key_spaces;
+mod limits;
+mod lines;
+mod logins;
+mod members;
+mod memory;
+mod overview;
+mod peers;
+mod placement;
+mod problems;
+mod proxies;
+mod safety;
+mod status;
+mod time;
+mod tokens;
+mod transactions;
+mod tree;
+
+pub use access::{Access, Heard, Listener, Share, ShareFailure};
+pub use access_control::{AccessControl, Credentials, LoginOptions, draw};
+pub use accounts::SharedAccounts;
+pub use administration::Administration;
+pub use alarms::{
+    ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
+};
+pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
+pub use availability::Availability;
+pub use backups::{
+    BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedState,
+    PinnedStreams, StateChunks, chunks_of,
+};
+pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
+pub use context::Context;
+pub use data::{Answer, Backend, SharedBackend};
+pub use environment::{ClusterKind, Environment};
+pub use events::{ClusterEvent, NodeView};
+pub use failure::{Failure, Refused, Unknown};
+pub use jwt::{JwtKey, JwtKeyError};
+pub use key_spaces::{
+    KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,
+};
+pub use limits::RIGHTS_CONFIRMED_FOR;
+pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
+pub use memory::MemoryBackend;
+pub use overview::{
+    GroupContent, GroupRoute, KnownGroup, KnownMember, LackOfRoom, LocalGroup, LocalReplica,
+    Overview,
+};
+pub use peers::{Opening, Peers};
+pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
+pub use problems::{MemberProblem, MemberProblems};
+pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
+pub use safety::{Judge, SharedJudge};
+pub use status::{
+    ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,
+    StateMetrics, Status,
+};
+pub use synod_catalog::BackupRecord;
+pub use synod_clock::ClusterClock;
+pub use synod_metrics::Histogram;
+pub use synod_transport::{InboundStream, LinkMetrics, Service, Stream};
+pub use time::{TimeChange, TimeRefusal};
+pub use tokens::TokenKind;
+pub use transactions::Transactions;
+pub use tree::NoTree;

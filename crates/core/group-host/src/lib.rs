@@ -1,0 +1,91 @@
+//! Hosts a node's groups: runs their replicas on threads, with a log, engines and a clock.
+//!
+//! [`OpenHost::open`] recovers the groups, and [`OpenHost::start`] starts the threads. A [`HostHandle`]
+//! submits requests and shows the groups' states, and [`Transactions`] commits across groups.
+//!
+//! The core thread owns the groups, the log thread makes their writes durable, and the apply threads
+//! apply committed entries, each group by itself. Further threads flush the engines and transfer snapshots, so that none
+//! of this delays a heartbeat. What clients rely on is decided without IO, by the groups and key
+//! spaces.
+//!
+//! The crate does not manage the cluster. `synod-node` decides which groups to host and which peers to
+//! admit, and provides the ways to other nodes: a [`PeerSender`] and a [`GroupLocator`].
+//!
+//! # Invariants
+//! - The core thread never waits for a disk, a peer or a state machine.
+//! - Every request has exactly one outcome.
+//! - A message that asserts durable state is sent only after the sync.
+//! - Everything that waits is bounded ([`limits`]).
+//! - If a disk fails or a state cannot be continued, the host stops with a [`StopReason`]. It never
+//!   answers wrongly.
+//!
+//! # Tests
+//! Each module has its own, and `module_cycles.rs` checks that the modules import each other in no
+//! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/core/node/tests/` runs hosts in whole nodes.
+
+mod admission;
+mod apply;
+mod auto_compaction;
+mod clock;
+mod config;
+mod core;
+mod core_group;
+mod damage;
+mod defragment;
+mod departure;
+mod engines;
+mod entry_times;
+mod error;
+mod failure;
+mod flush_thread;
+mod handle;
+mod host;
+mod hosting;
+mod inbox;
+pub mod limits;
+mod log_thread;
+#[cfg(test)]
+mod module_cycles;
+mod open_group;
+pub mod paths;
+mod peer_sender;
+mod pending;
+mod publish;
+mod queue;
+pub mod random;
+mod read_key;
+mod recording;
+mod requests;
+mod shared_status;
+mod snapshot_thread;
+#[cfg(test)]
+mod stage_tests;
+mod start;
+mod stop_signal;
+mod submit;
+mod timeline;
+mod timings;
+mod trace_point;
+mod transactions;
+mod tuning;
+mod turns;
+
+pub use admission::Admission;
+pub use auto_compaction::compact_automatically;
+pub use clock::Clock;
+pub use config::HostConfig;
+pub use core::CoreThread;
+pub use damage::{DamagedReplica, Obstacle};
+pub use engines::{BOOTSTRAP_GROUPS, Engines};
+pub use error::HostError;
+pub use failure::StopReason;
+pub use handle::{HostHandle, NodeSize};
+pub use host::Host;
+pub use peer_sender::PeerSender;
+pub use publish::publish;
+pub use read_key::read_key;
+pub use shared_status::{CoreStatus, SharedGroup, SharedStatus};
+pub use start::OpenHost;
+pub use stop_signal::StopSignal;
+pub use transactions::{GroupLocator, Transactions};
+pub use tuning::Tuning;

@@ -1,0 +1,172 @@
+//! The table of pending requests.
+//!
+//! # Invariants
+//! - A request is answered once, by the thread that takes it out of the table.
+//! - Closing the table ends every request that is still in it.
+
+use crate::failure::{failure_of, transfer_failure_of};
+use crate::timeline::Timeline;
+use bytes::Bytes;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use synod_access::{Failure, Refused, Unknown};
+use synod_group::{Outcome, RequestId};
+use synod_mvcc::Applied;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+/// The outcome of a request, and where its time went.
+pub(crate) type Timed<T> = (Result<T, Failure>, Timeline);
+
+/// Where the outcome of a request goes.
+#[derive(Debug)]
+pub(crate) enum Waiter {
+    /// A client's command.
+    Propose(oneshot::Sender<Timed<Applied>>, OwnedSemaphorePermit),
+    /// A client's read.
+    Read(oneshot::Sender<Timed<()>>, OwnedSemaphorePermit),
+    /// A client's question.
+    Ask(oneshot::Sender<Result<Bytes, Failure>>, OwnedSemaphorePermit),
+    /// An operator's request.
+    Control(oneshot::Sender<Result<(), Failure>>, OwnedSemaphorePermit),
+    /// The lease keeper's own command, whose outcome an apply thread handles.
+    Keeper,
+}
+
+/// The pending requests.
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    last: AtomicU64,
+    proposals_failed: AtomicU64,
+    waiting: Mutex<Waiting>,
+}
+
+#[derive(Debug, Default)]
+struct Waiting {
+    closed: bool,
+    table: HashMap<RequestId, (Waiter, Timeline)>,
+}
+
+impl Requests {
+    fn lock(&self) -> MutexGuard<'_, Waiting> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a request, and returns its id. Returns `None` if the node has stopped.
+    pub(crate) fn add(&self, waiter: Waiter, timeline: Timeline) -> Option<RequestId> {
+        let id = RequestId(self.last.fetch_add(1, Ordering::Relaxed) + 1);
+        let mut waiting = self.lock();
+        if waiting.closed {
+            return None;
+        }
+        waiting.table.insert(id, (waiter, timeline));
+        Some(id)
+    }
+
+    /// Updates the timelines of requests, each with its own value and the present time.
+    pub(crate) fn note<T>(
+        &self,
+        requests: impl Iterator<Item = (RequestId, T)>,
+        mut update: impl FnMut(&mut Timeline, T, Instant),
+    ) {
+        let mut locked = None;
+        for (id, value) in requests {
+            let (waiting, now) = locked.get_or_insert_with(|| (self.lock(), Instant::now()));
+            if let Some((_, timeline)) = waiting.table.get_mut(&id) {
+                update(timeline, value, *now);
+            }
+        }
+    }
+
+    /// The timeline of a request that is still pending.
+    pub(crate) fn timeline(&self, id: RequestId) -> Option<Timeline> {
+        self.lock().table.get(&id).map(|(_, timeline)| *timeline)
+    }
+
+    /// Takes a request out of the table, to be answered.
+    fn take(&self, id: RequestId) -> Option<(Waiter, Timeline)> {
+        self.lock().table.remove(&id)
+    }
+
+    /// Answers a client's command with the result of its entry.
+    pub(crate) fn applied(&self, id: RequestId, applied: Applied, now: Instant) {
+        if let Some((Waiter::Propose(sender, _permit), timeline)) = self.take(id) {
+            let _ = sender.send((Ok(applied), Timeline { ended: Some(now), ..timeline }));
+        }
+    }
+
+    /// Answers a request as its group has ended it. Returns the id of a lease keeper's own request.
+    pub(crate) fn finish(&self, id: RequestId, outcome: Outcome) -> Option<RequestId> {
+        let (waiter, mut timeline) = self.take(id)?;
+        timeline.ended = Some(Instant::now());
+        match waiter {
+            Waiter::Propose(sender, _permit) => {
+                self.proposals_failed.fetch_add(1, Ordering::Relaxed);
+                let _ = sender.send((Err(failure_of(outcome)), timeline));
+            }
+            Waiter::Read(sender, _permit) => {
+                let _ = sender.send((read_result(outcome), timeline));
+            }
+            Waiter::Ask(sender, _permit) => {
+                let _ = sender.send(Err(failure_of(outcome)));
+            }
+            Waiter::Control(sender, _permit) => {
+                let _ = sender.send(control_result(outcome));
+            }
+            Waiter::Keeper => return Some(id),
+        }
+        None
+    }
+
+    /// The number of clients' commands that are pending, and of those that failed so far.
+    pub(crate) fn proposals(&self) -> (u64, u64) {
+        let waiting = self.lock();
+        let is_proposal = |(waiter, _): &&(Waiter, _)| matches!(waiter, Waiter::Propose(..));
+        let pending = waiting.table.values().filter(is_proposal).count();
+        (pending as u64, self.proposals_failed.load(Ordering::Relaxed))
+    }
+
+    /// Answers a question.
+    pub(crate) fn answer(&self, id: RequestId, answer: Bytes) {
+        if let Some((Waiter::Ask(sender, _permit), _)) = self.take(id) {
+            let _ = sender.send(Ok(answer));
+        }
+    }
+
+    /// Drops every waiter, which ends its request, and accepts no further ones.
+    pub(crate) fn close(&self) {
+        let mut waiting = self.lock();
+        waiting.closed = true;
+        waiting.table.clear();
+    }
+}
+
+fn read_result(outcome: Outcome) -> Result<(), Failure> {
+    match outcome {
+        Outcome::ReadReady => Ok(()),
+        other => Err(failure_of(other)),
+    }
+}
+
+fn control_result(outcome: Outcome) -> Result<(), Failure> {
+    match outcome {
+        Outcome::Done => Ok(()),
+        other => Err(transfer_failure_of(other)),
+    }
+}
+
+/// Waits for the answer to a request that changes the group. If its waiter was dropped, the outcome
+/// is not known.
+pub(crate) async fn proposal_result<T>(
+    receiver: oneshot::Receiver<Result<T, Failure>>,
+) -> Result<T, Failure> {
+    receiver.await.unwrap_or(Err(Failure::Unknown(Unknown::ConnectionLost)))
+}
+
+/// Waits for the answer to a question, which changes nothing.
+pub(crate) async fn read_only_result<T>(
+    receiver: oneshot::Receiver<Result<T, Failure>>,
+) -> Result<T, Failure> {
+    receiver.await.unwrap_or(Err(Failure::Refused(Refused::Stopped)))
+}

@@ -1,0 +1,153 @@
+//! Removes, in steps, the batches below the start of their partitions, and those of dropped topics.
+//!
+//! # Invariants
+//! - Only what the applied state calls garbage is removed. A batch that it does not know may belong to an arriving snapshot.
+//! - Steps are not in the log, and a crash may undo them.
+
+use super::PartitionChanges;
+use super::holdings::GENERATIONS_SEARCHED;
+use super::layout::{read_partition, read_partitions, split_batch, split_dropped_topic};
+use crate::layout::{Kind, Layout, State};
+use crate::{Fatal, GarbageCollection};
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Bound;
+use synod_partitions::TopicId;
+use synod_storage::{Engine, Generation, KeyBounds, View, WriteBatch};
+
+/// The batches that are left to remove.
+#[derive(Default)]
+pub(crate) struct BatchGarbage {
+    ranges: VecDeque<KeyBounds>,
+    /// The batches that were appended since the last step.
+    appended: usize,
+    /// The size of the garbage since the engine last reclaimed space.
+    removed_bytes: u64,
+}
+
+impl BatchGarbage {
+    /// What a crash or a snapshot may have left. It grows with the partitions and dropped topics, not with their batches.
+    pub(crate) fn of(
+        view: &dyn View,
+        layout: &Layout,
+        generation: Generation,
+    ) -> Result<Self, Fatal> {
+        let partitions = read_partitions(view, layout)?;
+        let trimmed = partitions.iter().filter(|(_, it)| it.start > 0);
+        let mut ranges: VecDeque<_> =
+            trimmed.map(|(id, it)| layout.batches(*id, 0..it.start)).collect();
+        // A topic may have been dropped, and its mark removed, in the entries that a snapshot has replaced.
+        let mut dropped = topics_before_snapshot(view, layout, generation)?;
+        for (id, _) in &partitions {
+            dropped.remove(&id.topic);
+        }
+        dropped.extend(marked_topics(view, layout)?);
+        ranges.extend(dropped.into_iter().map(|topic| layout.of_topic(Kind::Batch, topic)));
+        // The engine knows how much of it is left.
+        let removed_bytes = if ranges.is_empty() { 0 } else { u64::MAX };
+        Ok(Self { ranges, appended: 0, removed_bytes })
+    }
+
+    pub(crate) fn add(&mut self, changes: PartitionChanges) {
+        self.ranges.extend(changes.garbage);
+        self.appended += changes.appended;
+        self.removed_bytes = self.removed_bytes.saturating_add(changes.removed_bytes);
+    }
+
+    /// Has the engine free the space of the batches that were removed, if there are enough.
+    pub(crate) fn reclaim(&mut self, engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
+        if self.removed_bytes == 0 || !self.ranges.is_empty() {
+            return Ok(());
+        }
+        let live_bytes =
+            read_partitions(&*engine.view(), layout)?.iter().map(|(_, it)| it.bytes).sum();
+        if engine.reclaim(self.removed_bytes, live_bytes) || self.removed_bytes == u64::MAX {
+            self.removed_bytes = 0;
+        }
+        Ok(())
+    }
+
+    /// Removes `steps` batches, and two more for each one that was appended since the last call: so it outruns any producer.
+    /// The last step reclaims their space.
+    pub(crate) fn step(
+        &mut self,
+        engine: &dyn Engine,
+        layout: &Layout,
+        steps: usize,
+    ) -> Result<GarbageCollection, Fatal> {
+        let mut steps = steps.saturating_add(2 * std::mem::take(&mut self.appended));
+        if self.ranges.is_empty() {
+            return Ok(GarbageCollection::Done);
+        }
+        let (view, mut removals) = (engine.view(), WriteBatch::default());
+        while steps > 0
+            && let Some(range) = self.ranges.front_mut()
+        {
+            let mut keys = view.scan_keys(range.clone());
+            while steps > 0 {
+                steps -= 1;
+                let Some(key) = keys.next().transpose()? else {
+                    self.ranges.pop_front();
+                    break;
+                };
+                range.0 = Bound::Excluded(key.clone());
+                removals.remove(key);
+            }
+        }
+        if !removals.is_empty() {
+            engine.write(removals)?;
+        }
+        self.reclaim(engine, layout)?;
+        Ok(if self.ranges.is_empty() { GarbageCollection::Done } else { GarbageCollection::More })
+    }
+
+    /// Removes the batches that the state does not know. Reads the keys of all batches.
+    pub(crate) fn remove_unknown(engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
+        let (view, mut removals) = (engine.view(), WriteBatch::default());
+        let mut known = None;
+        for key in view.scan_keys(layout.all_of(Kind::Batch)) {
+            let key = key?;
+            let (id, place) = split_batch(&key)?;
+            let end = match known {
+                Some((same, end)) if same == id => end,
+                _ => read_partition(&*view, layout, id)?.map_or(0, |partition| partition.end),
+            };
+            known = Some((id, end));
+            if place.last_offset >= end {
+                removals.remove(key);
+            }
+        }
+        if !removals.is_empty() {
+            engine.write(removals)?;
+        }
+        Ok(())
+    }
+}
+
+fn marked_topics(view: &dyn View, layout: &Layout) -> Result<BTreeSet<TopicId>, Fatal> {
+    view.scan_keys(layout.all_of(Kind::DroppedTopic))
+        .map(|key| split_dropped_topic(&key?))
+        .collect()
+}
+
+/// The topics with partitions or marks in the state that `generation` replaces. The host removes that state only after it has
+/// opened the new one.
+fn topics_before_snapshot(
+    view: &dyn View,
+    layout: &Layout,
+    generation: Generation,
+) -> Result<BTreeSet<TopicId>, Fatal> {
+    let applied = |layout: &Layout| {
+        let state = view.get(&layout.state())?.map(State::decode).transpose()?;
+        Ok::<_, Fatal>(state.map(|state| state.applied))
+    };
+    for older in generation.saturating_sub(GENERATIONS_SEARCHED)..generation {
+        let older = Layout::new(layout.group(), older);
+        let applied_before = applied(&older)?;
+        if applied_before.is_some() && applied_before <= applied(layout)? {
+            let mut topics = marked_topics(view, &older)?;
+            topics.extend(read_partitions(view, &older)?.iter().map(|(id, _)| id.topic));
+            return Ok(topics);
+        }
+    }
+    Ok(BTreeSet::new())
+}

@@ -1,0 +1,96 @@
+//! Moves work to other members: the leadership when this node stops, and the clients when it is cut off.
+
+use crate::handle::NodeHandle;
+use crate::limits::MEMBERS_CHECK_INTERVAL;
+use std::time::Duration;
+use synod_access::Leadership;
+use synod_consensus::{GroupId, StoreId};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, info, warn};
+
+/// How long a node without a majority lets its clients wait for a leader: longer than an election, or a quick restart.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
+
+/// Keeps [`synod_access::Availability::is_cut_off`] up to date. Runs as long as the node.
+pub(crate) async fn watch_majority(node: NodeHandle) {
+    let mut connections = node.shared.transport.connections_changed();
+    let mut leader = node.host().status().meta().leader_changed();
+    let mut leaderless_since = None;
+    loop {
+        let has_leader = node.known_leadership(GroupId::META).leader.is_some();
+        leaderless_since = (!has_leader).then(|| leaderless_since.unwrap_or_else(Instant::now));
+        let is_overdue = leaderless_since.is_some_and(|it| it.elapsed() >= CUT_OFF_AFTER);
+        let is_cut_off = is_overdue && !node.reaches_majority();
+        match node.shared.environment.availability.set_cut_off(is_cut_off) {
+            true if is_cut_off => warn!(
+                "this node reaches no majority of the members, and sends the clients of Kafka, S3 and \
+                 WebHDFS away: check the network, and whether the other members run"
+            ),
+            true => info!("this node reaches a majority of the members again"),
+            false => {}
+        }
+        tokio::select! {
+            Ok(()) = connections.changed() => {}
+            Ok(()) = leader.changed() => {}
+            () = sleep(MEMBERS_CHECK_INTERVAL), if !has_leader => {}
+            else => return,
+        }
+    }
+}
+
+impl NodeHandle {
+    /// Prepares the node's stop: it fails readiness and declines leadership from now on, and transfers every group that it
+    /// leads to a member that does not stop. Returns when that is done or cannot be done, and after `limit` at the latest.
+    pub async fn hand_over_leadership(&self, limit: Duration) {
+        let availability = &self.shared.environment.availability;
+        // Leaders learn from a heartbeat's reply that this node declines. Otherwise one that stops, too, could wait for it.
+        let heartbeats = if availability.is_stopping() { 0 } else { 2 };
+        let told = sleep((heartbeats * self.host().config().heartbeat_interval).min(limit / 2));
+        availability.set_stopping();
+        let mut hand_overs = JoinSet::new();
+        for group in self.host().groups() {
+            let host = self.host().clone();
+            hand_overs.spawn(async move {
+                if let Err(failure) = host.hand_over(group).await {
+                    debug!(%group, "cannot hand over the leadership: {failure}");
+                }
+            });
+        }
+        let mut connections = self.shared.transport.connections_changed();
+        let ended = async {
+            tokio::select! {
+                () = async { while hand_overs.join_next().await.is_some() {} told.await } => {}
+                // The groups would need an election timeout to notice that the others have ended.
+                _ = connections.wait_for(|()| !self.reaches_another_member()) => {}
+            }
+        };
+        if timeout(limit, ended).await.is_err() {
+            warn!(
+                "the leadership was not handed over in {limit:?}: writes may wait for an election"
+            );
+        }
+        hand_overs.detach_all();
+    }
+
+    /// The leader of a hosted group. A replica without a vote has no election timer, and would believe in a lost leader for good.
+    pub(crate) fn known_leadership(&self, group: GroupId) -> Leadership {
+        let mut leadership = self.host().leadership(group);
+        let votes = || {
+            let hosted = self.host().status().group(group);
+            hosted.is_some_and(|it| it.with_status(|it| it.group.membership.is_voter(self.store())))
+        };
+        leadership.leader.take_if(|leader| !self.reaches(StoreId(*leader)) && !votes());
+        leadership
+    }
+
+    fn reaches_majority(&self) -> bool {
+        let voters = self.host().group_status(GroupId::META).membership.voters;
+        2 * voters.iter().filter(|it| self.reaches(**it)).count() > voters.len()
+    }
+
+    fn reaches_another_member(&self) -> bool {
+        let members = self.host().group_status(GroupId::META).membership;
+        members.stores().any(|it| it != self.store() && self.reaches(it))
+    }
+}

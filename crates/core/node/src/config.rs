@@ -1,0 +1,151 @@
+//! The configuration of a node.
+
+use crate::cluster_version::ClusterVersion;
+use crate::limits::{REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFAULT};
+use crate::room::StreamLimits;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+use synod_access::ClusterKind;
+use synod_balance::Policy;
+use synod_catalog::PlaceSettings;
+use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
+use synod_group_host::Tuning;
+use synod_mvcc::{KeySpaceOptions, Retention};
+use synod_transport::PeerTls;
+
+/// The configuration of a node. Listening sockets are passed separately.
+#[derive(Clone, Debug)]
+pub struct NodeConfig {
+    /// The node's name, unique in its cluster.
+    pub name: String,
+    /// The data directory. Only one process at a time may use it.
+    pub data_directory: PathBuf,
+    /// The consensus protocol of its groups; fixed when the directory is first used.
+    pub consensus: Protocol,
+    /// The peer URL of each node by name, this node's included. The cluster is bootstrapped with
+    /// these members; later starts take only the addresses from here.
+    pub initial_cluster: BTreeMap<String, String>,
+    /// The highest version that a new cluster begins with.
+    pub founding_version: ClusterVersion,
+    /// The kind of a cluster that this node bootstraps. An existing cluster keeps its own.
+    pub founding_kind: ClusterKind,
+    /// Raise the cluster's version as soon as every member supports a newer one.
+    pub auto_upgrade: bool,
+    /// Whether this node may bootstrap the cluster. Otherwise it waits until a peer names one, and
+    /// joins it if its member was added.
+    pub may_bootstrap: bool,
+    /// Continue the cluster with this node alone, unless that was done already: see
+    /// [`crate::recovery`]. Has no effect without data.
+    pub force_new_cluster: bool,
+    /// How the node joins a running cluster when its data directory is first used; `None` if
+    /// `initial_cluster` says so.
+    pub join: Option<JoinTarget>,
+    /// Distinguishes clusters that are bootstrapped at the same time with the same names.
+    pub cluster_token: String,
+    /// TLS for the traffic between nodes; `None` leaves it unencrypted. The same on every node.
+    pub peer_tls: Option<PeerTls>,
+    /// Where other nodes reach this one; published to the cluster.
+    pub peer_urls: Vec<String>,
+    /// Where clients reach this node; published to the cluster.
+    pub client_urls: Vec<String>,
+    /// On which host clients reach the key spaces of this node; `None` if it is that of `client_urls`.
+    pub key_space_host: Option<String>,
+    /// The hosts on which the ports of key spaces are opened. A new key space needs its port free on each.
+    pub key_space_listen_hosts: Vec<String>,
+    /// The node's zone and capacity; published to the cluster.
+    pub place: PlaceSettings,
+    /// The replicas of a member that was away for so long are recreated elsewhere. The same on every node.
+    pub repair_after: Duration,
+    /// How clients of key spaces that this node does not store are spread over the members that do.
+    pub relay_policy: Policy,
+    /// See [`synod_consensus::Config::election_timeout`]. Nodes may differ, for example while one
+    /// after the other is restarted: only [`synod_consensus::Config::lease`] needs equal values, and
+    /// nodes do not use it. But a node whose timeout is shorter than the leader's heartbeat interval
+    /// loses the leader again and again.
+    pub election_timeout: Duration,
+    /// See [`synod_consensus::Config::heartbeat_interval`]; at most a third of `election_timeout`.
+    pub heartbeat_interval: Duration,
+    /// A client's request fails after this time.
+    pub request_timeout: Duration,
+    /// Commands that add data are refused once the engine holds more than this many bytes.
+    pub quota_bytes: Option<u64>,
+    /// When appends to topics are refused. Messages do not count for `quota_bytes`.
+    pub streams: StreamLimits,
+    /// The least share of the time that bulk work gets beside small writes, in percent: see [`synod_pacer`].
+    pub bulk_share_percent_min: u8,
+    /// Settings that affect only speed, memory and disk space. Compression needs cluster version 3 at the start.
+    pub tuning: Tuning,
+    /// How much history of the clients' groups is kept; `None` keeps all until a client compacts it.
+    /// The same on every node.
+    pub auto_compaction: Option<Retention>,
+    /// The release; published to the cluster.
+    pub release: String,
+    /// How much of the applied log is kept for followers that lag, in bytes.
+    pub trailing_bytes: usize,
+    /// How much of the applied log stays in memory, in bytes, for each group; tests make it small.
+    pub log_memory_bytes: usize,
+    /// The caches of each group's key space.
+    pub key_space: KeySpaceOptions,
+    /// The log's segment length in bytes; tests make it small.
+    pub segment_bytes: u64,
+    /// How many files the engine keeps open.
+    pub engine_open_files: usize,
+    /// Where recordings of the groups' inputs are written; `None` records nothing.
+    pub journal: Option<PathBuf>,
+    /// How often the engine is flushed when little is written; tests make it short.
+    pub flush_interval: Duration,
+}
+
+/// Where and how a node joins a cluster without a list of its members.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct JoinTarget {
+    /// Peer addresses of members, each a `host:port` or a URL.
+    pub addresses: Vec<String>,
+    /// A token of [`crate::create_join_token`]; without it, an operator must have added the member.
+    pub token: Option<String>,
+}
+
+impl NodeConfig {
+    /// A node of one name and directory, alone, with defaults for the rest.
+    #[must_use]
+    pub fn new(name: &str, data_directory: impl Into<PathBuf>) -> Self {
+        Self {
+            name: name.to_owned(),
+            data_directory: data_directory.into(),
+            consensus: Protocol::Raft,
+            initial_cluster: BTreeMap::new(),
+            founding_version: ClusterVersion::NEWEST,
+            founding_kind: ClusterKind::New,
+            auto_upgrade: false,
+            may_bootstrap: true,
+            force_new_cluster: false,
+            join: None,
+            cluster_token: "synod-cluster".to_owned(),
+            peer_tls: None,
+            peer_urls: Vec::new(),
+            client_urls: Vec::new(),
+            key_space_host: None,
+            key_space_listen_hosts: Vec::new(),
+            place: PlaceSettings::default(),
+            repair_after: REPAIR_AFTER_DEFAULT,
+            relay_policy: Policy::default(),
+            election_timeout: ELECTION_TIMEOUT_DEFAULT,
+            heartbeat_interval: HEARTBEAT_INTERVAL_DEFAULT,
+            request_timeout: REQUEST_TIMEOUT_DEFAULT,
+            quota_bytes: None,
+            streams: StreamLimits::default(),
+            bulk_share_percent_min: synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT,
+            tuning: Tuning::default(),
+            auto_compaction: None,
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            trailing_bytes: crate::limits::TRAILING_BYTES,
+            log_memory_bytes: crate::limits::LOG_MEMORY_BYTES,
+            key_space: KeySpaceOptions::default(),
+            segment_bytes: synod_storage::SEGMENT_BYTES_DEFAULT,
+            engine_open_files: synod_storage::OPEN_FILES_DEFAULT,
+            journal: None,
+            flush_interval: crate::limits::FLUSH_INTERVAL,
+        }
+    }
+}

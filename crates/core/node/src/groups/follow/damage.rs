@@ -1,0 +1,57 @@
+//! Reports this node's damaged replicas until the host has rebuilt them.
+
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use synod_access::MemberProblem;
+use synod_consensus::GroupId;
+use synod_group_host::{DamagedReplica, Obstacle};
+use tokio::time::sleep;
+
+const KIND: &str = "replica-damaged";
+
+/// How often the engines are asked for damage. A damaged leader keeps its clients for that long.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Runs as long as the node.
+pub(super) async fn watch_damage(node: NodeHandle) {
+    let (host, problems) = (node.host(), &node.shared.environment.problems);
+    let mut reported = BTreeSet::new();
+    loop {
+        let is_supported = node.cluster_version() >= ClusterVersion::V4;
+        let mut damaged = BTreeSet::new();
+        for group in host.groups() {
+            let Some(replica) = host.repair_if_damaged(group, is_supported) else { continue };
+            // The replacement gets the newest form.
+            node.choose_form_of_engines();
+            problems.raise(problem(group, &replica));
+            damaged.insert(group);
+        }
+        reported.difference(&damaged).for_each(|group| problems.clear(KIND, &group.0.to_string()));
+        reported = damaged;
+        sleep(host.clock().until_check(CHECK_INTERVAL)).await;
+    }
+}
+
+fn problem(group: GroupId, replica: &DamagedReplica) -> MemberProblem {
+    MemberProblem {
+        kind: KIND,
+        subject: group.0.to_string(),
+        is_critical: true,
+        text: format!("The replica of group {} is damaged: {}.", group.0, replica.cause),
+        remedy: match replica.obstacle {
+            None => {
+                "The member rebuilds it from an intact replica. If this lasts, start the other members; if all replicas are \
+                     damaged, restore a backup."
+            }
+            Some(Obstacle::OnlyReplica) => "There is no other replica: restore a backup.",
+            Some(Obstacle::OldCluster) => {
+                "Run `synod cluster upgrade`, after which the member rebuilds it, or replace the member."
+            }
+            Some(Obstacle::NoRoom) => {
+                "Rebuilding it needs room for a second copy: enlarge the disk, or replace the member."
+            }
+        },
+    }
+}

@@ -1,0 +1,162 @@
+//! Exports a team's key space for a backup: from this node's replica, or from that of another member.
+
+use super::questions::Question;
+use super::{META, refused};
+use crate::bootstrap::BootstrapRecord;
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use crate::limits::{
+    EXPORT_LEADER_TIMEOUT, EXPORT_STALL_TIMEOUT, MOVING_CHECK_INTERVAL, REPLICAS_MESSAGE_BYTES_MAX,
+};
+use crate::members::unreadable;
+use crate::message::{receive, send};
+use bytes::Bytes;
+use std::io;
+use synod_access::{
+    Backend, BackupSource, Context, Failure, InboundStream, KeySpaceExport, KeySpaceSettings,
+    StateChunks, Stream, Unknown, chunks_of,
+};
+use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, StreamGroups, is_restore_pending};
+use synod_consensus::{GroupId, StoreId};
+use synod_mvcc::{Fatal, KeyRange, Range, ReadError, Reader};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// What a backup must know of a cluster, as of `meta`, a state of its group 0.
+pub(crate) fn backup_source(
+    record: &BootstrapRecord,
+    version: ClusterVersion,
+    meta: &Reader,
+) -> Result<BackupSource, ReadError> {
+    let spaces = KeySpaces::read(meta)?;
+    let running = spaces.iter().filter(|(.., runs)| *runs);
+    let key_spaces = running.map(|(name, it, _)| KeySpaceSettings {
+        name: name.to_owned(),
+        group: it.group,
+        port: it.port,
+        quota_bytes: it.quota_bytes,
+    });
+    Ok(BackupSource {
+        cluster: record.cluster.0,
+        predecessor: record.predecessor().map(|cluster| cluster.0),
+        consensus: record.consensus,
+        cluster_version: version.number(),
+        port_of: None,
+        key_spaces: key_spaces.collect(),
+        is_restore_pending: is_restore_pending(meta)?,
+        has_streams: StreamGroups::read(meta)?.service.is_some(),
+    })
+}
+
+/// The users and roles of a realm as of `meta`.
+pub(crate) fn accounts_in(realm: Realm, meta: &Reader) -> Result<Accounts, ReadError> {
+    let prefix = realm.key(ACCOUNTS_PREFIX.as_bytes());
+    let found = meta.range(&Range::of(KeyRange::prefix(prefix)))?.keys;
+    let records = found.into_iter().map(|it| (realm.record(&it.key).unwrap_or_default(), it.value));
+    let damaged = |error| ReadError::Fatal(Fatal::Corrupt(format!("the users and roles: {error}")));
+    Accounts::of_records(records).map_err(damaged)
+}
+
+impl NodeHandle {
+    /// See [`Backend::backup_source`].
+    pub(crate) fn describe_for_backup(&self) -> Result<BackupSource, Failure> {
+        let meta = self.host().status().meta().reader();
+        backup_source(self.bootstrap_record(), self.cluster_version(), &meta).map_err(unreadable)
+    }
+
+    /// See [`synod_access::Administration::export_key_space`].
+    pub(crate) async fn export_named(self, name: String) -> Result<KeySpaceExport, Failure> {
+        self.linearize(&META).await?;
+        let mut spaces = self.describe_for_backup()?.key_spaces.into_iter();
+        let settings =
+            spaces.find(|it| it.name == name).ok_or(refused(KeySpaceRefusal::NotFound))?;
+        let accounts = accounts_in(Realm::KeySpace(settings.group), &self.reader(&META)?);
+        let accounts = accounts.map_err(unreadable)?;
+        let exported = timeout(EXPORT_LEADER_TIMEOUT, self.export_from_any(settings.group)).await;
+        let chunks = exported.map_err(|_| refused(KeySpaceRefusal::Unavailable))??;
+        Ok(KeySpaceExport { settings, accounts, chunks })
+    }
+
+    /// Tries until a replica has confirmed its state. Asks all hosts at once, so that a silent one delays nothing.
+    async fn export_from_any(&self, group: GroupId) -> Result<StateChunks, Failure> {
+        loop {
+            if let Ok(reader) = self.settled_state(group).await {
+                return Ok(chunks_of(reader));
+            }
+            let reached = self.reached_hosts(group)?;
+            if !reached.is_empty() && !reached.iter().any(|host| self.can_ask(*host)) {
+                return Err(refused(KeySpaceRefusal::OldHosts));
+            }
+            let mut asked = JoinSet::new();
+            for host in reached.into_iter().filter(|it| *it != self.store() && self.can_ask(*it)) {
+                let node = self.clone();
+                asked.spawn(async move { node.ask_member(host, Question::Export(group)).await });
+            }
+            while let Some(answer) = asked.join_next().await {
+                if let Ok(Ok((first, stream))) = answer {
+                    return Ok(receive_state(first, stream));
+                }
+            }
+            sleep(MOVING_CHECK_INTERVAL).await;
+        }
+    }
+
+    /// The members that may have a replica, and that this node reaches.
+    pub(super) fn reached_hosts(&self, group: GroupId) -> Result<Vec<StoreId>, Failure> {
+        let record = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::NotFound))?;
+        // One that moves may still be on any member.
+        let members = self.roster().map_err(unreadable)?.members.into_keys();
+        let is_host = |it: &StoreId| record.hosts.as_ref().is_some_and(|hosts| hosts.contains(it));
+        Ok(members.filter(|it| self.reaches(*it) && (record.is_moving() || is_host(it))).collect())
+    }
+
+    /// The state of this node's replica, with every entry that was acknowledged before.
+    pub(super) async fn confirmed_state(&self, group: GroupId) -> Result<Reader, Failure> {
+        let context = Context::new(group);
+        self.linearize(&context).await?;
+        self.reader(&context)
+    }
+
+    /// The same with every acknowledged commit, whose intents may not have been resolved yet.
+    async fn settled_state(&self, group: GroupId) -> Result<Reader, Failure> {
+        let state = self.confirmed_state(group).await?;
+        if state.intents() == 0 {
+            return Ok(state);
+        }
+        self.transactions().drain(group).await?;
+        self.confirmed_state(group).await
+    }
+
+    /// Closes the stream instead if the state cannot be confirmed.
+    pub(super) async fn send_state(&self, group: GroupId, mut to: InboundStream) -> io::Result<()> {
+        let state = self.settled_state(group).await.map_err(io::Error::other)?;
+        send_chunks(chunks_of(state), &mut to).await
+    }
+}
+
+/// Sends the chunks of a state, then an empty message.
+pub(super) async fn send_chunks(mut chunks: StateChunks, to: &mut InboundStream) -> io::Result<()> {
+    while let Some(chunk) = chunks.recv().await {
+        timeout(EXPORT_STALL_TIMEOUT, send(to, &chunk.map_err(io::Error::other)?)).await??;
+    }
+    timeout(EXPORT_STALL_TIMEOUT, send(to, &Bytes::new())).await?
+}
+
+/// Passes on what [`NodeHandle::send_state`] sends, until the receiver is dropped.
+fn receive_state(first: Bytes, mut from: Stream) -> StateChunks {
+    let (sender, chunks) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let mut chunk = first;
+        while !chunk.is_empty() && sender.send(Ok(chunk)).await.is_ok() {
+            let next =
+                timeout(EXPORT_STALL_TIMEOUT, receive(&mut from, REPLICAS_MESSAGE_BYTES_MAX));
+            let Ok(Ok(next)) = next.await else {
+                return drop(sender.send(Err(Failure::Unknown(Unknown::ConnectionLost))).await);
+            };
+            chunk = next;
+        }
+    });
+    chunks
+}

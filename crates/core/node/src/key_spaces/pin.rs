@@ -1,0 +1,206 @@
+//! Pins the states of all groups for a backup, within one pause of the commits over several groups.
+//!
+//! # Invariants
+//! - Every commit has taken effect in all or none of the states that are returned together.
+//! - A pause ends when the states are pinned. Groups that are down are not asked to pause, so they do not prolong it.
+
+mod remote;
+
+use super::META;
+use super::export::accounts_in;
+use crate::handle::NodeHandle;
+use crate::limits::{PIN_ATTEMPTS_MAX, PIN_RETRY_DELAY, PIN_TIMEOUT};
+use crate::members::unreadable;
+use std::collections::{BTreeMap, BTreeSet};
+use synod_access::{
+    Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedState,
+    PinnedStreams, Refused,
+};
+use synod_auth::Realm;
+use synod_catalog::{GroupState, Service};
+use synod_consensus::GroupId;
+use synod_mvcc::Reader;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+const UNAVAILABLE: Failure = Failure::Refused(Refused::NoLeader);
+
+/// The groups of a backup, except for the default key space.
+struct Contents {
+    source: BackupSource,
+    files: Option<GroupId>,
+}
+
+impl Contents {
+    fn key_spaces(&self) -> impl Iterator<Item = GroupId> {
+        self.source.key_spaces.iter().map(|it| it.group)
+    }
+
+    fn groups(&self) -> BTreeSet<GroupId> {
+        self.key_spaces().chain(self.files).collect()
+    }
+}
+
+/// The states that one attempt has pinned.
+struct Pins {
+    keys: Option<Reader>,
+    key_spaces: BTreeMap<GroupId, Box<dyn PinnedState>>,
+    files: BTreeMap<GroupId, Reader>,
+}
+
+impl Pins {
+    fn has(&self, group: GroupId) -> bool {
+        self.key_spaces.contains_key(&group) || self.files.contains_key(&group)
+    }
+}
+
+impl NodeHandle {
+    /// See [`synod_access::Administration::pin_cluster`].
+    pub(crate) async fn pin_all(self, with_files: bool) -> Result<PinnedCluster, Failure> {
+        for attempt in 1..=PIN_ATTEMPTS_MAX {
+            let before = self.contents(with_files).await?;
+            let available = self.drain_each(before.groups()).await;
+            let pins = self.pin_in_pause(&before, &available).await?;
+            // A group that was created meanwhile was not paused, and may have the other half of a commit.
+            let mut after = self.contents(with_files).await?;
+            // A restore may have ended after its files were pinned.
+            after.source.is_restore_pending |= before.source.is_restore_pending;
+            let is_whole = after.groups().is_subset(&before.groups())
+                && after.groups().intersection(&available).all(|group| pins.has(*group));
+            if pins.keys.is_some()
+                && (is_whole || attempt == PIN_ATTEMPTS_MAX)
+                && let Ok(sagas) = self.pin_sagas().await
+            {
+                return self.with_accounts(after, pins, sagas);
+            }
+            sleep(PIN_RETRY_DELAY).await;
+        }
+        Err(UNAVAILABLE)
+    }
+
+    async fn contents(&self, with_files: bool) -> Result<Contents, Failure> {
+        self.linearize(&META).await?;
+        let files = self.running_group(Service::Files)?.filter(|_| with_files);
+        Ok(Contents { source: self.describe_for_backup()?, files })
+    }
+
+    fn running_group(&self, service: Service) -> Result<Option<GroupId>, Failure> {
+        let group = self.service_group(service)?;
+        let record = group.map(|group| self.group_record(group)).transpose()?.flatten();
+        Ok(group.filter(|_| record.is_some_and(|it| it.state == GroupState::Running)))
+    }
+
+    /// Sagas are in no commit over several groups, so they need no pause.
+    async fn pin_sagas(&self) -> Result<Option<Reader>, Failure> {
+        let Some(group) = self.running_group(Service::Sagas)? else { return Ok(None) };
+        self.pin_own([group]).await.remove(&group).map(Some).ok_or(UNAVAILABLE)
+    }
+
+    /// See [`synod_access::Administration::pin_streams`]. Streams are in no commit over several groups, so they need no pause.
+    pub(crate) async fn pin_stream_groups(self) -> Result<Option<PinnedStreams>, Failure> {
+        self.linearize(&META).await?;
+        let Some(service) = self.stream_groups()?.service else { return Ok(None) };
+        let mut topics = None;
+        for _ in 0..PIN_ATTEMPTS_MAX {
+            topics = self.pin_own([service]).await.remove(&service);
+            if topics.is_some() {
+                break;
+            }
+            sleep(PIN_RETRY_DELAY).await;
+        }
+        let topics = topics.ok_or(UNAVAILABLE)?;
+        // Every data group that these topics name runs by now.
+        self.linearize(&META).await?;
+        let (groups, mut pinned) = (self.stream_groups()?.data, BTreeMap::new());
+        for attempt in 1..=PIN_ATTEMPTS_MAX {
+            let left = groups.iter().copied().filter(|group| !pinned.contains_key(group));
+            pinned.extend(self.pin_anywhere(left.collect()).await);
+            if pinned.len() == groups.len() || attempt == PIN_ATTEMPTS_MAX {
+                break;
+            }
+            sleep(PIN_RETRY_DELAY).await;
+        }
+        let messages = groups.into_iter().map(|group| (group, pinned.remove(&group))).collect();
+        Ok(Some(PinnedStreams { topics, messages }))
+    }
+
+    /// Returns the groups that respond and can end their transactions. The pause then need not wait for dead coordinators.
+    async fn drain_each(&self, groups: BTreeSet<GroupId>) -> BTreeSet<GroupId> {
+        let drain = |group| {
+            let node = self.clone();
+            async move { node.transactions().drain(group).await.ok().map(|()| group) }
+        };
+        let drains: JoinSet<_> = groups.into_iter().map(drain).collect();
+        drains.join_all().await.into_iter().flatten().collect()
+    }
+
+    /// Returns only states of groups in which the pause has lasted, and that of the default key space.
+    async fn pin_in_pause(
+        &self,
+        contents: &Contents,
+        groups: &BTreeSet<GroupId>,
+    ) -> Result<Pins, Failure> {
+        let pause = self.transactions().pause(groups.iter().copied().collect()).await?;
+        let is_drained = |group: &GroupId| pause.drained.contains(group);
+        let (mut keys, mut key_spaces) = tokio::join!(
+            self.pin_own([GroupId::DEFAULT]),
+            self.pin_anywhere(contents.key_spaces().filter(is_drained).collect())
+        );
+        // After the keys, so that the backup has the objects that they mention.
+        let mut files = self.pin_own(contents.files.filter(is_drained)).await;
+        let lasted = self.transactions().resume(pause).await?;
+        key_spaces.retain(|group, _| lasted.contains(group));
+        files.retain(|group, _| lasted.contains(group));
+        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), key_spaces, files })
+    }
+
+    /// Prefers this node's replicas.
+    async fn pin_anywhere(
+        &self,
+        mut groups: BTreeSet<GroupId>,
+    ) -> BTreeMap<GroupId, Box<dyn PinnedState>> {
+        let own = self.pin_own(groups.clone()).await;
+        groups.retain(|group| !own.contains_key(group));
+        let mut pinned = self.pin_elsewhere(groups).await;
+        for (group, state) in own {
+            pinned.insert(group, Box::new(state));
+        }
+        pinned
+    }
+
+    /// The states of those groups that this node serves and can confirm in time.
+    async fn pin_own(
+        &self,
+        groups: impl IntoIterator<Item = GroupId>,
+    ) -> BTreeMap<GroupId, Reader> {
+        let serves = |it: &GroupId| self.host().status().group(*it).is_some_and(|it| it.serves());
+        let confirm = |group| {
+            let node = self.clone();
+            async move {
+                let state = timeout(PIN_TIMEOUT, node.confirmed_state(group)).await.ok()?.ok()?;
+                Some((group, state))
+            }
+        };
+        let wanted = groups.into_iter().filter(|it| *it == GroupId::DEFAULT || serves(it));
+        let confirmations: JoinSet<_> = wanted.map(confirm).collect();
+        confirmations.join_all().await.into_iter().flatten().collect()
+    }
+
+    fn with_accounts(
+        &self,
+        contents: Contents,
+        mut pins: Pins,
+        sagas: Option<Reader>,
+    ) -> Result<PinnedCluster, Failure> {
+        let (Contents { source, files }, meta) = (contents, self.reader(&META)?);
+        let key_space = |settings: &KeySpaceSettings| {
+            let accounts =
+                accounts_in(Realm::KeySpace(settings.group), &meta).map_err(unreadable)?;
+            let state = pins.key_spaces.remove(&settings.group);
+            Ok(PinnedKeySpace { settings: settings.clone(), accounts, state })
+        };
+        let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
+        let files = files.map(|group| pins.files.remove(&group).ok_or(UNAVAILABLE)).transpose();
+        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, files, sagas })
+    }
+}

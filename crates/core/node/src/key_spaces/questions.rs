@@ -1,0 +1,146 @@
+//! Questions to another member about its replicas and ports, each on a byte stream of its own. `docs/format/peer.md` has
+//! the bytes. A member is asked only if it supports cluster version 3.
+
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use crate::limits::{ANSWER_TIMEOUT, QUESTION_BYTES_MAX, REPLICAS_MESSAGE_BYTES_MAX};
+use crate::message::{receive, send};
+use bytes::Bytes;
+use std::io;
+use synod_access::{InboundStream, Peers, Service, Stream};
+use synod_codec::{DecodeError, Reader, Writer};
+use synod_consensus::{GroupId, StoreId};
+use tokio::time::timeout;
+use tracing::debug;
+
+/// See the module's documentation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Question {
+    /// What is the state of your replicas and ports?
+    Report,
+    /// Can you listen on this port?
+    PortIsFree(u16),
+    /// Send the state of this group.
+    Export(GroupId),
+    /// Pin the states of these groups, and send them on request.
+    Pin(Vec<GroupId>),
+    /// Who leads the groups that you host?
+    Leaders,
+    /// Make this group require this version of the rights.
+    RequireRights(GroupId, u64),
+}
+
+pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
+    groups.iter().fold(out.varint(groups.len() as u64), |out, group| out.u64(group.0))
+}
+
+pub(super) fn decode_groups(fields: &mut Reader) -> Result<Vec<GroupId>, DecodeError> {
+    (0..fields.count("groups")?).map(|_| fields.u64().map(GroupId)).collect()
+}
+
+impl Question {
+    fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        match self {
+            Self::Report => out.u8(1),
+            Self::PortIsFree(port) => out.u8(2).varint((*port).into()),
+            Self::Export(group) => out.u8(3).u64(group.0),
+            Self::Pin(groups) => encode_groups(out.u8(4), groups),
+            Self::Leaders => out.u8(5),
+            Self::RequireRights(group, version) => out.u8(6).u64(group.0).varint(*version),
+        };
+        out.into_bytes()
+    }
+
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        let mut fields = Reader::new(bytes);
+        match fields.u8()? {
+            1 => Ok(Self::Report),
+            2 => {
+                let port = u16::try_from(fields.varint()?);
+                port.map(Self::PortIsFree).map_err(|_| DecodeError::Invalid("a port"))
+            }
+            3 => Ok(Self::Export(GroupId(fields.u64()?))),
+            4 => decode_groups(&mut fields).map(Self::Pin),
+            5 => Ok(Self::Leaders),
+            6 => Ok(Self::RequireRights(GroupId(fields.u64()?), fields.varint()?)),
+            other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
+        }
+    }
+}
+
+impl NodeHandle {
+    /// Whether this node can put questions to another member.
+    pub(crate) fn can_ask(&self, member: StoreId) -> bool {
+        self.reaches(member) && self.member_supports(member, ClusterVersion::V3)
+    }
+
+    /// Returns the first message of the answer, and the stream with any further ones.
+    pub(crate) async fn ask_member(
+        &self,
+        member: StoreId,
+        question: Question,
+    ) -> io::Result<(Bytes, Stream)> {
+        let mut stream = self.open_stream(member, Service::REPLICAS).await?;
+        send(&mut stream, &question.encode()).await?;
+        Ok((receive(&mut stream, REPLICAS_MESSAGE_BYTES_MAX).await?, stream))
+    }
+
+    /// Answers the questions of other members. Runs as long as the node; the transport limits the number of streams.
+    pub(crate) async fn answer_about_replicas(self) {
+        let mut streams = self.take_streams(Service::REPLICAS);
+        while let Some((from, stream)) = streams.recv().await {
+            let node = self.clone();
+            tokio::spawn(async move {
+                if let Err(error) = node.answer_question(stream).await {
+                    debug!(%from, "a question about replicas was not answered: {error}");
+                }
+            });
+        }
+    }
+
+    async fn answer_question(&self, mut stream: InboundStream) -> io::Result<()> {
+        let question = timeout(ANSWER_TIMEOUT, receive(&mut stream, QUESTION_BYTES_MAX)).await??;
+        let answer = match Question::decode(question).map_err(io::Error::other)? {
+            Question::Report => self.own_report().encode(),
+            Question::PortIsFree(port) => vec![u8::from(self.can_listen_on(port).await)].into(),
+            Question::Export(group) => return self.send_state(group, stream).await,
+            Question::Pin(groups) => return self.pin_for(groups, stream).await,
+            Question::Leaders => self.own_leaders().encode(),
+            Question::RequireRights(group, version) => {
+                vec![u8::from(self.require_in(group, version).await.is_ok())].into()
+            }
+        };
+        timeout(ANSWER_TIMEOUT, send(&mut stream, &answer)).await?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    /// The bytes of the format's description.
+    #[test]
+    fn questions_keep_their_format() {
+        let samples: [(_, &[u8]); 6] = [
+            (Question::Report, b"\x01"),
+            (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
+            (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
+            (Question::Pin(vec![GroupId(17)]), b"\x04\x01\x11\0\0\0\0\0\0\0"),
+            (Question::Leaders, b"\x05"),
+            (Question::RequireRights(GroupId(17), 300), b"\x06\x11\0\0\0\0\0\0\0\xac\x02"),
+        ];
+        for (question, bytes) in samples {
+            assert_eq!(question.encode(), bytes);
+            assert_eq!(Question::decode(Bytes::from_static(bytes)), Ok(question));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
+            let _ = Question::decode(raw.into());
+        }
+    }
+}

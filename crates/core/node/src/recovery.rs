@@ -1,0 +1,313 @@
+//! Continues a cluster that has lost its majority for good, from one surviving member.
+//!
+//! The member gets a new cluster id, so that it and the members of the old cluster refuse each other,
+//! and becomes the only voter of every group. It keeps its whole log: entries that it does not know to
+//! be committed may be acknowledged writes. What only the lost members had is gone.
+//!
+//! A key space that has lost its majority, while the cluster has one, is continued in the same way within the cluster.
+//!
+//! # Invariants
+//! - Nothing changes while enough members answer to form a majority with this one.
+//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files, sagas and streams.
+//! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
+
+mod stopped;
+
+pub use crate::error::AbsentKeySpace;
+pub use stopped::StoppedMember;
+
+use crate::bootstrap::{BootstrapMember, BootstrapRecord};
+use crate::cluster_version::ClusterVersion;
+use crate::config::NodeConfig;
+use crate::data::{Data, make_only_voter, newest_membership};
+use crate::error::StartErrorCause;
+use crate::identity::IdentityFile;
+use crate::limits::ANSWER_TIMEOUT;
+use crate::roster::{Roster, host_port};
+use std::collections::BTreeMap;
+use std::net::{TcpStream, ToSocketAddrs};
+use std::sync::Arc;
+use synod_access::ClusterKind;
+use synod_catalog::{LeftGroup, Service, StreamGroups};
+use synod_consensus::{GroupId, LogIndex, StoreId};
+use synod_group_host::random;
+use synod_mvcc::KeySpace;
+use synod_storage::{GroupLog, RealDisk};
+use synod_transport::ClusterId;
+use tracing::{info, warn};
+
+/// The peer URL of a member whose log ends before it joined. It announces its own when it starts.
+const UNKNOWN_URL: &str = "http://127.0.0.1:2380";
+
+/// What a member has, and whether its cluster can be continued from it.
+#[derive(Clone, Debug)]
+pub struct Survivor {
+    /// The cluster that the member belongs to.
+    pub cluster: ClusterId,
+    /// How far each group's log reaches. Continue from the member whose log reaches furthest.
+    pub groups: Vec<GroupPosition>,
+    /// The key spaces that continuing from this member would lose.
+    pub absent_key_spaces: Vec<AbsentKeySpace>,
+    /// The group with the metadata of files, if the cluster has one.
+    pub files: Option<GroupId>,
+    /// Whether members have chunks, while this one has no replica of that group. Continuing from it would lose all files.
+    pub lacks_files: bool,
+    /// The group of sagas, if the cluster has one.
+    pub sagas: Option<GroupId>,
+    /// Whether this member has no replica of that group.
+    pub lacks_sagas: bool,
+    /// The groups of streams.
+    pub streams: StreamGroups,
+    /// Those of them of which this member has no replica.
+    pub absent_streams: Vec<GroupId>,
+    /// The other members that vote.
+    pub others: Vec<OtherMember>,
+    /// The peer URL that the cluster knows the member by, if any.
+    pub peer_url: Option<String>,
+}
+
+/// What the operator agrees to lose by continuing a cluster from one member.
+#[derive(Clone, Debug, Default)]
+pub struct AcceptedLoss {
+    /// The names of key spaces.
+    pub key_spaces: Vec<String>,
+    /// All files.
+    pub files: bool,
+    /// All sagas.
+    pub sagas: bool,
+    /// The messages in the data groups that the member lacks, or all topics if it lacks the service group.
+    pub streams: bool,
+}
+
+/// How far a group's log reaches on one member. Compare the terms first, then the indexes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct GroupPosition {
+    /// The group.
+    pub group: GroupId,
+    /// The team's key space that it stores, if it does.
+    pub key_space: Option<String>,
+    /// The term of the last entry.
+    pub term: u64,
+    /// The index of the last entry.
+    pub last: LogIndex,
+    /// The last entry that the member knows to be committed.
+    pub committed: LogIndex,
+}
+
+/// Another member of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OtherMember {
+    /// Its name.
+    pub name: String,
+    /// Whether one of its peer URLs accepts connections.
+    pub answers: bool,
+}
+
+impl Survivor {
+    /// Whether the cluster could have a majority with the members that answer.
+    #[must_use]
+    pub fn has_majority(&self) -> bool {
+        let answering = self.others.iter().filter(|other| other.answers).count() + 1;
+        answering > self.others.len().div_ceil(2)
+    }
+}
+
+/// Shows what the member in a data directory has, without changing its membership.
+///
+/// # Errors
+/// The directory has no member of a cluster, is in use, or is damaged.
+pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
+    let member = StoppedMember::open(config)?;
+    let (data, roster) = (&member.data, member.roster()?);
+    let key_spaces = member.source()?.key_spaces;
+    let own = data.identity.identity().store;
+    let itself = roster.members.get(&own).map(|member| &member.node);
+    let itself = itself.or_else(|| roster.removed.get(&own));
+    let peer_url = itself.and_then(|node| node.peer_urls.first().cloned());
+    let others = roster
+        .members
+        .into_iter()
+        .filter(|(store, member)| *store != own && member.has_joined() && !member.learner);
+    let others = others.map(|(_, member)| OtherMember {
+        answers: member.node.peer_urls.iter().any(|url| answers(url)),
+        name: member.node.name,
+    });
+    let position = |(group, log): (&GroupId, &GroupLog)| {
+        let last = log.entries.last();
+        GroupPosition {
+            group: *group,
+            key_space: key_spaces.iter().find(|it| it.group == *group).map(|it| it.name.clone()),
+            term: last.map_or(log.snapshot.ballot, |entry| entry.ballot).round,
+            last: last.map_or(log.snapshot.index, |entry| entry.index),
+            committed: log.hard_state.committed.max(log.snapshot.index),
+        }
+    };
+    let groups = data.groups.iter().filter(|(_, log)| LeftGroup::in_log(log).is_none());
+    let groups = groups.map(position).collect();
+    let (cluster, absent_key_spaces) = (member.record.cluster, member.absent_key_spaces()?);
+    let (files, others) = (member.service_group(Service::Files)?, others.collect());
+    let lacks_files =
+        member.knows_of_chunks()? && files.and_then(|it| member.replica(it)).is_none();
+    let sagas = member.service_group(Service::Sagas)?;
+    let lacks_sagas = sagas.is_some_and(|group| member.replica(group).is_none());
+    let streams = member.stream_groups()?;
+    let absent_streams = streams.iter().filter(|group| member.replica(*group).is_none()).collect();
+    Ok(Survivor {
+        cluster,
+        groups,
+        absent_key_spaces,
+        files,
+        lacks_files,
+        sagas,
+        lacks_sagas,
+        streams,
+        absent_streams,
+        others,
+        peer_url,
+    })
+}
+
+fn answers(url: &str) -> bool {
+    let Ok(mut addresses) = host_port(url).to_socket_addrs() else { return false };
+    addresses.any(|address| TcpStream::connect_timeout(&address, ANSWER_TIMEOUT).is_ok())
+}
+
+/// Continues the cluster from the member in a data directory, and returns the id of the new cluster.
+///
+/// # Errors
+/// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
+/// [`StartErrorCause::KeySpacesWouldBeLost`], [`StartErrorCause::FilesWouldBeLost`], [`StartErrorCause::SagasWouldBeLost`] and
+/// [`StartErrorCause::MessagesWouldBeLost`].
+pub fn continue_alone(
+    config: &NodeConfig,
+    accepted: &AcceptedLoss,
+) -> Result<ClusterId, StartErrorCause> {
+    let survivor = survey(config)?;
+    if survivor.has_majority() {
+        let answering = survivor.others.into_iter().filter(|other| other.answers);
+        return Err(StartErrorCause::MajorityAnswers(answering.map(|other| other.name).collect()));
+    }
+    if survivor.absent_key_spaces.iter().any(|absent| !accepted.key_spaces.contains(&absent.name)) {
+        return Err(StartErrorCause::KeySpacesWouldBeLost(survivor.absent_key_spaces));
+    }
+    if survivor.lacks_files && !accepted.files {
+        return Err(StartErrorCause::FilesWouldBeLost);
+    }
+    if survivor.lacks_sagas && !accepted.sagas {
+        return Err(StartErrorCause::SagasWouldBeLost);
+    }
+    if !survivor.absent_streams.is_empty() && !accepted.streams {
+        return Err(StartErrorCause::MessagesWouldBeLost);
+    }
+    let mut data = Data::open(config)?;
+    let kept = survivor.streams.data.iter().filter(|it| !survivor.absent_streams.contains(it));
+    remove_unapplied_batches(&data, kept)?;
+    let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
+    let own = BootstrapMember {
+        name: config.name.clone(),
+        store: data.identity.identity().store,
+        peer_url: config
+            .peer_urls
+            .first()
+            .cloned()
+            .or(survivor.peer_url)
+            .unwrap_or(UNKNOWN_URL.to_owned()),
+    };
+    let record = BootstrapRecord {
+        cluster,
+        consensus: config.consensus,
+        members: vec![own],
+        // Members can join from version 2 on. Anything newer is the operator's decision.
+        cluster_version: data.identity.identity().cluster_version.max(ClusterVersion::V2),
+        continues: survivor.cluster,
+        absent: Vec::new(),
+        restored_from: None,
+        kind: data
+            .identity
+            .identity()
+            .bootstrap
+            .as_ref()
+            .map_or(ClusterKind::Upgraded, |it| it.kind),
+    };
+    data.identity.save_continued(record).map_err(StartErrorCause::Identity)?;
+    info!(old = %survivor.cluster, new = %cluster, "this node continues its cluster alone");
+    Ok(cluster)
+}
+
+/// Continues one key space that has lost its majority, while its cluster still has one. The member in a data directory
+/// becomes its only voter, and keeps all entries that it has. The running cluster then gives it further members.
+///
+/// # Errors
+/// [`StartErrorCause::KeySpaceElsewhere`] and [`StartErrorCause::KeySpaceShared`].
+pub fn continue_key_space(config: &NodeConfig, name: &str) -> Result<(), StartErrorCause> {
+    let member = StoppedMember::open(config)?;
+    let elsewhere = || StartErrorCause::KeySpaceElsewhere(name.to_owned());
+    let key_spaces = member.source()?.key_spaces;
+    let group = key_spaces.iter().find(|it| it.name == name).ok_or_else(elsewhere)?.group;
+    let log = member.replica(group).ok_or_else(elsewhere)?.clone();
+    let (roster, mut data) = (member.roster()?, member.data);
+    let own = data.identity.identity().store;
+    let others = other_hosts(own, &log, &roster);
+    if !others.is_empty() {
+        return Err(StartErrorCause::KeySpaceShared(others));
+    }
+    make_only_voter(own, &mut data.log, &mut BTreeMap::from([(group, log)]))
+        .map_err(StartErrorCause::LogWrite)?;
+    info!(key_space = name, %group, "this node continues the key space alone");
+    Ok(())
+}
+
+/// The same for the data groups of streams: continues each one whose other hosts were all removed, and returns their ids.
+///
+/// # Errors
+/// [`StartErrorCause::NoMessagesToContinue`] if there is none.
+pub fn continue_messages(config: &NodeConfig) -> Result<Vec<GroupId>, StartErrorCause> {
+    let member = StoppedMember::open(config)?;
+    let (own, roster) = (member.data.identity.identity().store, member.roster()?);
+    let is_last = |log: &&GroupLog| other_hosts(own, log, &roster).is_empty();
+    let groups = member.stream_groups()?.data.into_iter();
+    let logs = groups.filter_map(|it| Some((it, member.replica(it).filter(is_last)?.clone())));
+    let (mut logs, mut data): (BTreeMap<_, _>, _) = (logs.collect(), member.data);
+    if logs.is_empty() {
+        return Err(StartErrorCause::NoMessagesToContinue);
+    }
+    remove_unapplied_batches(&data, logs.keys())?;
+    make_only_voter(own, &mut data.log, &mut logs).map_err(StartErrorCause::LogWrite)?;
+    let groups: Vec<GroupId> = logs.into_keys().collect();
+    info!(?groups, "this node continues data groups alone");
+    Ok(groups)
+}
+
+/// An unfinished snapshot may have left the batches of entries that only lost members had. New messages take their offsets.
+fn remove_unapplied_batches<'a>(
+    data: &Data,
+    groups: impl Iterator<Item = &'a GroupId>,
+) -> Result<(), StartErrorCause> {
+    for group in groups {
+        let engine = data.engines.of(*group).map_err(StartErrorCause::Engine)?;
+        let state = KeySpace::open(Arc::clone(&engine), *group, data.groups[group].generation);
+        state.and_then(|it| it.remove_unapplied_batches()).map_err(StartErrorCause::State)?;
+        engine.flush().map_err(StartErrorCause::Engine)?;
+    }
+    Ok(())
+}
+
+/// The names of the other members of a group that still belong to the cluster.
+fn other_hosts(own: StoreId, log: &GroupLog, roster: &Roster) -> Vec<String> {
+    let membership = newest_membership(log);
+    let others = membership.stores().filter(|store| *store != own);
+    others.filter_map(|store| Some(roster.members.get(&store)?.node.name.clone())).collect()
+}
+
+/// Like [`continue_alone`], but only if the member has data, and has not continued a cluster before:
+/// the setting may stay on its command line.
+pub(crate) fn continue_once(config: &NodeConfig) -> Result<(), StartErrorCause> {
+    let Ok(disk) = RealDisk::open(&config.data_directory) else { return Ok(()) };
+    let identity = IdentityFile::peek(&disk).map_err(StartErrorCause::Identity)?;
+    let Some(record) = identity.and_then(|identity| identity.bootstrap) else { return Ok(()) };
+    if record.continues == ClusterId::NONE {
+        return continue_alone(config, &AcceptedLoss::default()).map(drop);
+    }
+    warn!(cluster = %record.cluster, "this node has continued its cluster before: remove --force-new-cluster");
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Reads what the data directory of a stopped member has.
+//!
+//! Each state is that after the group's whole log, committed or not: this member may not know yet what is. Nothing of it
+//! is written to the disk.
+
+use super::AbsentKeySpace;
+use crate::bootstrap::BootstrapRecord;
+use crate::config::NodeConfig;
+use crate::data::{Data, has_replica};
+use crate::error::StartErrorCause;
+use crate::identity::IdentityFile;
+use crate::key_spaces::{accounts_in, backup_source};
+use crate::roster::Roster;
+use std::path::Path;
+use synod_access::BackupSource;
+use synod_auth::{Accounts, Realm};
+use synod_catalog::{GroupRecord, KeySpaces, Service, StreamGroups, has_store_notes};
+use synod_consensus::GroupId;
+use synod_group_host::BOOTSTRAP_GROUPS;
+use synod_mvcc::{KeySpace, ReadError, Reader};
+use synod_storage::{GroupLog, RealDisk};
+
+/// The locked data directory of a member.
+pub struct StoppedMember {
+    meta: Reader,
+    pub(super) record: BootstrapRecord,
+    pub(super) data: Data,
+}
+
+impl StoppedMember {
+    /// The configuration with which the member in a data directory can be opened.
+    ///
+    /// # Errors
+    /// The directory has no member, or its identity is damaged.
+    pub fn config_of(directory: &Path) -> Result<NodeConfig, StartErrorCause> {
+        if !directory.is_dir() {
+            return Err(StartErrorCause::NothingToContinue);
+        }
+        let disk = RealDisk::open(directory).map_err(StartErrorCause::Directory)?;
+        let identity = IdentityFile::peek(&disk).map_err(StartErrorCause::Identity)?;
+        let identity = identity.ok_or(StartErrorCause::NothingToContinue)?;
+        Ok(NodeConfig {
+            consensus: identity.consensus,
+            ..NodeConfig::new(&identity.name, directory)
+        })
+    }
+
+    /// Opens the directory.
+    ///
+    /// # Errors
+    /// It has no member of a cluster, is in use, or is damaged.
+    pub fn open(config: &NodeConfig) -> Result<Self, StartErrorCause> {
+        let data = Data::open(config)?;
+        let record = data.identity.identity().bootstrap.clone();
+        let record = record.ok_or(StartErrorCause::NothingToContinue)?;
+        if let Some(lost) = BOOTSTRAP_GROUPS.into_iter().find(|it| !data.groups.contains_key(it)) {
+            return Err(StartErrorCause::LogLost(lost));
+        }
+        let meta = state(&data, GroupId::META, &data.groups[&GroupId::META])?;
+        Ok(Self { meta, record, data })
+    }
+
+    /// The cluster, and all its key spaces.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn source(&self) -> Result<BackupSource, StartErrorCause> {
+        let version = self.data.identity.identity().cluster_version;
+        backup_source(&self.record, version, &self.meta).map_err(unreadable)
+    }
+
+    /// The users and the state of a group; `None` if the member has no replica of it. Ask once for each group.
+    ///
+    /// # Errors
+    /// The data is damaged.
+    pub fn export(&self, group: GroupId) -> Result<Option<(Accounts, Reader)>, StartErrorCause> {
+        let Some(log) = self.replica(group) else { return Ok(None) };
+        let realm = if group == GroupId::DEFAULT { Realm::Cluster } else { Realm::KeySpace(group) };
+        let accounts = accounts_in(realm, &self.meta).map_err(unreadable)?;
+        Ok(Some((accounts, state(&self.data, group, log)?)))
+    }
+
+    /// The state of the group of files; `None` if the member has no replica of it. Ask once.
+    ///
+    /// # Errors
+    /// The data is damaged.
+    pub fn files(&self) -> Result<Option<Reader>, StartErrorCause> {
+        let replica = self
+            .service_group(Service::Files)?
+            .and_then(|group| Some((group, self.replica(group)?)));
+        replica.map(|(group, log)| state(&self.data, group, log)).transpose()
+    }
+
+    /// The key spaces of which the member has no replica.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn absent_key_spaces(&self) -> Result<Vec<AbsentKeySpace>, StartErrorCause> {
+        let (roster, own) = (self.roster()?, self.data.identity.identity().store);
+        let name_of = |store| {
+            let node = roster.members.get(&store).map(|it| &it.node).or(roster.removed.get(&store));
+            node.map_or_else(|| store.to_string(), |node| node.name.clone())
+        };
+        let mut absent = Vec::new();
+        // One that this member has only seen being founded may have run since.
+        let spaces = KeySpaces::read(&self.meta).map_err(unreadable)?;
+        for (name, space, _) in spaces.iter().filter(|(_, it, _)| self.replica(it.group).is_none())
+        {
+            let record = GroupRecord::read(&self.meta, space.group).map_err(unreadable)?;
+            let was_moving = record.as_ref().is_some_and(GroupRecord::is_moving);
+            let hosts = record.and_then(|record| record.hosts).unwrap_or_default();
+            let mut hosts: Vec<_> =
+                hosts.into_iter().filter(|it| *it != own).map(name_of).collect();
+            hosts.sort();
+            absent.push(AbsentKeySpace { name: name.to_owned(), hosts, was_moving });
+        }
+        Ok(absent)
+    }
+
+    /// The group of a service, if the cluster has one.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn service_group(&self, service: Service) -> Result<Option<GroupId>, StartErrorCause> {
+        service.group(&self.meta).map_err(unreadable)
+    }
+
+    /// The groups of streams, with those that this member has only seen being founded.
+    ///
+    /// # Errors
+    /// Group 0 is damaged.
+    pub fn stream_groups(&self) -> Result<StreamGroups, StartErrorCause> {
+        StreamGroups::read_existing(&self.meta).map_err(unreadable)
+    }
+
+    /// Whether any member has chunks of files, as far as this one knows.
+    pub(super) fn knows_of_chunks(&self) -> Result<bool, StartErrorCause> {
+        has_store_notes(&self.meta).map_err(unreadable)
+    }
+
+    pub(super) fn roster(&self) -> Result<Roster, StartErrorCause> {
+        Roster::read(&self.record, &self.meta).map_err(unreadable)
+    }
+
+    /// The log of a group whose data the member has.
+    pub(super) fn replica(&self, group: GroupId) -> Option<&GroupLog> {
+        let own = self.data.identity.identity().store;
+        self.data.groups.get(&group).filter(|log| has_replica(own, group, log))
+    }
+}
+
+fn state(data: &Data, group: GroupId, log: &GroupLog) -> Result<Reader, StartErrorCause> {
+    let engine = data.engines.of(group).map_err(StartErrorCause::Engine)?;
+    let mut state =
+        KeySpace::open(engine, group, log.generation).map_err(StartErrorCause::State)?;
+    let (applied, first) = (state.applied(), log.snapshot.index);
+    if applied < first {
+        return Err(StartErrorCause::EngineLost { group, engine: applied, log: first });
+    }
+    for entry in log.entries.iter().filter(|entry| entry.index > applied) {
+        state.apply(entry).map_err(StartErrorCause::State)?;
+    }
+    Ok(state.reader())
+}
+
+fn unreadable(error: ReadError) -> StartErrorCause {
+    StartErrorCause::Unreadable(error.to_string())
+}

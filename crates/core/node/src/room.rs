@@ -1,0 +1,285 @@
+//! Watches whether this node has room for more data: below its quota for streams, and above the reserves of its disk.
+//!
+//! A node stops when its disk is full, and the replicas of a group fill their disks alike. So each node tells the others by gossip
+//! that it lacks room. The leaders of its data groups then refuse appends. Below the last reserve, all members of its groups
+//! refuse every command that adds data.
+
+use crate::handle::NodeHandle;
+use crate::limits::{ROOM_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
+use std::time::Duration;
+use synod_access::{ClusterKind, LackOfRoom, MemberProblem};
+use synod_catalog::Service;
+use synod_consensus::{GroupId, StoreId};
+use synod_group_host::{Admission, Engines};
+use synod_storage::Space;
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+/// The last reserve of a new cluster, in bytes: what arrives until all members know, the growth of the log and the audit log,
+/// and [`Space::floor_bytes`].
+const RESERVE_BYTES: u64 = 512 << 20;
+
+/// That of an upgraded cluster: the least with which a member keeps running.
+const UPGRADED_RESERVE_BYTES: u64 = 256 << 20;
+
+/// How often a node measures its disk while that is close to a reserve. A fast writer adds some MiB meanwhile.
+const CLOSE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How often the engines search for garbage while the disk is nearly full. Readers release old files as often.
+const GARBAGE_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
+
+const PROBLEM: &str = "disk-full";
+
+/// The limits of the messages that one node stores.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct StreamLimits {
+    /// How large its replicas of data groups may become together, in bytes.
+    pub quota_bytes: Option<u64>,
+    /// How much of its disk must stay free, in bytes; `None` for [`STREAMS_RESERVE_BYTES_DEFAULT`], or a quarter of a small disk.
+    pub reserve_bytes: Option<u64>,
+}
+
+/// What a node knows of its disk.
+#[derive(Clone, Copy, Debug)]
+struct Disk {
+    /// Without what the node will soon write.
+    space: Space,
+    /// See [`Engines::rewrite_bytes`].
+    rewrite_bytes: u64,
+    is_upgraded: bool,
+}
+
+impl Disk {
+    /// New clusters keep room to rewrite their largest engine, so that any deletion gives its space back.
+    fn kept_for_rewrite(self) -> u64 {
+        if self.is_upgraded { 0 } else { self.rewrite_bytes }
+    }
+
+    /// Below this free space, no data is added.
+    fn reserve_bytes(self) -> u64 {
+        let bytes = if self.is_upgraded { UPGRADED_RESERVE_BYTES } else { RESERVE_BYTES };
+        bytes.min(self.space.total_bytes / 8) + self.kept_for_rewrite()
+    }
+
+    /// Below this free space, no messages are added by default.
+    fn streams_reserve_bytes(self) -> u64 {
+        STREAMS_RESERVE_BYTES_DEFAULT.min(self.space.total_bytes / 4) + self.kept_for_rewrite()
+    }
+
+    /// Whether it is time to free space even at a cost: shortly before the first reserve is reached.
+    fn is_low(self) -> bool {
+        self.space.free_bytes < self.streams_reserve_bytes() / 4 * 5
+    }
+}
+
+impl StreamLimits {
+    /// A lack ends only with a margin, so that clients do not see it come and go with every flush. `message_bytes` is the size of
+    /// the node's data groups, if the cluster has any.
+    fn judge(
+        self,
+        message_bytes: Option<u64>,
+        disk: Option<Disk>,
+        last: Option<LackOfRoom>,
+    ) -> Option<LackOfRoom> {
+        let margin = |lack, bytes| if last == Some(lack) { bytes } else { 0 };
+        let is_below = |disk: Disk, lack, reserve: u64| {
+            disk.space.free_bytes < reserve.saturating_add(margin(lack, reserve / 8))
+        };
+        if disk.is_some_and(|disk| is_below(disk, LackOfRoom::Full, disk.reserve_bytes())) {
+            return Some(LackOfRoom::Full);
+        }
+        let used_bytes = message_bytes?;
+        let reserve = |disk: Disk| self.reserve_bytes.unwrap_or(disk.streams_reserve_bytes());
+        let is_used_up = |quota: u64| used_bytes > quota - margin(LackOfRoom::Quota, quota / 32);
+        if disk.is_some_and(|disk| is_below(disk, LackOfRoom::Disk, reserve(disk))) {
+            Some(LackOfRoom::Disk)
+        } else {
+            self.quota_bytes.is_some_and(is_used_up).then_some(LackOfRoom::Quota)
+        }
+    }
+}
+
+/// Runs as long as the node.
+pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
+    let (mut revision, mut data_groups) = (None, Vec::new());
+    let (mut was_low, mut search_at) = (false, Instant::now());
+    while let Some(engines) = node.host().engines() {
+        let now = Some(node.host().status().meta().reader().revision());
+        if std::mem::replace(&mut revision, now) != now {
+            data_groups = node.stream_groups().unwrap_or_default().data;
+        }
+        let disk = node.measure_disk(&engines);
+        let lack = node.measure_room(limits, &data_groups, disk);
+        node.admit_by_room(disk);
+        let is_low = disk.is_some_and(Disk::is_low);
+        if std::mem::replace(&mut was_low, is_low) != is_low {
+            node.host().set_low_on_space(is_low);
+        }
+        if is_low && search_at <= Instant::now() {
+            engines.search_for_garbage();
+            search_at = Instant::now() + GARBAGE_SEARCH_INTERVAL;
+        }
+        drop(engines);
+        let is_close = is_low && lack != Some(LackOfRoom::Full);
+        sleep(node.host().clock().until_check(if is_close {
+            CLOSE_CHECK_INTERVAL
+        } else {
+            ROOM_CHECK_INTERVAL
+        }))
+        .await;
+    }
+}
+
+impl NodeHandle {
+    fn measure_disk(&self, engines: &Engines) -> Option<Disk> {
+        // First, so that a flush in between counts twice rather than not at all.
+        let unwritten_bytes = self.host().unwritten_bytes();
+        let space = engines.space()?;
+        Some(Disk {
+            space: Space { free_bytes: space.free_bytes.saturating_sub(unwritten_bytes), ..space },
+            rewrite_bytes: engines.rewrite_bytes(),
+            is_upgraded: self.shared.environment.kind == ClusterKind::Upgraded,
+        })
+    }
+
+    fn measure_room(
+        &self,
+        limits: StreamLimits,
+        groups: &[GroupId],
+        disk: Option<Disk>,
+    ) -> Option<LackOfRoom> {
+        let used_bytes =
+            groups.iter().map(|group| self.host().size_of(*group)).reduce(|sum, bytes| sum + bytes);
+        let last = *self.shared.room.borrow();
+        let lack = limits.judge(used_bytes, disk, last);
+        if lack == last {
+            return lack;
+        }
+        self.shared.room.send_replace(lack);
+        let name = &self.shared.name;
+        let (kind, text) = match lack {
+            Some(LackOfRoom::Full) => {
+                ("full", format!("{name} refuses all new data: its disk is nearly full"))
+            }
+            Some(LackOfRoom::Disk) => {
+                ("full", format!("{name} refuses messages: its disk is nearly full"))
+            }
+            Some(LackOfRoom::Quota) => (
+                "full",
+                format!("{name} refuses messages: they take more than --streams-quota-bytes"),
+            ),
+            None if last == Some(LackOfRoom::Full) => {
+                ("room", format!("{name} has room for data again"))
+            }
+            None => ("room", format!("{name} has room for messages again")),
+        };
+        warn!(used_bytes, free_bytes = disk.map(|it| it.space.free_bytes), "{text}");
+        self.note(kind, name, text);
+        let problems = &self.shared.environment.problems;
+        match disk.filter(|_| lack == Some(LackOfRoom::Full)) {
+            Some(disk) => problems.raise(problem(disk)),
+            None => problems.clear(PROBLEM, ""),
+        }
+        lack
+    }
+
+    /// Has this node refuse new data for the groups of all members that are full.
+    fn admit_by_room(&self, disk: Option<Disk>) {
+        let is_full = |store| self.lack_of_room(store) == Some(LackOfRoom::Full);
+        let has_room_to_delete =
+            disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
+        let is_service = |group| {
+            [Service::Files, Service::Sagas, Service::Streams]
+                .into_iter()
+                .any(|it| self.service_group(it) == Ok(Some(group)))
+        };
+        for group in self.host().groups() {
+            let Some(shared) = self.host().status().group(group) else { continue };
+            shared.set_admission(
+                match shared.with_status(|it| it.group.membership.stores().any(is_full)) {
+                    false => Admission::Everything,
+                    true if has_room_to_delete && is_service(group) => Admission::Deletions,
+                    true => Admission::NothingNew,
+                },
+            );
+        }
+    }
+
+    /// Why a member takes no more messages, as far as this node knows.
+    pub(crate) fn lack_of_room(&self, store: StoreId) -> Option<LackOfRoom> {
+        if store == self.store() {
+            return *self.shared.room.borrow();
+        }
+        self.shared.neighbours.lack_of_room(store)
+    }
+
+    /// See [`synod_access::Administration::has_room_for_appends`].
+    pub(crate) fn have_hosts_room(&self, group: GroupId) -> bool {
+        let has_room = |store| self.lack_of_room(store).is_none();
+        match self.host().status().group(group) {
+            // While the group moves, its old and its new hosts store every message.
+            Some(own) => own.with_status(|it| it.group.membership.stores().all(has_room)),
+            None => self.hosts_of(group).unwrap_or_default().into_iter().all(has_room),
+        }
+    }
+}
+
+fn problem(disk: Disk) -> MemberProblem {
+    MemberProblem {
+        kind: PROBLEM,
+        subject: String::new(),
+        is_critical: true,
+        text: format!(
+            "Less than {} MiB of the disk are free, so writes that add data to the member's groups are refused.",
+            disk.reserve_bytes() >> 20
+        ),
+        remedy: "Delete keys and run `etcdctl compaction`, delete files or topics, or enlarge the disk.",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use LackOfRoom::{Disk, Full, Quota};
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn the_reserve_is_a_quarter_of_a_small_disk_and_a_lack_ends_with_a_margin() {
+        let judge = |free_bytes, total_bytes, last| {
+            let space = Space { free_bytes, total_bytes };
+            let disk = super::Disk { space, rewrite_bytes: 0, is_upgraded: false };
+            StreamLimits::default().judge(Some(0), Some(disk), last)
+        };
+        assert_eq!(judge(GIB, 100 * GIB, None), None);
+        assert_eq!(judge(GIB - 1, 100 * GIB, None), Some(Disk));
+        assert_eq!(judge(GIB, 100 * GIB, Some(Disk)), Some(Disk));
+        assert_eq!(judge(GIB + GIB / 8, 100 * GIB, Some(Disk)), None);
+        assert_eq!(judge(GIB / 4, GIB, None), None);
+        assert_eq!(judge(GIB / 4 - 1, GIB, None), Some(Disk));
+    }
+
+    #[test]
+    fn only_new_clusters_keep_room_for_a_rewrite() {
+        let judge = |free_bytes, is_upgraded, last| {
+            let space = Space { free_bytes, total_bytes: 100 * GIB };
+            let disk = super::Disk { space, rewrite_bytes: 10 * GIB, is_upgraded };
+            StreamLimits::default().judge(None, Some(disk), last)
+        };
+        assert_eq!(judge(10 * GIB + GIB / 2, false, None), None);
+        assert_eq!(judge(10 * GIB + GIB / 2 - 1, false, None), Some(Full));
+        assert_eq!(judge(11 * GIB, false, Some(Full)), Some(Full));
+        assert_eq!(judge(GIB / 4, true, None), None);
+        assert_eq!(judge(GIB / 4 - 1, true, None), Some(Full));
+    }
+
+    #[test]
+    fn a_quota_counts_only_if_it_is_set() {
+        assert_eq!(StreamLimits::default().judge(Some(u64::MAX), None, None), None);
+        let limits = StreamLimits { quota_bytes: Some(3200), reserve_bytes: None };
+        assert_eq!(limits.judge(Some(3200), None, None), None);
+        assert_eq!(limits.judge(Some(3201), None, None), Some(Quota));
+        assert_eq!(limits.judge(Some(3101), None, Some(Quota)), Some(Quota));
+        assert_eq!(limits.judge(Some(3100), None, Some(Quota)), None);
+    }
+}

@@ -1,0 +1,90 @@
+//! Asks the members for their wall clocks, and responds to them. `docs/format/peer.md` has the bytes.
+
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use crate::limits::{CLOCK_REPORT_BYTES_MAX, CLOCK_SAMPLE_TIMEOUT};
+use crate::members::unreadable;
+use prost::Message;
+use std::io;
+use synod_access::{Failure, Peers, Service};
+use synod_clock::{Samples, machine_time_ms};
+use synod_consensus::StoreId;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+/// The question for a member's state, on [`Service::REPORTS`].
+const STATE_QUESTION: u8 = 1;
+
+/// The part of a member's state that has its clock. Releases before version 4 tell it in no other way.
+#[derive(Message)]
+struct State {
+    #[prost(message, required, tag = 1)]
+    machine: Machine,
+}
+
+#[derive(Message)]
+struct Machine {
+    #[prost(uint64, tag = 1)]
+    time_ms: u64,
+}
+
+impl NodeHandle {
+    /// Ends as soon as a majority agrees, so a member that hangs delays nothing.
+    pub(super) async fn sample_clocks(&self) -> Result<Samples, Failure> {
+        let mut voters = self.roster().map_err(unreadable)?.members;
+        voters.retain(|_, member| member.has_joined() && !member.learner);
+        let own_us = self.clock().machine_offset_us();
+        let mut samples = Samples { own_us, voters_us: Vec::new(), voters: voters.len() };
+        let mut asked = JoinSet::new();
+        for store in voters.into_keys() {
+            if store == self.store() {
+                samples.voters_us.push(own_us);
+            } else if self.reaches(store) {
+                asked.spawn(timeout(CLOCK_SAMPLE_TIMEOUT, self.clone().ask_for_offset(store)));
+            }
+        }
+        while samples.agreed_us().is_none()
+            && let Some(response) = asked.join_next().await
+        {
+            if let Ok(Ok(Ok(offset_us))) = response {
+                samples.voters_us.push(offset_us);
+            }
+        }
+        Ok(samples)
+    }
+
+    async fn ask_for_offset(self, store: StoreId) -> io::Result<i64> {
+        let asked_us = self.clock().monotonic_us();
+        let time_ms = if self.member_supports(store, ClusterVersion::V4) {
+            self.open_stream(store, Service::CLOCK).await?.read_u64_le().await?
+        } else if self.member_supports(store, ClusterVersion::V3) {
+            let (mut stream, mut report) =
+                (self.open_stream(store, Service::REPORTS).await?, Vec::new());
+            stream.write_u8(STATE_QUESTION).await?;
+            stream.flush().await?;
+            stream.take(CLOCK_REPORT_BYTES_MAX).read_to_end(&mut report).await?;
+            State::decode_length_delimited(report.as_slice())?.machine.time_ms
+        } else {
+            return Err(io::ErrorKind::Unsupported.into());
+        };
+        let answered_us = self.clock().monotonic_us();
+        // The timeout does not fire if this process was paused while the response arrived.
+        if answered_us.abs_diff(asked_us) > CLOCK_SAMPLE_TIMEOUT.as_micros() as u64 {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        let time_us = i64::try_from(time_ms.saturating_mul(1000)).map_err(io::Error::other)?;
+        Ok(time_us - asked_us.midpoint(answered_us))
+    }
+
+    /// Tells other nodes this machine's clock. Runs as long as the node.
+    pub(crate) async fn tell_clock(self) {
+        let mut streams = self.take_streams(Service::CLOCK);
+        while let Some((_, mut stream)) = streams.recv().await {
+            tokio::spawn(timeout(CLOCK_SAMPLE_TIMEOUT, async move {
+                stream.write_u64_le(machine_time_ms()).await?;
+                stream.shutdown().await
+            }));
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The cluster time of real nodes. `synod-clock` tests wrong clocks, and `clients/lifecycle.py` sets some.
+
+use crate::common::{TestEnv, until, until_done, with_timeout};
+use std::time::Duration;
+use synod_access::{Administration, Backend, ClusterKind, TimeChange, TimeRefusal};
+use synod_clock::{Standing, machine_time_ms};
+use synod_consensus::Protocol;
+use synod_node::{ClusterVersion, Node, NodeConfig};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+async fn change(node: &Node, change: TimeChange) -> Result<(), TimeRefusal> {
+    let handle = node.handle();
+    with_timeout(handle.environment().clock.confirmation()).await;
+    until_done(|| handle.change_time(change)).await
+}
+
+/// For a node that was restored from a backup.
+pub(crate) async fn waits_until_its_time_is_accepted(node: &Node) {
+    let handle = node.handle();
+    let (clock, problems) = (&handle.environment().clock, &handle.environment().problems);
+    until(|| clock.standing() == Standing::Restored).await;
+    until(|| problems.current().iter().any(|it| it.kind == "time-unconfirmed")).await;
+    assert_eq!(clock.confirmed_ms(), None);
+    until_done(|| handle.change_time(TimeChange::Accept))
+        .await
+        .expect("one clock agrees with itself");
+    until(|| clock.confirmed_ms().is_some() && problems.current().is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_reaches_every_member_and_survives_a_restart() {
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Paxos);
+    let mut nodes = env.start_all(|config| config.founding_kind = ClusterKind::Test).await;
+    change(&nodes["a"], TimeChange::Step(DAY)).await.unwrap();
+    assert_eq!(
+        change(&nodes["a"], TimeChange::Step(Duration::MAX)).await,
+        Err(TimeRefusal::TooFar)
+    );
+    nodes.remove("c").unwrap().stop().await;
+    nodes.insert("c".to_owned(), env.start("c").await.unwrap());
+    let almost_tomorrow_ms = machine_time_ms() + DAY.as_millis() as u64 - 5000;
+    for node in nodes.values() {
+        let handle = node.handle();
+        until(|| handle.environment().clock.confirmed_ms() > Some(almost_tomorrow_ms)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_other_cluster_becomes_one_for_tests() {
+    for (founding_version, kind) in
+        [(ClusterVersion::V3, ClusterKind::Upgraded), (ClusterVersion::NEWEST, ClusterKind::New)]
+    {
+        let env = TestEnv::new(&["a"], Protocol::Raft);
+        let first = NodeConfig { founding_version, ..env.config("a") };
+        env.start_with(first).await.unwrap().stop().await;
+        let again =
+            NodeConfig { founding_kind: ClusterKind::Test, auto_upgrade: true, ..env.config("a") };
+        let node = env.start_with(again).await.unwrap();
+        until(|| node.handle().cluster_version() == ClusterVersion::NEWEST).await;
+        assert_eq!(node.handle().environment().kind, kind);
+        assert_eq!(change(&node, TimeChange::Step(DAY)).await, Err(TimeRefusal::NotForTests));
+    }
+}

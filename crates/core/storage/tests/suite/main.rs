@@ -1,0 +1,16 @@
+//! The log and the engines on disks that fail.
+
+#[path = "../../../../lab/sim/tests/suite/budget.rs"]
+mod budget;
+mod golden;
+mod support;
+
+mod engine_blobs;
+mod engine_compression;
+mod engine_contract;
+mod log_crash;
+mod log_format;
+mod log_preallocation;
+mod log_read;
+mod log_reclaim;
+mod log_rot;

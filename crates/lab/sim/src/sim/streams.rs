@@ -1,0 +1,209 @@
+//! Streams in a run: their events, and the requests that stores make for them.
+
+mod consumers;
+mod coordinators;
+mod partitions;
+
+use super::{Checked, REQUEST_TIMEOUT, Sim, Waiting};
+use crate::history::{ClientRequest, Response};
+use crate::network::StoreIndex;
+use crate::random::Random;
+use crate::scenario::Scenario;
+use crate::schedule::Event;
+use crate::streams::{Batch, Consumer, GroupLog, PartitionLog, Producer};
+use crate::violation::{Property, Violation};
+use coordinators::{Asked, Term};
+use std::collections::BTreeMap;
+use synod_consensus::GroupId;
+use synod_group::{Input, Proposal};
+use synod_kafka_rules::groups;
+use synod_kafka_rules::producers::Resumptions;
+use synod_mvcc::Command;
+
+/// The client that the history names for all requests of streams.
+const CLIENT: usize = 2_000;
+
+pub(crate) struct Streams {
+    random: Random,
+    /// False once consumers have read everything: then all clients and coordinators stop.
+    pub is_active: bool,
+    producers: BTreeMap<usize, Producer>,
+    /// What each store remembers of unknown producers, in each incarnation.
+    resumptions: BTreeMap<(StoreIndex, u64), Resumptions>,
+    consumers: Vec<Consumer>,
+    /// The coordinator on each store.
+    terms: BTreeMap<StoreIndex, Term>,
+    /// The last number that a term, a ticket, a member or a producer has taken.
+    numbered: u64,
+    partition_logs: BTreeMap<GroupId, PartitionLog>,
+    group_log: Option<GroupLog>,
+}
+
+impl Streams {
+    pub(super) fn new(scenario: &Scenario, random: &Random) -> Self {
+        Self {
+            random: random.split("streams"),
+            is_active: scenario.has_streams(),
+            producers: BTreeMap::new(),
+            resumptions: BTreeMap::new(),
+            consumers: (0..scenario.consumers).map(Consumer::new).collect(),
+            terms: BTreeMap::new(),
+            numbered: 1,
+            partition_logs: BTreeMap::new(),
+            group_log: None,
+        }
+    }
+
+    fn number(&mut self) -> u64 {
+        self.numbered += 1;
+        self.numbered
+    }
+}
+
+/// An event of streams.
+#[derive(Clone, Debug)]
+pub enum StreamEvent {
+    /// A producer sends a batch, or begins again with the first that has no offset.
+    Producer(usize),
+    /// A store trims a partition, drops a topic, or serves a fetch.
+    Maintain,
+    /// A consumer takes the step with this number, or gives up waiting for its response.
+    Consumer(usize, u64),
+    /// A consumer's request reaches a store.
+    Request(StoreIndex, Box<Asked>),
+    /// A store proposes the command that its coordinator has permitted.
+    Commit(StoreIndex, Box<Asked>, Command),
+    /// The response to a step reaches a consumer.
+    Response(usize, u64, groups::Response),
+    /// A store looks whether it coordinates, and ends sessions.
+    Coordinate(StoreIndex),
+    /// A store goes on after a proposal or a linearization. The number is its incarnation.
+    Ended(StoreIndex, u64, Waiter, Box<Response>),
+}
+
+impl StreamEvent {
+    pub(crate) fn processed_by(&self) -> Option<StoreIndex> {
+        match self {
+            Self::Request(place, _)
+            | Self::Commit(place, ..)
+            | Self::Coordinate(place)
+            | Self::Ended(place, ..) => Some(*place),
+            Self::Producer(_) | Self::Maintain | Self::Consumer(..) | Self::Response(..) => None,
+        }
+    }
+}
+
+/// Who waits for a proposal or a linearization.
+#[derive(Clone, Debug)]
+pub enum Waiter {
+    Append { producer: usize, group: GroupId, batch: Batch },
+    Claim { term: u64 },
+    Round { term: u64 },
+    Commit(Box<Asked>),
+    OffsetFetch { consumer: usize, turn: u64 },
+    Nobody,
+}
+
+impl Sim {
+    pub(super) fn begin_streams(&mut self) {
+        if !self.scenario.has_streams() {
+            return;
+        }
+        let producers = (0..self.scenario.producers).map(StreamEvent::Producer);
+        let consumers = (0..self.scenario.consumers).map(|it| StreamEvent::Consumer(it, 0));
+        let stores = (0..self.stores.len()).map(StreamEvent::Coordinate);
+        for event in producers.chain(consumers).chain(stores).chain([StreamEvent::Maintain]) {
+            self.stream_event_within(300_000, event);
+        }
+    }
+
+    fn stream_event_within(&mut self, micros: u64, event: StreamEvent) {
+        let delay = self.streams.random.between(1, micros);
+        self.schedule.add(self.now.plus(delay), Event::Streams(event));
+    }
+
+    pub(super) fn stream_event(&mut self, event: StreamEvent) -> Checked {
+        match event {
+            _ if !self.streams.is_active => Ok(()),
+            StreamEvent::Producer(producer) => self.producer_acts(producer),
+            StreamEvent::Maintain => self.maintain_partitions(),
+            StreamEvent::Consumer(consumer, turn) => self.consumer_acts(consumer, turn),
+            StreamEvent::Request(place, asked) => self.ask_coordinator(place, *asked),
+            StreamEvent::Commit(place, asked, command) => {
+                self.propose_for(Waiter::Commit(asked), (place, GroupId::DEFAULT), command)
+            }
+            StreamEvent::Response(consumer, turn, response) => {
+                self.consumer_receives(consumer, turn, |it| it.receive(response));
+                Ok(())
+            }
+            StreamEvent::Coordinate(place) => self.coordinate(place),
+            StreamEvent::Ended(place, incarnation, ..) if !self.runs(place, incarnation) => Ok(()),
+            StreamEvent::Ended(place, _, waiter, response) => match waiter {
+                Waiter::Append { producer, group, batch } => {
+                    self.appended(place, producer, (group, batch), &response)
+                }
+                Waiter::Claim { term } => self.claim_ended(place, term, *response),
+                Waiter::Round { term } => self.round_ended(place, term, *response),
+                Waiter::Commit(asked) => self.committed(place, *asked, *response),
+                Waiter::OffsetFetch { consumer, turn } => {
+                    self.fetch_offsets(place, (consumer, turn), &response)
+                }
+                Waiter::Nobody => Ok(()),
+            },
+        }
+    }
+
+    /// Proposes a command. It is part of the history, so its result is compared with the reference model's.
+    fn propose_for(
+        &mut self,
+        waiter: Waiter,
+        (place, group): (StoreIndex, GroupId),
+        command: Command,
+    ) -> Checked {
+        if self.member(place, group).is_none() {
+            return Ok(());
+        }
+        let (request, payload) = (self.number(), command.encode());
+        let deadline = self.stores[place].now(self.now).after(REQUEST_TIMEOUT);
+        let invoked = ClientRequest::Command { command, origin: None };
+        let operation = self.history.invoke(CLIENT, group, invoked, self.now);
+        self.waiting.insert((place, request), Waiting::Streams(waiter, Some(operation)));
+        self.propose(place, group, Proposal { request, payload, deadline }, operation)
+    }
+
+    fn linearize_for(&mut self, waiter: Waiter, place: StoreIndex) -> Checked {
+        let request = self.number();
+        let deadline = self.stores[place].now(self.now).after(REQUEST_TIMEOUT);
+        self.waiting.insert((place, request), Waiting::Streams(waiter, None));
+        self.input(place, GroupId::DEFAULT, Input::Read { request, deadline })
+    }
+
+    pub(super) fn on_stream_response(
+        &mut self,
+        place: StoreIndex,
+        (waiter, operation): (Waiter, Option<usize>),
+        response: Response,
+    ) {
+        if let Some(operation) = operation {
+            self.history.end(operation, response.clone(), self.now);
+        }
+        let ended =
+            StreamEvent::Ended(place, self.stores[place].incarnation, waiter, response.into());
+        self.schedule.add(self.now, Event::Streams(ended));
+    }
+
+    /// Returns a store that claims to lead a group, rightly or not, as Metadata might name it.
+    fn any_leader(&mut self, group: GroupId) -> Option<StoreIndex> {
+        let leaders: Vec<_> = (0..self.stores.len()).filter(|it| self.leads(*it, group)).collect();
+        (!leaders.is_empty()).then(|| *self.streams.random.pick(&leaders))
+    }
+
+    /// Returns true one time in `odds` during the fault phase.
+    fn stream_fault(&mut self, odds: u64) -> bool {
+        self.faults_active && self.streams.random.one_in(odds)
+    }
+
+    fn judge_streams(&self, property: Property, judged: Result<(), String>) -> Checked {
+        self.unless_muted(judged.map_err(|detail| Violation { property, at: self.now, detail }))
+    }
+}

@@ -1,0 +1,190 @@
+//! Synod's own Access service: access keys for S3's clients, and the rights of roles to files, topics and consumer groups.
+
+use crate::errors::secret_needs_authentication;
+use bytes::Bytes;
+use synod_access::draw;
+use synod_api::etcdserverpb::ResponseHeader;
+use synod_api::synod::access::v1 as pb;
+use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
+use synod_auth::{AccessKey, Accounts, Change, FilesRefusal, Grant, Permission, Resource};
+use synod_etcd_server::errors::{Error, failure, files_refused};
+use synod_etcd_server::extension::{Call, ServiceBase, allowed_by, header, type_allowing};
+use tonic::{Request, Response, Status};
+
+/// The service.
+pub(crate) struct Access(pub(crate) ServiceBase);
+
+#[tonic::async_trait]
+impl pb::access_server::Access for Access {
+    async fn create_key(
+        &self,
+        request: Request<pb::CreateKeyRequest>,
+    ) -> Result<Response<pb::CreateKeyResponse>, Status> {
+        let (call, pb::CreateKeyRequest { user }) = self.0.admit(request)?;
+        let id = AccessKey::new_id(draw().map_err(failure)?);
+        let created_at = call.access.environment().clock.now_ms() / 1000;
+        let header = change(&call, Change::AddKey { user, id: id.clone(), created_at }).await?;
+        // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.
+        let accounts = call.access.known_accounts();
+        let deleted = || files_refused(FilesRefusal::KeyNotFound);
+        let secret = accounts.secret_of(&id).ok_or_else(deleted)?.reveal().to_owned();
+        let has_new_master_secret = accounts.keys().nth(1).is_none();
+        Ok(Response::new(pb::CreateKeyResponse { header, id, secret, has_new_master_secret }))
+    }
+
+    async fn list_keys(
+        &self,
+        request: Request<pb::ListKeysRequest>,
+    ) -> Result<Response<pb::ListKeysResponse>, Status> {
+        let (call, pb::ListKeysRequest { user }) = self.0.admit(request)?;
+        if call.access.user() == Some(&user) {
+            call.access.require_login().await.map_err(failure)?;
+        } else {
+            call.require_root().await?;
+        }
+        let keys = call.access.read_accounts(|accounts| keys(accounts, &user)).await;
+        let keys = keys.map_err(failure)?.ok_or(Error::UserNotFound)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ListKeysResponse { header, keys }))
+    }
+
+    async fn delete_key(
+        &self,
+        request: Request<pb::DeleteKeyRequest>,
+    ) -> Result<Response<pb::DeleteKeyResponse>, Status> {
+        let (call, pb::DeleteKeyRequest { id }) = self.0.admit(request)?;
+        let header = change(&call, Change::DeleteKey { id }).await?;
+        Ok(Response::new(pb::DeleteKeyResponse { header }))
+    }
+
+    async fn export_secret(
+        &self,
+        request: Request<pb::ExportSecretRequest>,
+    ) -> Result<Response<pb::ExportSecretResponse>, Status> {
+        let (call, pb::ExportSecretRequest {}) = self.0.admit(request)?;
+        let read = |accounts: &Accounts| {
+            let secret = accounts.master_secret().map(|secret| Bytes::copy_from_slice(&secret.0));
+            accounts.settings().enabled.then_some(secret.unwrap_or_default())
+        };
+        // Read first: a check before it could pass only because authentication was still disabled.
+        let secret = call.access.read_accounts(read).await.map_err(failure)?;
+        call.require_root().await?;
+        let master_secret = secret.ok_or_else(secret_needs_authentication)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ExportSecretResponse { header, master_secret }))
+    }
+
+    async fn grant_files(
+        &self,
+        request: Request<pb::GrantFilesRequest>,
+    ) -> Result<Response<pb::GrantFilesResponse>, Status> {
+        let (call, pb::GrantFilesRequest { role, right }) = self.0.admit(request)?;
+        let right = right.unwrap_or_default();
+        let permission = allowed_by(right.perm_type());
+        let resource = Resource::Files { bucket: right.bucket, prefix: right.prefix };
+        let grant = Grant { resource, permission };
+        let header = change(&call, Change::GrantRight { role, grant }).await?;
+        Ok(Response::new(pb::GrantFilesResponse { header }))
+    }
+
+    async fn revoke_files(
+        &self,
+        request: Request<pb::RevokeFilesRequest>,
+    ) -> Result<Response<pb::RevokeFilesResponse>, Status> {
+        let (call, pb::RevokeFilesRequest { role, bucket, prefix }) = self.0.admit(request)?;
+        let resource = Resource::Files { bucket, prefix };
+        let header = change(&call, Change::RevokeRight { role, resource }).await?;
+        Ok(Response::new(pb::RevokeFilesResponse { header }))
+    }
+
+    async fn grant_streams(
+        &self,
+        request: Request<pb::GrantStreamsRequest>,
+    ) -> Result<Response<pb::GrantStreamsResponse>, Status> {
+        let (call, pb::GrantStreamsRequest { role, right }) = self.0.admit(request)?;
+        let right = right.unwrap_or_default();
+        let permission = match right.allowed() {
+            Allowed::Read => Permission::Read,
+            Allowed::Write => Permission::Write,
+            Allowed::Readwrite => Permission::ReadWrite,
+            Allowed::Manage => Permission::Manage,
+        };
+        let grant = Grant { resource: stream_resource(right.kind, right.pattern)?, permission };
+        let header = change(&call, Change::GrantRight { role, grant }).await?;
+        Ok(Response::new(pb::GrantStreamsResponse { header }))
+    }
+
+    async fn revoke_streams(
+        &self,
+        request: Request<pb::RevokeStreamsRequest>,
+    ) -> Result<Response<pb::RevokeStreamsResponse>, Status> {
+        let (call, pb::RevokeStreamsRequest { role, kind, pattern }) = self.0.admit(request)?;
+        let resource = stream_resource(kind, pattern)?;
+        let header = change(&call, Change::RevokeRight { role, resource }).await?;
+        Ok(Response::new(pb::RevokeStreamsResponse { header }))
+    }
+
+    async fn list_rights(
+        &self,
+        request: Request<pb::ListRightsRequest>,
+    ) -> Result<Response<pb::ListRightsResponse>, Status> {
+        let (call, pb::ListRightsRequest { role }) = self.0.admit(request)?;
+        call.require_role(&role).await?;
+        let rights = call.access.read_accounts(|accounts| {
+            let grants = accounts.role(&role)?.grants.iter();
+            Some((
+                grants.clone().filter_map(file_right).collect(),
+                grants.filter_map(stream_right).collect(),
+            ))
+        });
+        let (rights, stream_rights) = rights.await.map_err(failure)?.ok_or(Error::RoleNotFound)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ListRightsResponse { header, rights, stream_rights }))
+    }
+}
+
+/// Carries out a change, and returns the header of the response.
+async fn change(call: &Call, change: Change) -> Result<Option<ResponseHeader>, Status> {
+    call.access.change_accounts(change).await.map_err(failure)?;
+    Ok(Some(header::without_revision(call)))
+}
+
+/// The keys of a user, or of all if the name is empty; `None` if there is no such user.
+fn keys(accounts: &Accounts, user: &str) -> Option<Vec<pb::Key>> {
+    let message = |(id, key): (&str, &AccessKey)| pb::Key {
+        id: id.to_owned(),
+        user: key.user.clone(),
+        created_at: key.created_at,
+    };
+    if user.is_empty() {
+        return Some(accounts.keys().map(message).collect());
+    }
+    accounts.user(user).map(|_| accounts.keys_of(user).map(message).collect())
+}
+
+fn file_right(Grant { resource, permission }: &Grant) -> Option<pb::FileRight> {
+    let Resource::Files { bucket, prefix } = resource.clone() else { return None };
+    Some(pb::FileRight { perm_type: type_allowing(*permission).into(), bucket, prefix })
+}
+
+fn stream_resource(kind: i32, pattern: String) -> Result<Resource, Status> {
+    Ok(match Kind::try_from(kind).map_err(|_| Error::InvalidAuthMgmt)? {
+        Kind::Topics => Resource::Topics { pattern },
+        Kind::ConsumerGroups => Resource::ConsumerGroups { pattern },
+    })
+}
+
+fn stream_right(Grant { resource, permission }: &Grant) -> Option<pb::StreamRight> {
+    let (kind, pattern) = match resource.clone() {
+        Resource::Topics { pattern } => (Kind::Topics, pattern),
+        Resource::ConsumerGroups { pattern } => (Kind::ConsumerGroups, pattern),
+        Resource::Keys { .. } | Resource::Files { .. } => return None,
+    };
+    let allowed = match permission {
+        Permission::Read => Allowed::Read,
+        Permission::Write => Allowed::Write,
+        Permission::ReadWrite => Allowed::Readwrite,
+        Permission::Manage => Allowed::Manage,
+    };
+    Some(pb::StreamRight { allowed: allowed.into(), kind: kind.into(), pattern })
+}

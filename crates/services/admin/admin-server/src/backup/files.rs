@@ -1,0 +1,217 @@
+//! Synod's own FileBackup service: sends the files for a backup, and takes those of one.
+//!
+//! A client that neither reads nor answers loses its export, which keeps deleted objects from being freed.
+
+use super::permit;
+use crate::files::errors::status_of;
+use futures::stream::{BoxStream, once};
+use futures::{Stream, StreamExt, TryStreamExt};
+use std::future::ready;
+use std::time::Duration;
+use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
+use synod_api::synod::backup::v1::restore_files_request::Kind as Received;
+use synod_api::synod::backup::v1::{self as pb, ExportFilesResponse, RestoreFilesResponse};
+use synod_etcd_server::extension::ServiceBase;
+use synod_files_server::{Error, Export, Files, Name, Object, Restore, RestoreItem, Saved};
+use synod_frontend::grpc::{panicked, status};
+use tokio::sync::mpsc::{self, Sender};
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Code, Request, Response, Status, Streaming};
+
+/// The number of messages between a task and its stream, each of at most 1 MiB. Small ones then share their frames.
+const QUEUED_MESSAGES_MAX: usize = 8;
+
+/// The service. The port of a team has no files.
+pub(crate) struct FileBackup(pub(crate) ServiceBase, pub(crate) Option<Files>);
+
+type Responses<T> = BoxStream<'static, Result<T, Status>>;
+
+#[tonic::async_trait]
+impl pb::file_backup_server::FileBackup for FileBackup {
+    type ExportFilesStream = Responses<ExportFilesResponse>;
+    type RestoreFilesStream = Responses<RestoreFilesResponse>;
+
+    async fn export_files(
+        &self,
+        request: Request<Streaming<pb::ExportFilesRequest>>,
+    ) -> Result<Response<Self::ExportFilesStream>, Status> {
+        let (call, requests) = self.0.admit(request)?;
+        call.require_root().await?;
+        let export = match &self.1 {
+            Some(files) => files.export(&call.access).await.map_err(status_of)?,
+            None => None,
+        };
+        let Some(export) = export else {
+            let end = ExportFilesResponse { kind: Some(Sent::End(0)) };
+            return Ok(Response::new(once(ready(Ok(end))).boxed()));
+        };
+        let (permit, patience) = (permit(&call)?, call.limits.snapshot_stall_timeout);
+        Ok(responses(|client| async move {
+            let _permit = permit;
+            let response = |kind| ExportFilesResponse { kind: Some(kind) };
+            Exporter { export, client, response, patience }
+                .run(requests.map_ok(|it| it.wanted))
+                .await
+        }))
+    }
+
+    async fn restore_files(
+        &self,
+        request: Request<Streaming<pb::RestoreFilesRequest>>,
+    ) -> Result<Response<Self::RestoreFilesStream>, Status> {
+        let (call, mut requests) = self.0.admit(request)?;
+        call.require_root().await?;
+        let files = self.1.as_ref().ok_or_else(no_files)?;
+        let (permit, patience) = (permit(&call)?, call.limits.snapshot_stall_timeout);
+        let first = next(&mut requests, patience).await?.and_then(|it| it.kind);
+        let Some(Received::Start(start)) = first else { return Err(unexpected()) };
+        let restore = files.begin_restore(&call.access, start.backup).await.map_err(status_of)?;
+        Ok(responses(|client| async move {
+            let _permit = permit;
+            receive(restore, requests, client, patience).await
+        }))
+    }
+}
+
+/// What a task sends, followed by its error. The task goes on if the client leaves, so it can clean up.
+pub(super) fn responses<
+    T: Send + 'static,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
+>(
+    task: impl FnOnce(Sender<T>) -> F,
+) -> Response<Responses<T>> {
+    let (sender, sent) = mpsc::channel(QUEUED_MESSAGES_MAX);
+    let error = once(tokio::spawn(task(sender)))
+        .filter_map(|ended| ready(ended.unwrap_or_else(|_| Err(panicked())).err().map(Err)));
+    Response::new(ReceiverStream::new(sent).map(Ok).chain(error).boxed())
+}
+
+pub(super) async fn next<T>(
+    requests: &mut (impl Stream<Item = Result<T, Status>> + Unpin),
+    patience: Duration,
+) -> Result<Option<T>, Status> {
+    timeout(patience, requests.try_next()).await.map_err(|_| stalled(patience))?
+}
+
+pub(super) struct Exporter<T> {
+    pub(super) export: Export,
+    pub(super) client: Sender<T>,
+    pub(super) response: fn(Sent) -> T,
+    pub(super) patience: Duration,
+}
+
+impl<T> Exporter<T> {
+    /// `wanted` has the places that the client wants of each page.
+    pub(super) async fn run(
+        mut self,
+        mut wanted: impl Stream<Item = Result<Vec<u32>, Status>> + Unpin,
+    ) -> Result<(), Status> {
+        loop {
+            let page = self.export.next_page().await.map_err(status_of)?;
+            // After the last byte too, because the last page is empty.
+            self.require_hold().await?;
+            if page.is_empty() {
+                return self.send(Sent::End(self.export.revision())).await;
+            }
+            let record = |saved: &Saved| pb::FileRecord { key: saved.key(), value: saved.value() };
+            self.send(Sent::Page(pb::FilePage { records: page.iter().map(record).collect() }))
+                .await?;
+            for at in next(&mut wanted, self.patience).await?.ok_or_else(unexpected)? {
+                let Some(Saved::Object(name, object)) = page.get(at as usize).cloned() else {
+                    return Err(unexpected());
+                };
+                self.send_object(name, object).await?;
+            }
+        }
+    }
+
+    async fn send_object(&self, name: Name, object: Object) -> Result<(), Status> {
+        let error = match self.export.read(name, object).await {
+            Ok(mut download) => loop {
+                match download.next().await {
+                    Ok(Some(data)) => self.send(Sent::Data(data)).await?,
+                    Ok(None) => return Ok(()),
+                    Err(error) => break error,
+                }
+            },
+            Err(error) => error,
+        };
+        // Without the hold, the chunks of a deleted object are gone rightly.
+        self.require_hold().await?;
+        if error == Error::Lost { self.send(Sent::Lost(true)).await } else { Err(status_of(error)) }
+    }
+
+    async fn require_hold(&self) -> Result<(), Status> {
+        let has_lasted = self.export.has_lasted().await.map_err(status_of)?;
+        has_lasted.then_some(()).ok_or_else(hold_ended)
+    }
+
+    async fn send(&self, kind: Sent) -> Result<(), Status> {
+        let sent = self.client.send_timeout((self.response)(kind), self.patience);
+        sent.await.map_err(|_| stalled(self.patience))
+    }
+}
+
+async fn receive(
+    restore: Restore,
+    requests: Streaming<pb::RestoreFilesRequest>,
+    client: Sender<RestoreFilesResponse>,
+    patience: Duration,
+) -> Result<(), Status> {
+    // A client that has left ends the requests too.
+    let first = RestoreFilesResponse { position: restore.position(), ..Default::default() };
+    let _ = client.send(first).await;
+    let (items, received) = mpsc::channel(QUEUED_MESSAGES_MAX);
+    let (passed, restored) =
+        tokio::join!(pass_on(requests, items, patience), restore.run(received));
+    passed?;
+    let synod_files_server::Restored { objects, bytes, skipped } = restored.map_err(status_of)?;
+    let _ =
+        client.send(RestoreFilesResponse { objects, bytes, skipped, ..Default::default() }).await;
+    Ok(())
+}
+
+/// Ends early if the restore takes no more, which then says why.
+async fn pass_on(
+    mut requests: Streaming<pb::RestoreFilesRequest>,
+    items: Sender<RestoreItem>,
+    patience: Duration,
+) -> Result<(), Status> {
+    loop {
+        let request = tokio::select! {
+            request = next(&mut requests, patience) => request?,
+            () = items.closed() => None,
+        };
+        let item = match request.map(|it| it.kind) {
+            None => return Ok(()),
+            Some(Some(Received::Record(record))) => RestoreItem::Record(record.key, record.value),
+            Some(Some(Received::Data(data))) => RestoreItem::Data(data),
+            Some(Some(Received::Start(_)) | None) => return Err(unexpected()),
+        };
+        let _ = items.send(item).await;
+    }
+}
+
+fn hold_ended() -> Status {
+    let text = "synod: the cluster has stopped keeping deleted files for this backup, because a member \
+                is short of space or this one was cut off; `synod files status` shows the members";
+    status(Code::Aborted, text, true)
+}
+
+pub(super) fn stalled(patience: Duration) -> Status {
+    let text = format!("synod: the client neither read nor sent anything for {patience:?}");
+    status(Code::Aborted, &text, false)
+}
+
+pub(super) fn unexpected() -> Status {
+    status(
+        Code::InvalidArgument,
+        "synod: the requests are not in the order that the call needs",
+        false,
+    )
+}
+
+fn no_files() -> Status {
+    status(Code::FailedPrecondition, "synod: this port has no files: use that of the cluster", true)
+}

@@ -1,0 +1,97 @@
+//! The errors of the Files service.
+
+use synod_access::{Failure, Refused};
+use synod_etcd_server::errors::failure;
+use synod_files_server::{Error, Refusal};
+use synod_frontend::grpc::status;
+use tonic::{Code, Status};
+
+pub(crate) fn status_of(error: impl Into<Error>) -> Status {
+    let error = error.into();
+    let code = match &error {
+        Error::Denied(reason) => return failure(Failure::Refused(Refused::Denied(*reason))),
+        Error::Refused(Refusal::NoSuchBucket | Refusal::NoSuchKey | Refusal::NoSuchUpload) => {
+            Code::NotFound
+        }
+        Error::Refused(Refusal::WriterEnded)
+        | Error::Unavailable(_)
+        | Error::Busy
+        | Error::Unknown => Code::Unavailable,
+        Error::Refused(Refusal::BucketNotEmpty | Refusal::TooManyBuckets) | Error::OldCluster => {
+            Code::FailedPrecondition
+        }
+        Error::Refused(refusal @ (Refusal::DirectoryNotEmpty | Refusal::TooManyObjects)) => {
+            let why = if *refusal == Refusal::TooManyObjects {
+                refusal.to_string()
+            } else {
+                "the target has objects".to_owned()
+            };
+            let text = format!(
+                "synod: {why}; `synod files mv --one-by-one` renames each object by itself"
+            );
+            return status(Code::FailedPrecondition, &text, true);
+        }
+        Error::Refused(_) => Code::InvalidArgument,
+        Error::Full => Code::ResourceExhausted,
+        Error::Lost => Code::DataLoss,
+        Error::Internal(_) => Code::Internal,
+    };
+    status(code, &format!("synod: {error}"), is_certain(&error))
+}
+
+fn is_certain(error: &Error) -> bool {
+    !matches!(error, Error::Unknown | Error::Internal(_))
+}
+
+/// The number of objects that existed, or the first error. That is certain only if no deletion can have taken effect.
+pub(super) fn count_deleted(results: &[Result<(), Error>]) -> Result<u64, Status> {
+    let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+    let Some(error) = errors.find(|error| **error != Error::Refused(Refusal::NoSuchKey)) else {
+        return Ok(results.iter().flatten().count() as u64);
+    };
+    let first = status_of(error.clone());
+    let is_unchanged = results.iter().all(|result| result.as_ref().is_err_and(is_certain));
+    Err(status(first.code(), first.message(), is_unchanged))
+}
+
+/// Files belong to the cluster, not to the key space of a team.
+pub(crate) fn not_here() -> Status {
+    failure(Failure::Refused(Refused::KeySpaceOnly))
+}
+
+pub(crate) fn invalid(why: &str) -> Status {
+    status(Code::InvalidArgument, &format!("synod: {why}"), true)
+}
+
+pub(super) fn stopping() -> Status {
+    status(Code::Unavailable, "synod: this member is stopping: use another one", true)
+}
+
+/// The client holds memory that others may wait for.
+pub(super) fn stalled() -> Status {
+    status(Code::Unavailable, "synod: the client paused its transfer for too long: retry", true)
+}
+
+/// A download cannot continue with the bytes of another object.
+pub(super) fn replaced() -> Status {
+    let text = "synod: the object was replaced during the download: download it again";
+    status(Code::FailedPrecondition, text, true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_api::outcome;
+
+    #[test]
+    fn a_deletion_that_failed_in_part_is_not_reported_as_refused() {
+        let absent = || Err(Refusal::NoSuchKey.into());
+        let outcome = |results: &[Result<(), Error>]| {
+            count_deleted(results).unwrap_err().metadata().get(outcome::KEY).unwrap().clone()
+        };
+        assert_eq!(count_deleted(&[Ok(()), absent(), Ok(())]).unwrap(), 2);
+        assert_eq!(outcome(&[absent(), Err(Error::Busy)]), outcome::REFUSED);
+        assert_eq!(outcome(&[Err(Error::Busy), Ok(())]), outcome::UNKNOWN);
+        assert_eq!(outcome(&[Err(Error::Busy), Err(Error::Unknown)]), outcome::UNKNOWN);
+    }
+}

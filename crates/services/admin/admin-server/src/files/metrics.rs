@@ -1,0 +1,47 @@
+//! The metrics of a node's store of chunks.
+
+use synod_files_server::{Condition, Files, StoreStatus};
+use synod_frontend::{Metrics, MetricsText};
+
+/// Adds `synod_files_*` to the page `/metrics`.
+pub fn add_file_metrics(metrics: &Metrics, files: Files) {
+    metrics.add_families(move |text| {
+        write(text, &files.own_status(), files.is_restore_pending().unwrap_or(false));
+        let help = "Keys of the metadata of files that open commits over several groups hold.";
+        text.single("synod_files_transaction_intents", "gauge", help, files.intents());
+    });
+}
+
+fn write(text: &mut MetricsText, store: &StoreStatus, is_restore_pending: bool) {
+    let (accepts, problems) = (store.condition == Condition::Accepts, store.problems);
+    let gauges = [
+        ("accepting", "1 if this member accepts chunks of files, 0 otherwise.", accepts.into()),
+        (
+            "comparing",
+            "1 until this member has examined all its chunks.",
+            store.is_comparing.into(),
+        ),
+        ("chunks", "Chunks on this member's disk.", store.chunks),
+        ("chunk_bytes", "Size of the chunks on this member's disk.", store.bytes),
+        ("disk_free_bytes", "Free space of the disk that has the chunks.", store.free_bytes),
+        ("disk_size_bytes", "Size of the disk that has the chunks.", store.total_bytes),
+        ("reserve_bytes", "Free space below which chunks are refused.", store.reserve_bytes),
+        ("missing_chunks", "Chunks that this member should have and has not.", problems.missing),
+        ("damaged_chunks", "Chunks that fail their checksums.", problems.damaged),
+        ("lost_chunks", "Missing or damaged chunks that no member has intact.", problems.lost),
+        ("misplaced_chunks", "Chunks kept until their holders have them.", problems.misplaced),
+        ("uncommitted_chunks", "Chunks of running uploads.", problems.uncommitted),
+        ("restore_pending", "1 while files of a backup are awaited.", is_restore_pending.into()),
+    ];
+    let counters = [
+        ("fetched_chunks_total", "Missing chunks that were fetched.", store.fetched),
+        ("replaced_chunks_total", "Damaged chunks that were replaced.", store.replaced),
+        ("freed_chunks_total", "Chunks that were freed.", store.freed),
+        ("lost_reads_total", "Reads that found no intact copy.", store.lost_reads),
+    ];
+    for (kind, families) in [("gauge", &gauges[..]), ("counter", &counters[..])] {
+        for (name, help, value) in families {
+            text.single(&format!("synod_files_{name}"), kind, help, value);
+        }
+    }
+}

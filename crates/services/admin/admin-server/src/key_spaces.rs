@@ -1,0 +1,88 @@
+//! Synod's own KeySpaces service: lists, creates and deletes the key spaces of teams.
+
+use crate::limits::LIST_CATCH_UP_TIMEOUT;
+use synod_access::{KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica};
+use synod_api::synod::keyspace::v1 as pb;
+use synod_etcd_server::errors::{failure, key_space_refused};
+use synod_etcd_server::extension::{ServiceBase, header};
+use tokio::time::timeout;
+use tonic::{Request, Response, Status};
+
+/// The service.
+pub(crate) struct KeySpaces(pub(crate) ServiceBase);
+
+#[tonic::async_trait]
+impl pb::key_spaces_server::KeySpaces for KeySpaces {
+    async fn list(
+        &self,
+        request: Request<pb::ListRequest>,
+    ) -> Result<Response<pb::ListResponse>, Status> {
+        let (call, pb::ListRequest {}) = self.0.admit(request)?;
+        // Catches up with group 0 if it can. Without a majority, operators need the list most.
+        let _ = timeout(LIST_CATCH_UP_TIMEOUT, call.access.confirm_rights()).await;
+        let list = call.access.key_spaces().await.map_err(failure)?;
+        let key_spaces = list.into_iter().map(message).collect();
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ListResponse { header, key_spaces }))
+    }
+
+    async fn create(
+        &self,
+        request: Request<pb::CreateRequest>,
+    ) -> Result<Response<pb::CreateResponse>, Status> {
+        let (call, pb::CreateRequest { name, port, quota_bytes }) = self.0.admit(request)?;
+        let (port, quota_bytes) = (port_number(port)?, quota(quota_bytes));
+        let change = KeySpaceChange::Create { name: name.clone(), port, quota_bytes };
+        call.access.change_key_spaces(change).await.map_err(failure)?;
+        let list = call.access.key_spaces().await.map_err(failure)?;
+        let key_space = list.into_iter().find(|key_space| key_space.name == name).map(message);
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::CreateResponse { header, key_space }))
+    }
+
+    async fn update(
+        &self,
+        request: Request<pb::UpdateRequest>,
+    ) -> Result<Response<pb::UpdateResponse>, Status> {
+        let (call, pb::UpdateRequest { name, quota_bytes }) = self.0.admit(request)?;
+        let change = KeySpaceChange::SetQuota { name, quota_bytes: quota(quota_bytes) };
+        call.access.change_key_spaces(change).await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::UpdateResponse { header }))
+    }
+
+    async fn delete(
+        &self,
+        request: Request<pb::DeleteRequest>,
+    ) -> Result<Response<pb::DeleteResponse>, Status> {
+        let (call, pb::DeleteRequest { name }) = self.0.admit(request)?;
+        let change = KeySpaceChange::Delete { name };
+        call.access.change_key_spaces(change).await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::DeleteResponse { header }))
+    }
+}
+
+pub(crate) fn port_number(port: u32) -> Result<u16, Status> {
+    u16::try_from(port).map_err(|_| key_space_refused(KeySpaceRefusal::BadPort))
+}
+
+pub(crate) fn quota(bytes: u64) -> Option<u64> {
+    (bytes > 0).then_some(bytes)
+}
+
+fn message(key_space: KeySpace) -> pb::KeySpace {
+    let replica = |KeySpaceReplica { member, is_up }| pb::Replica { member, is_up };
+    pb::KeySpace {
+        name: key_space.name,
+        client_urls: key_space.client_urls,
+        quota_bytes: key_space.quota_bytes.unwrap_or(0),
+        used_bytes: key_space.used_bytes,
+        health: Some(pb::Health {
+            is_available: key_space.is_available,
+            replicas: key_space.replicas.into_iter().map(replica).collect(),
+            alarms: key_space.alarms.into_iter().map(str::to_owned).collect(),
+            port_problems: key_space.port_problems,
+        }),
+    }
+}

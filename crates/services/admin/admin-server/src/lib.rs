@@ -1,0 +1,38 @@
+//! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's time, version and placement,
+//! files, key spaces, locks, monitoring, sagas, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//!
+//! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
+//!
+//! # Invariants
+//! - A service reaches the cluster only through the `Call` that admits its request, with the rights of that user.
+//!   Monitoring is the exception: callers share what the node collects, and the service checks their rights first.
+//! - Every error states whether the request certainly had no effect.
+//!
+//! # Tests
+//! The tests of `synod-etcd-server` cover the whole port, and `routes.rs` there lists the rights that each call needs. The
+//! tests of the binary use the services through its commands.
+
+mod access;
+mod backup;
+mod backup_records;
+mod broadcasts;
+mod clock;
+mod cluster;
+mod errors;
+mod files;
+mod key_spaces;
+mod limits;
+mod locks;
+mod monitoring;
+mod sagas;
+mod server;
+mod streams;
+mod time;
+mod transactions;
+mod tree;
+
+pub use cluster::ProtocolPorts;
+pub use files::add_file_metrics;
+pub use monitoring::{Monitor, NodeFacts};
+pub use server::{serve, serve_with};
+pub use streams::StreamsMonitor;

@@ -1,0 +1,139 @@
+//! Synod's own Monitoring service: how the cluster is doing, by what the asked member collects from the others.
+//!
+//! `monitor.rs` collects and responds, `reports.rs` has the messages between members, `observation.rs` combines their states, and
+//! `findings.rs` judges the result. `verdict.rs` says which members are complete and may go. `traffic.rs` merges the counts of requests.
+//!
+//! For a diagnosis (`monitor/doctor.rs`), each member measures itself for some seconds (`measure.rs`), and sends the messages of
+//! `measurements.rs`. `findings/diagnosis.rs` judges them.
+//!
+//! # Invariants
+//! - No call needs a majority, and each waits for a member only for a bounded time. None writes.
+//! - Reports are collected only on request. Concurrent callers share one collection, except that each diagnosis has its own period.
+//! - Only the fields `client` and `key` of a finding name clients and keys, so that a bug report can leave them out.
+
+mod findings;
+mod locks;
+mod machine;
+mod measure;
+mod measurements;
+mod metrics;
+mod monitor;
+mod observation;
+mod own_problems;
+mod pauses;
+mod recent;
+mod reports;
+mod traffic;
+mod verdict;
+
+pub use measure::NodeFacts;
+pub use monitor::Monitor;
+pub(crate) use recent::Recent;
+
+use crate::files::errors::not_here;
+use crate::limits::{DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, SLOW_REQUESTS_MAX};
+use synod_api::synod::monitoring::v1 as pb;
+use synod_auth::Need;
+use synod_etcd_server::errors::{Error, failure};
+use synod_etcd_server::extension::{ServiceBase, header};
+use tonic::{Request, Response, Status};
+
+/// The service.
+pub(crate) struct Monitoring {
+    pub(crate) base: ServiceBase,
+    /// `None` on the port of a team.
+    pub(crate) monitor: Option<Monitor>,
+}
+
+impl Monitoring {
+    fn monitor(&self) -> Result<&Monitor, Status> {
+        self.monitor.as_ref().ok_or_else(not_here)
+    }
+}
+
+#[tonic::async_trait]
+impl pb::monitoring_server::Monitoring for Monitoring {
+    async fn health(
+        &self,
+        request: Request<pb::HealthRequest>,
+    ) -> Result<Response<pb::HealthResponse>, Status> {
+        let (call, pb::HealthRequest { fresh }) = self.base.admit(request)?;
+        call.access.require_login().await.map_err(failure)?;
+        let health = self.monitor()?.health(fresh).await.map_err(failure)?;
+        let is_root = call.access.allows(&Need::Root);
+        let findings = health.findings.iter().filter(|it| is_root || !it.is_for_root());
+        let status = call.access.status();
+        Ok(Response::new(pb::HealthResponse {
+            header: Some(header::without_revision(&call)),
+            findings: findings.map(findings::Finding::message).collect(),
+            members: health.observation.member_states(),
+            groups: health.observation.group_states(),
+            cluster_version: status.cluster_version,
+            consensus: status.protocol.to_owned(),
+        }))
+    }
+
+    async fn traffic(
+        &self,
+        request: Request<pb::TrafficRequest>,
+    ) -> Result<Response<pb::TrafficResponse>, Status> {
+        let (call, pb::TrafficRequest {}) = self.base.admit(request)?;
+        call.access.require_login().await.map_err(failure)?;
+        let traffic = self.monitor()?.traffic().await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::TrafficResponse { header, ..(*traffic).clone() }))
+    }
+
+    async fn slow_requests(
+        &self,
+        request: Request<pb::SlowRequestsRequest>,
+    ) -> Result<Response<pb::SlowRequestsResponse>, Status> {
+        let (call, pb::SlowRequestsRequest { id }) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let all = self.monitor()?.slow_requests().await.map_err(failure)?;
+        let wanted = all.requests.iter().filter(|request| id.is_empty() || request.id == id);
+        Ok(Response::new(pb::SlowRequestsResponse {
+            header: Some(header::without_revision(&call)),
+            requests: wanted.take(SLOW_REQUESTS_MAX).cloned().collect(),
+            silent: all.silent.clone(),
+        }))
+    }
+
+    async fn diagnose(
+        &self,
+        request: Request<pb::DiagnoseRequest>,
+    ) -> Result<Response<pb::DiagnoseResponse>, Status> {
+        let (call, pb::DiagnoseRequest { seconds, latest }) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let (monitor, seconds) = (self.monitor()?, diagnosis_seconds(seconds)?);
+        let diagnosis = if latest {
+            monitor.latest_diagnosis()
+        } else {
+            tokio::select! {
+                diagnosis = monitor.diagnose(seconds) => diagnosis.map_err(failure)?,
+                () = call.closing.clone().signal() => return Err(Error::Stopped.into()),
+            }
+        };
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::DiagnoseResponse { header, ..diagnosis }))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<pb::DescribeRequest>,
+    ) -> Result<Response<pb::DescribeResponse>, Status> {
+        let (call, pb::DescribeRequest {}) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let described = self.monitor()?.describe().await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::DescribeResponse { header, ..described }))
+    }
+}
+
+fn diagnosis_seconds(asked: u32) -> Result<u8, Status> {
+    let seconds = if asked == 0 { Some(DIAGNOSIS_SECONDS_DEFAULT) } else { asked.try_into().ok() };
+    seconds.filter(|it| DIAGNOSIS_SECONDS.contains(it)).ok_or_else(|| {
+        let (least, most) = DIAGNOSIS_SECONDS.into_inner();
+        Status::invalid_argument(format!("synod: a diagnosis takes {least} to {most} seconds"))
+    })
+}

@@ -1,0 +1,35 @@
+//! Backups that have stopped. A cluster that never had one is left alone.
+
+use super::super::observation::{Observation, last_backups};
+use super::Finding;
+use synod_access::BackupRecord;
+
+pub(super) const KIND: &str = "backup-old";
+
+const DAY_MILLISECONDS: u64 = 24 * 60 * 60 * 1000;
+
+/// How old the last backup may be: a daily one may fail once.
+const BACKUP_AGE_MILLISECONDS_MAX: u64 = 2 * DAY_MILLISECONDS;
+
+pub(super) fn old(cluster: &Observation) -> Vec<Finding> {
+    let last = last_backups(&cluster.backups, &cluster.groups);
+    // A new backup of the cluster would renew those of the key spaces.
+    let judged = match last.get(BackupRecord::CLUSTER) {
+        Some(record) => vec![*record],
+        None => last.into_values().collect(),
+    };
+    let finding = |record: &BackupRecord| {
+        let due = record.time_milliseconds.saturating_add(BACKUP_AGE_MILLISECONDS_MAX);
+        let age = cluster.time_milliseconds.saturating_sub(record.time_milliseconds);
+        let mut command = vec!["backup", "create"];
+        command.extend(record.key_space().into_iter().flat_map(|name| ["--keyspace", name]));
+        command.extend(record.directory.starts_with('-').then_some("--"));
+        command.push(&record.directory);
+        let (origin, days) = (&record.origin, age / DAY_MILLISECONDS);
+        let text = format!("The last backup of the {origin} is {days} days old.");
+        let remedy = "Make a backup on the machine that has the directory, and check its schedule.";
+        let finding = Finding::new(KIND, origin, text).since(Some(due)).remedy(remedy, &command);
+        (cluster.time_milliseconds > due).then_some(finding)
+    };
+    judged.into_iter().filter_map(finding).collect()
+}

@@ -1,0 +1,440 @@
+use super::super::observation::ObservedMember;
+use super::super::reports::{
+    GroupReport, ProblemReport, Received, ReplicaReport, State, StoreReport,
+};
+use super::*;
+use std::time::{Duration, UNIX_EPOCH};
+use synod_access::{AlarmKind, BackupRecord, GroupContent, KnownGroup, KnownMember, Member};
+use synod_catalog::ChunkLayout;
+use synod_consensus::StoreId;
+use synod_mvcc::Revision;
+
+const DAY: u64 = 86_400_000;
+const NOW: u64 = 100 * DAY;
+const GIB: u64 = 1 << 30;
+
+/// The index of the team's key space among the groups.
+const ORDERS: usize = 3;
+
+/// Five members that n1 observes. n2 leads every group, and the key space `orders` is on n2, n3 and n4.
+pub(super) fn healthy() -> Observation {
+    let (all, orders) = (vec![1, 2, 3, 4, 5], GroupContent::KeySpace("orders".into()));
+    let group = |id, content, hosts| KnownGroup { id, content, hosts, alarms: [].into() };
+    let groups = vec![
+        group(0, GroupContent::Members, all.clone()),
+        group(1, GroupContent::Keys, all.clone()),
+        group(16, GroupContent::Files, all.clone()),
+        group(17, orders, vec![2, 3, 4]),
+    ];
+    let members = all.iter().map(|id| member(*id, &all, &groups)).collect();
+    Observation {
+        time_milliseconds: NOW,
+        members,
+        groups,
+        backups: vec![],
+        is_restore_pending: false,
+        chunks: None,
+        committed: [].into(),
+    }
+}
+
+fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
+    let part = |group: &KnownGroup| {
+        let (voters, quota_bytes) = (group.hosts.clone(), Some(1000));
+        let replica = ReplicaReport {
+            leader: Some(2),
+            term: 3,
+            voters,
+            bytes: 899,
+            quota_bytes,
+            is_up_to_date: true,
+            ..Default::default()
+        };
+        let replica = group.hosts.contains(&id).then_some(replica);
+        GroupReport { id: group.id, replica, port_problem: None }
+    };
+    let machine = pb::MemberReport {
+        time_milliseconds: NOW,
+        disk_size_bytes: 50 * GIB,
+        disk_free_bytes: 6 * GIB,
+        ..Default::default()
+    };
+    let groups = groups.iter().map(part).collect();
+    let report = State {
+        machine,
+        reached: all.into(),
+        groups,
+        store: Some(StoreReport::default()),
+        ..State::default()
+    };
+    let (name, release) = (format!("n{id}"), String::new());
+    let known = KnownMember {
+        member: Member {
+            id,
+            name,
+            peer_urls: vec![],
+            client_urls: vec![],
+            learner: false,
+            release,
+        },
+        zone: String::new(),
+        capacity: 1,
+        has_joined: true,
+        is_connected: true,
+        last_connected: Some(UNIX_EPOCH + Duration::from_millis(NOW)),
+        can_report: true,
+        lacks_room: None,
+    };
+    ObservedMember {
+        known,
+        answers: true,
+        state: Some(Received { report, time_milliseconds: NOW }),
+    }
+}
+
+impl Observation {
+    pub(super) fn state(&mut self, id: usize) -> &mut State {
+        &mut self.members[id - 1].state.as_mut().unwrap().report
+    }
+
+    pub(super) fn replica(&mut self, id: usize, group: usize) -> &mut ReplicaReport {
+        self.state(id).groups[group].replica.as_mut().unwrap()
+    }
+
+    /// n1 loses its connection to a member.
+    pub(super) fn disconnect(&mut self, id: usize, time: u64) {
+        let member = &mut self.members[id - 1];
+        (member.answers, member.known.is_connected) = (false, false);
+        member.known.last_connected = Some(UNIX_EPOCH + Duration::from_millis(time));
+        member.state.as_mut().unwrap().time_milliseconds = 0;
+        self.state(1).reached.retain(|it| *it != id as u64);
+    }
+
+    pub(super) fn kill(&mut self, id: usize, time: u64) {
+        self.disconnect(id, time);
+        (1..=5).for_each(|other| self.state(other).reached.retain(|it| *it != id as u64));
+    }
+
+    /// Gives n1, n2 and n3 chunks, which all members have examined.
+    fn add_chunks(&mut self) {
+        let (version, row) = (Revision(7), [1, 2, 3].map(StoreId));
+        let notes = row.map(|id| (id, version)).into();
+        self.chunks = Some(ChunkLayout { version, rows: [row.into()].into(), notes });
+        (1..=5).for_each(|id| {
+            self.state(id).store = Some(StoreReport { examined_rows: 7, lacking: 0 })
+        });
+    }
+
+    fn verdict(&self, id: usize) -> pb::Verdict {
+        self.member_states().swap_remove(id - 1).verdict.unwrap()
+    }
+
+    fn back_up(&mut self, origin: &str, time_milliseconds: u64) {
+        let (origin, directory) = (origin.into(), "/mnt/b".into());
+        let record = BackupRecord { origin, time_milliseconds, directory, ..Default::default() };
+        self.backups.insert(0, record);
+    }
+
+    /// Each finding in one line; `!` marks the critical ones.
+    fn lines(&self) -> Vec<String> {
+        let line = |it: Finding| {
+            assert!(!it.remedy.is_empty(), "{it:?}");
+            let mark = if it.is_critical { "!" } else { "" };
+            format!("{mark}{}: {} [{}]", it.kind, it.text, it.command.join(" "))
+        };
+        find(self).into_iter().map(line).collect()
+    }
+
+    fn kinds(&self) -> Vec<(&'static str, Option<u64>)> {
+        find(self).iter().map(|it| (&*it.kind.to_string().leak(), it.since_milliseconds)).collect()
+    }
+}
+
+#[test]
+fn a_healthy_cluster_has_no_findings_even_with_members_that_cannot_report() {
+    let mut cluster = healthy();
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.members[1..].iter_mut().for_each(|it| (it.state, it.known.can_report) = (None, false));
+    assert_eq!(cluster.lines(), [""; 0]);
+    assert_eq!(cluster.member_states()[1].role, "leader");
+    assert!(!cluster.verdict(1).against_stop.is_empty(), "unknown is unsafe");
+    assert_eq!(cluster.verdict(1).against_removal, [""; 0]);
+}
+
+#[test]
+fn the_leader_among_the_members_is_that_of_the_default_key_space() {
+    let mut cluster = healthy();
+    (1..=5).for_each(|id| cluster.replica(id, 1).leader = Some(4));
+    let roles: Vec<_> = cluster.member_states().into_iter().map(|it| it.role).collect();
+    assert_eq!(roles, ["follower", "follower", "follower", "leader", "follower"]);
+}
+
+#[test]
+fn a_member_that_starts_lags_or_copies_is_named() {
+    let mut cluster = healthy();
+    cluster.add_chunks();
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.members[1].state = None;
+    cluster.state(3).store = Some(StoreReport::default());
+    cluster.replica(3, ORDERS).committed = 1;
+    cluster.committed = cluster.highest_commit_indexes();
+    let expected = [
+        "member-incomplete: Member n2 is not complete: it has sent no report. [member check n2]",
+        "member-incomplete: Member n3 is not complete: it is still comparing or copying chunks of \
+         files. [member check n3]",
+        "member-incomplete: Member n4 is not complete: it lacks the newest writes of key space \
+         orders. [member check n4]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn the_store_of_an_older_release_is_judged_by_its_note() {
+    let mut cluster = healthy();
+    cluster.add_chunks();
+    (1..=5).for_each(|id| cluster.state(id).store = None);
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.kill(1, 0);
+    assert_eq!(cluster.verdict(1).against_removal, [""; 0]);
+    cluster.chunks.as_mut().unwrap().version = Revision(8);
+    assert_eq!(cluster.verdict(1).against_removal.len(), 1);
+}
+
+#[test]
+fn a_damaged_replica_is_no_copy() {
+    let mut cluster = healthy();
+    let (kind, subject) = ("replica-damaged".into(), cluster.groups[ORDERS].id.to_string());
+    cluster.state(3).problems.push(ProblemReport { kind, subject, ..Default::default() });
+    assert_eq!(cluster.verdict(3).gaps, ["it has a damaged replica of key space orders"]);
+    let expected = ["too few other members are known to have key space orders"];
+    assert_eq!(cluster.verdict(4).against_stop, expected);
+    assert_eq!(cluster.verdict(5).against_stop, [""; 0]);
+}
+
+#[test]
+fn a_group_with_too_few_replicas_is_a_finding_from_three_voters_on() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].hosts = vec![2, 3];
+    (2..=4).for_each(|id| cluster.replica(id, ORDERS).voters = vec![2, 3]);
+    assert_eq!(cluster.kinds(), [("replicas-too-few", None)]);
+    [0, 3, 4].into_iter().for_each(|at| cluster.members[at].known.member.learner = true);
+    assert_eq!(cluster.lines(), [""; 0]);
+}
+
+#[test]
+fn a_data_group_is_named_when_it_lacks_room_or_a_majority() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].content = GroupContent::Messages(1);
+    for member in &mut cluster.members[..2] {
+        member.known.lacks_room = Some(synod_access::LackOfRoom::Disk);
+    }
+    let refused = "!messages-refused: Producers of the partitions on n2 are refused, because its \
+                   disk is nearly full. [topic list]";
+    assert_eq!(cluster.lines(), [refused], "n1 has no partitions");
+    cluster.kill(4, 10);
+    cluster.kill(3, 20);
+    cluster.replica(2, ORDERS).leader = None;
+    assert_eq!(cluster.kinds()[0], ("messages-unavailable", Some(20)));
+}
+
+#[test]
+fn a_dead_leader_is_named_before_and_after_the_election() {
+    let mut cluster = healthy();
+    cluster.kill(2, 7);
+    let expected = [
+        "!no-leader: There is no leader for the members and users, the default key space, the \
+         metadata of files and key space orders, so requests wait: no response from n2. \
+         [cluster events --since 10m]",
+        "member-down: Member n2 is down. [cluster events]",
+        "key-space-degraded: Replicas of key space orders do not work on n2. [keyspace list]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+    assert_eq!(cluster.group_states()[0].leader, "");
+    for group in 0..4 {
+        let replica = cluster.replica(3, group);
+        (replica.leader, replica.term) = (Some(3), 4);
+    }
+    assert_eq!(cluster.kinds(), [("member-down", Some(7)), ("key-space-degraded", Some(7))]);
+    assert_eq!(cluster.group_states()[ORDERS].leader, "n3");
+    let dead = &cluster.member_states()[1];
+    assert!(!dead.answers && dead.report.is_some() && dead.role == "follower", "{dead:?}");
+    cluster.members[1].state.as_mut().unwrap().time_milliseconds = 8;
+    assert_eq!(cluster.kinds()[0], ("member-down", Some(8)), "it was not down before its report");
+}
+
+#[test]
+fn a_member_that_hangs_is_down_although_all_are_connected_to_it() {
+    let mut cluster = healthy();
+    cluster.state(5).machine.disk_free_bytes = 0;
+    cluster.members[4].answers = false;
+    assert_eq!(cluster.lines(), ["member-down: Member n5 does not respond. [cluster nodes]"]);
+    assert_eq!(cluster.kinds(), [("member-down", None)]);
+}
+
+#[test]
+fn late_reports_are_not_critical_while_there_is_a_leader() {
+    let mut cluster = healthy();
+    cluster.groups.truncate(ORDERS);
+    cluster.members[1..].iter_mut().for_each(|member| member.answers = false);
+    assert_eq!(cluster.kinds(), [("member-down", None); 4]);
+    cluster.replica(1, 0).leader = None;
+    assert_eq!(cluster.kinds()[0], ("no-majority", None));
+}
+
+#[test]
+fn late_reports_of_all_its_replicas_say_nothing_about_a_key_space() {
+    let mut cluster = healthy();
+    cluster.members[1..].iter_mut().for_each(|member| member.answers = false);
+    assert!(cluster.kinds().iter().all(|it| it.0 == "member-down"), "{:?}", cluster.lines());
+}
+
+#[test]
+fn a_majority_is_lost_with_the_voter_that_was_needed_for_it() {
+    let mut cluster = healthy();
+    cluster.kill(4, 10);
+    cluster.kill(3, 20);
+    cluster.replica(2, ORDERS).leader = None;
+    let unavailable = "!key-space-unavailable: No majority is left for key space orders, so \
+                       requests fail: no response from n3 and n4. [recover --help]";
+    assert_eq!(cluster.lines()[0], unavailable);
+    assert_eq!(cluster.lines().len(), 3);
+    cluster.kill(5, 30);
+    cluster.kill(2, 40);
+    assert_eq!(
+        cluster.kinds()[..2],
+        [("no-majority", Some(30)), ("key-space-unavailable", Some(20))]
+    );
+    assert_eq!(cluster.lines()[2], "member-down: Member n2 is down. [cluster events]");
+}
+
+#[test]
+fn a_failed_link_is_no_failed_member() {
+    let mut cluster = healthy();
+    cluster.disconnect(2, 7);
+    cluster.state(4).reached.retain(|it| *it != 5);
+    let expected = [
+        "member-unreachable: Member n2 runs, but n1 cannot reach it. [cluster nodes]",
+        "member-unreachable: Member n5 runs, but n4 cannot reach it. [cluster nodes]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn a_member_that_never_started_is_named_by_its_id() {
+    let mut cluster = healthy();
+    let mut new = member(0xab, &[], &[]);
+    (new.answers, new.state, new.known.is_connected, new.known.has_joined) =
+        (false, None, false, false);
+    new.known.member.name.clear();
+    cluster.members.push(new);
+    let expected = "member-not-started: Member ab was added, but its node has never started. \
+                    [member list]";
+    assert_eq!(cluster.lines(), [expected]);
+}
+
+#[test]
+fn a_key_space_that_moves_is_not_degraded_but_one_with_an_empty_voter_is() {
+    let mut cluster = healthy();
+    cluster.groups[ORDERS].hosts = vec![2, 3, 5];
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.state(3).groups[ORDERS].replica = None;
+    assert_eq!(cluster.kinds(), [("key-space-degraded", None)]);
+}
+
+#[test]
+fn the_clock_that_differs_from_most_is_the_wrong_one() {
+    let mut cluster = healthy();
+    (2..=5).for_each(|id| cluster.state(id).machine.time_milliseconds += 1000);
+    assert_eq!(cluster.lines(), [""; 0]);
+    (2..=5).for_each(|id| cluster.state(id).machine.time_milliseconds += 1500);
+    let expected =
+        "clock-offset: The clock of n1 is 2.5 s behind the other members' clocks. [cluster health]";
+    assert_eq!(cluster.lines(), [expected]);
+}
+
+#[test]
+fn quotas_and_disks_warn_before_they_are_full() {
+    let mut cluster = healthy();
+    cluster.replica(1, 0).bytes = 5000;
+    cluster.replica(4, 1).bytes = 900;
+    cluster.replica(3, ORDERS).bytes = 1001;
+    cluster.state(2).machine.disk_free_bytes = 5 * GIB;
+    cluster.state(3).machine.disk_size_bytes = 0;
+    let large = &mut cluster.state(5).machine;
+    (large.disk_size_bytes, large.disk_free_bytes) = (1000 * GIB, 10 * GIB);
+    let expected = [
+        "!quota-exceeded: The quota of key space orders is exceeded on n3, so writes that add data \
+         are refused. [keyspace update orders --quota 1048576]",
+        "quota-nearly-full: The quota of the default key space is 90% full on n4. [status]",
+        "disk-nearly-full: The disk of n2 is 90% full, with 5120 MiB free. [files status]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn alarms_and_closed_ports_name_their_key_space() {
+    let mut cluster = healthy();
+    cluster.groups[1].alarms.insert(AlarmKind::Corrupt);
+    cluster.state(5).groups[ORDERS].port_problem = Some("cannot listen".into());
+    let expected = [
+        "!alarm: The alarm CORRUPT is raised for the default key space, so all writes are refused. \
+         [status]",
+        "port-closed: The port of key space orders is closed: n5 cannot listen. [keyspace list]",
+    ];
+    assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn the_reserve_for_files_matters_only_if_there_are_files() {
+    let mut cluster = healthy();
+    cluster.state(1).chunks.is_full = true;
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.state(2).chunks.stored = 1;
+    cluster.state(3).chunks.repairable = 1;
+    cluster.state(4).chunks.lost = 1;
+    cluster.is_restore_pending = true;
+    let expected = [
+        "!files-lost: Files are lost: n4 found chunks without an intact copy. [files lost]",
+        "files-degraded: Copies of files are missing or damaged on n3. [files check]",
+        "files-full: No space for files is left above the reserve on n1. [files status]",
+    ];
+    assert_eq!(cluster.lines()[..3], expected);
+    assert_eq!(cluster.kinds()[3..], [("restore-pending", None)]);
+}
+
+#[test]
+fn a_backup_of_the_cluster_counts_for_its_key_spaces() {
+    let mut cluster = healthy();
+    cluster.back_up("key space deleted", NOW - 9 * DAY);
+    cluster.back_up("key space orders", NOW - 5 * DAY);
+    let expected = "backup-old: The last backup of the key space orders is 5 days old. \
+                    [backup create --keyspace orders /mnt/b]";
+    assert_eq!(cluster.lines(), [expected]);
+    cluster.back_up("cluster", NOW - 3 * DAY);
+    cluster.back_up("key space orders", NOW);
+    let expected =
+        "backup-old: The last backup of the cluster is 3 days old. [backup create /mnt/b]";
+    assert_eq!(cluster.lines(), [expected]);
+    assert_eq!(cluster.kinds(), [("backup-old", Some(NOW - DAY))]);
+    assert!(find(&cluster)[0].is_for_root());
+    cluster.back_up("cluster", NOW - 2 * DAY);
+    assert_eq!(cluster.lines(), [""; 0]);
+}
+
+#[test]
+fn a_finding_keeps_the_earliest_beginning_that_is_known() {
+    let finding = |subject, since| Finding::new("kind", subject, String::new()).since(since);
+    let previous = [finding("a", None), finding("b", Some(5))];
+    let mut findings =
+        [finding("a", None), finding("b", Some(7)), finding("c", None), finding("d", Some(8))];
+    add_beginnings(&mut findings, &previous, 9);
+    assert_eq!(findings.map(|it| it.since_milliseconds), [None, Some(5), Some(9), Some(8)]);
+}
+
+#[test]
+fn long_lists_are_cut() {
+    let names = |count: usize| list((1..=count).map(|number| number.to_string()));
+    assert_eq!(names(0), None);
+    assert_eq!(names(5).unwrap(), "1, 2, 3, 4 and 5");
+    assert_eq!(names(7).unwrap(), "1, 2, 3, 4, 5 and 2 more");
+}

@@ -1,0 +1,35 @@
+//! The metrics of the data directory's disk, of the cluster time and of backups.
+
+use super::machine::disk_bytes;
+use super::observation::last_backups;
+use std::path::Path;
+use synod_access::{Access, Failure};
+use synod_frontend::MetricsText;
+
+pub(super) fn write_disk(text: &mut MetricsText, data_directory: &Path) {
+    let Some((size, free)) = disk_bytes(data_directory) else { return };
+    let help = "Free space of the disk that has the data directory.";
+    text.single("synod_disk_free_bytes", "gauge", help, free);
+    let help = "Size of the disk that has the data directory.";
+    text.single("synod_disk_size_bytes", "gauge", help, size);
+}
+
+pub(super) fn write_time(text: &mut MetricsText, node: &Access) {
+    let help = "Whether the cluster time is confirmed. Otherwise nothing expires.";
+    let is_confirmed = node.environment().clock.confirmed_ms().is_some();
+    text.single("synod_cluster_time_confirmed", "gauge", help, u64::from(is_confirmed));
+}
+
+pub(super) fn write_backups(text: &mut MetricsText, node: &Access) -> Result<(), Failure> {
+    const NAME: &str = "synod_backup_last_success_timestamp_seconds";
+    let records = node.backup_records()?;
+    if records.is_empty() {
+        return Ok(());
+    }
+    let groups = node.overview()?.groups;
+    text.family(NAME, "gauge", "When the last complete backup with this origin's data ended.");
+    for (origin, record) in last_backups(&records, &groups) {
+        text.sample(NAME, &[("origin", origin)], record.time_milliseconds / 1000);
+    }
+    Ok(())
+}

@@ -1,0 +1,364 @@
+//! Collects reports from the members, and sends them this member's.
+
+mod doctor;
+mod judge;
+
+use super::findings::{self, Finding};
+use super::measure::{Meter, NodeFacts};
+use super::measurements::Measurements;
+use super::observation::{Observation, ObservedMember};
+use super::recent::Recent;
+use super::reports::{
+    ChunkReport, Received, Report, SagaReport, Slow, State, StoreReport, Traffic, ask, respond,
+};
+use super::{machine, metrics, own_problems, traffic};
+use crate::limits::{
+    CATCH_UP_PAUSE, CATCH_UP_ROUNDS_MAX, MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT,
+    REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
+};
+use crate::time::now_milliseconds;
+use futures::future::join_all;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+use synod_access::{Access, Failure, InboundStream, KnownMember, Overview, Peers, Service};
+use synod_api::synod::monitoring::v1 as pb;
+use synod_catalog::Gap;
+use synod_consensus::StoreId;
+use synod_files_server::{Condition, Files, Problems};
+use synod_frontend::{Metrics, Pages};
+use synod_saga_server::Sagas;
+use tokio::io::AsyncReadExt;
+use tokio::time::{sleep, timeout};
+
+/// A member's part in monitoring. The service finds it among the extensions of its frontend. Clones share everything.
+#[derive(Clone)]
+pub struct Monitor(Arc<Shared>);
+
+struct Shared {
+    /// Collections are shared, so they have the node's rights. The service checks those of each caller.
+    node: Access,
+    peers: Arc<dyn Peers>,
+    files: Files,
+    metrics: Metrics,
+    pages: Arc<Pages>,
+    meter: Meter,
+    started: Instant,
+    health: Recent<Health>,
+    /// Shares nothing, but lets one collection run at a time.
+    fresh_health: Recent<Health>,
+    own_gaps: Recent<Vec<String>>,
+    /// Whether a readiness probe has found this member complete.
+    was_complete: AtomicBool,
+    traffic: Recent<pb::TrafficResponse>,
+    slow_requests: Recent<pb::SlowRequestsResponse>,
+    latest: Mutex<doctor::Latest>,
+}
+
+/// How the others are asked for a report.
+#[derive(Clone, Copy)]
+struct Asking<'a> {
+    /// The bytes after the question.
+    arguments: &'a [u8],
+    timeout: Duration,
+}
+
+impl Asking<'_> {
+    const QUICKLY: Self = Self::within(REPORT_TIMEOUT);
+
+    const fn within(timeout: Duration) -> Self {
+        Self { arguments: &[], timeout }
+    }
+}
+
+/// The result of one collection of the members' states.
+pub(super) struct Health {
+    pub(super) observation: Observation,
+    pub(super) findings: Vec<Finding>,
+}
+
+/// What became of a question to a member.
+enum Outcome<R> {
+    Reported(Received<R>),
+    /// It is connected, but its release has no reports, or it is still starting.
+    Unsupported,
+    Silent,
+}
+
+impl fmt::Debug for Monitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Monitor").finish_non_exhaustive()
+    }
+}
+
+impl Monitor {
+    /// The monitor of the node behind `pages`, which are those of the default key space. Adds the metrics of the disk and of
+    /// backups to its page, and becomes the node's [judge](synod_access::Judge).
+    #[must_use]
+    pub fn new(pages: Pages, peers: Arc<dyn Peers>, files: Files, facts: NodeFacts) -> Self {
+        let frontend = pages.frontend.clone();
+        let (node, directory) = (frontend.as_node(), facts.data_directory.clone());
+        frontend.metrics.add_families(move |text| {
+            metrics::write_disk(text, &directory);
+            metrics::write_time(text, &node);
+            // If group 0 cannot be read, the other metrics matter all the more.
+            let _ = metrics::write_backups(text, &node);
+        });
+        let shared = Arc::new(Shared {
+            node: frontend.as_node(),
+            peers,
+            files,
+            metrics: frontend.metrics.clone(),
+            pages: Arc::new(pages),
+            meter: Meter::new(frontend.as_node(), frontend.metrics.usage(), facts),
+            started: Instant::now(),
+            health: Recent::shared_for(REPORTS_SHARED_FOR),
+            fresh_health: Recent::shared_for(Duration::ZERO),
+            own_gaps: Recent::shared_for(REPORTS_SHARED_FOR),
+            was_complete: AtomicBool::new(false),
+            traffic: Recent::shared_for(TRAFFIC_SHARED_FOR),
+            slow_requests: Recent::shared_for(REPORTS_SHARED_FOR),
+            latest: Mutex::default(),
+        });
+        shared.node.environment().judge.install(Arc::<Shared>::downgrade(&shared));
+        Self(shared)
+    }
+
+    /// Sends reports to the members that ask, until the node stops. The transport limits the number of streams.
+    pub async fn serve_peers(self) {
+        let mut streams = self.0.peers.take_streams(Service::REPORTS);
+        while let Some((_, stream)) = streams.recv().await {
+            // The member that asked notices a failure.
+            tokio::spawn(Arc::clone(&self.0).respond_to(stream));
+        }
+    }
+
+    pub(super) async fn health(&self, is_fresh: bool) -> Result<Arc<Health>, Failure> {
+        let recent = if is_fresh { &self.0.fresh_health } else { &self.0.health };
+        recent.get(|last| Arc::clone(&self.0).collect_health(last)).await
+    }
+
+    /// The response without its header.
+    pub(super) async fn traffic(&self) -> Result<Arc<pb::TrafficResponse>, Failure> {
+        self.0.traffic.get(|_| Arc::clone(&self.0).collect_traffic()).await
+    }
+
+    /// The response without its header, with every request that a member has.
+    pub(super) async fn slow_requests(&self) -> Result<Arc<pb::SlowRequestsResponse>, Failure> {
+        self.0.slow_requests.get(|_| Arc::clone(&self.0).collect_slow_requests()).await
+    }
+}
+
+impl Shared {
+    async fn respond_to(self: Arc<Self>, mut stream: InboundStream) -> io::Result<()> {
+        let question = timeout(MEASUREMENT_GRACE, stream.read_u8()).await??;
+        if question != Measurements::QUESTION {
+            return timeout(MEASUREMENT_GRACE, self.respond_at_once(question, stream)).await?;
+        }
+        let seconds = timeout(MEASUREMENT_GRACE, stream.read_u8()).await??;
+        let measurements = self.meter.measure(seconds).await;
+        timeout(MEASUREMENT_GRACE, respond(stream, measurements)).await?
+    }
+
+    async fn respond_at_once(&self, question: u8, stream: InboundStream) -> io::Result<()> {
+        match question {
+            State::QUESTION => {
+                respond(stream, self.own_state().await.map_err(io::Error::other)?).await
+            }
+            Traffic::QUESTION => respond(stream, traffic::report(&self.metrics)).await,
+            Slow::QUESTION => respond(stream, self.own_slow_requests()).await,
+            pb::MemberDescription::QUESTION => respond(stream, self.own_description().await).await,
+            _ => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
+    async fn own_state(&self) -> Result<State, Failure> {
+        // First the replicas: the store then answers for at least the pieces that they have.
+        let groups = self.node.local_groups()?.into_iter().map(Into::into).collect();
+        let facts = self.files.own_facts().await;
+        let problems = &self.node.environment().problems;
+        own_problems::refresh(
+            problems,
+            &self.meter.facts.data_directory,
+            &self.meter.certificates(),
+        );
+        let reached = self.node.overview()?.members.into_iter().filter(|it| it.is_connected);
+        let (disk_size_bytes, disk_free_bytes) =
+            machine::disk_bytes(&self.meter.facts.data_directory).unwrap_or_default();
+        let store = self.files.own_status();
+        let Problems { missing, damaged, lost, .. } = store.problems;
+        Ok(State {
+            reached: reached.map(|it| it.member.id).collect(),
+            groups,
+            store: Some(StoreReport {
+                examined_rows: facts.examined_rows.0,
+                lacking: facts.lacking,
+            }),
+            chunks: ChunkReport {
+                stored: store.chunks,
+                repairable: (missing + damaged).saturating_sub(lost),
+                lost,
+                is_full: store.condition == Condition::Full,
+            },
+            sagas: self.pages.frontend.extensions.get().map(Sagas::health).and_then(SagaReport::of),
+            problems: problems.current().into_iter().map(Into::into).collect(),
+            machine: pb::MemberReport {
+                uptime_seconds: self.started.elapsed().as_secs(),
+                disk_size_bytes,
+                disk_free_bytes,
+                memory_bytes: machine::memory_bytes(),
+                memory_limit_bytes: machine::memory_limit_bytes(),
+                time_milliseconds: now_milliseconds(),
+            },
+        })
+    }
+
+    fn own_slow_requests(&self) -> Slow {
+        Slow { requests: self.metrics.slow_requests() }
+    }
+
+    /// Asks all other members at once. Returns an outcome for each of `members`; this member's is `Silent`.
+    async fn ask_others<R: Report>(
+        &self,
+        members: &[KnownMember],
+        asking: Asking<'_>,
+    ) -> Vec<Outcome<R>> {
+        join_all(members.iter().map(|known| self.ask_other(known, asking))).await
+    }
+
+    async fn ask_other<R: Report>(&self, known: &KnownMember, asking: Asking<'_>) -> Outcome<R> {
+        let store = StoreId(known.member.id);
+        if store == self.peers.store() || !known.is_connected {
+            return Outcome::Silent;
+        }
+        if !known.can_report {
+            return Outcome::Unsupported;
+        }
+        let asked = async {
+            ask(self.peers.open_stream(store, Service::REPORTS).await?, asking.arguments).await
+        };
+        match timeout(asking.timeout, asked).await {
+            Ok(Ok(received)) => Outcome::Reported(received),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::Unsupported => Outcome::Unsupported,
+            Ok(Err(_)) | Err(_) => Outcome::Silent,
+        }
+    }
+
+    /// The name of each member that was started, with its report if it sent one.
+    async fn collect<R: Report + Clone>(
+        &self,
+        own: R,
+        asking: Asking<'_>,
+    ) -> Result<Vec<(String, Option<R>)>, Failure> {
+        let mut members = self.node.overview()?.members;
+        members.retain(|known| known.has_joined);
+        let outcomes = self.ask_others(&members, asking).await;
+        let report = |(known, outcome): (KnownMember, _)| match outcome {
+            _ if known.member.id == self.peers.store().0 => (known.member.name, Some(own.clone())),
+            Outcome::Reported(received) => (known.member.name, Some(received.report)),
+            Outcome::Unsupported | Outcome::Silent => (known.member.name, None),
+        };
+        Ok(members.into_iter().zip(outcomes).map(report).collect())
+    }
+
+    async fn collect_traffic(self: Arc<Self>) -> Result<pb::TrafficResponse, Failure> {
+        let own = traffic::report(&self.metrics);
+        let bounds = own.bounds_microseconds.clone();
+        Ok(traffic::merge(&bounds, self.collect(own, Asking::QUICKLY).await?))
+    }
+
+    async fn collect_slow_requests(self: Arc<Self>) -> Result<pb::SlowRequestsResponse, Failure> {
+        let mut all = pb::SlowRequestsResponse::default();
+        for (name, report) in self.collect(self.own_slow_requests(), Asking::QUICKLY).await? {
+            let named = |request| pb::SlowRequest { member: name.clone(), ..request };
+            match report {
+                Some(Slow { requests }) => all.requests.extend(requests.into_iter().map(named)),
+                None => all.silent.push(name),
+            }
+        }
+        all.requests.sort_by_key(|request| Reverse(request.total_microseconds));
+        Ok(all)
+    }
+
+    async fn collect_health(self: Arc<Self>, last: Option<Arc<Health>>) -> Result<Health, Failure> {
+        let observation =
+            self.observe(last.as_ref().map(|last| &last.observation), Asking::QUICKLY).await?;
+        let (mut findings, now) = (findings::find(&observation), observation.time_milliseconds);
+        let gap = |last: &Health| now.abs_diff(last.observation.time_milliseconds);
+        if let Some(last) = last.filter(|it| Duration::from_millis(gap(it)) <= OBSERVATION_GAP_MAX)
+        {
+            findings::add_beginnings(&mut findings, &last.findings, now);
+        }
+        Ok(Health { observation, findings })
+    }
+
+    async fn observe(
+        &self,
+        last: Option<&Observation>,
+        asking: Asking<'_>,
+    ) -> Result<Observation, Failure> {
+        let Overview { members, groups } = self.node.overview()?;
+        let chunks = self.files.layout().map_err(|error| Failure::Fatal(error.to_string()))?;
+        let (outcomes, own) = tokio::join!(self.ask_others(&members, asking), self.own_state());
+        let (own_id, own) = (self.peers.store().0, own?);
+        let time_milliseconds = own.machine.time_milliseconds;
+        let observed = |(known, outcome): (KnownMember, _)| {
+            let id = known.member.id;
+            let (answers, state) = match outcome {
+                _ if id == own_id => {
+                    (true, Some(Received { report: own.clone(), time_milliseconds }))
+                }
+                Outcome::Reported(received) => (true, Some(received)),
+                Outcome::Unsupported => (true, None),
+                Outcome::Silent => (false, last.and_then(|it| it.member(id)?.state.clone())),
+            };
+            ObservedMember { known, answers, state }
+        };
+        let mut observation = Observation {
+            time_milliseconds,
+            members: members.into_iter().zip(outcomes).map(observed).collect(),
+            groups,
+            backups: self.node.backup_records()?,
+            is_restore_pending: self.files.is_restore_pending().unwrap_or(false),
+            chunks,
+            committed: BTreeMap::new(),
+        };
+        observation.committed = observation.highest_commit_indexes();
+        self.let_catch_up(&mut observation).await;
+        Ok(observation)
+    }
+
+    /// Asks the members again whose replicas were behind, so that the usual lag of a follower is no gap.
+    async fn let_catch_up(&self, cluster: &mut Observation) {
+        for _ in 0..CATCH_UP_ROUNDS_MAX {
+            let mut behind = cluster.verdicts();
+            behind.retain(|_, it| it.gaps.iter().any(|gap| matches!(gap, Gap::Behind(_))));
+            if behind.is_empty() {
+                return;
+            }
+            sleep(CATCH_UP_PAUSE).await;
+            let members =
+                cluster.members.iter_mut().filter(|it| behind.contains_key(&StoreId(it.id())));
+            if join_all(members.map(|member| self.ask_again(member))).await.contains(&None) {
+                return;
+            }
+        }
+    }
+
+    /// Replaces a member's report, unless it sends none.
+    async fn ask_again(&self, member: &mut ObservedMember) -> Option<()> {
+        let received = match self.ask_other(&member.known, Asking::QUICKLY).await {
+            Outcome::Reported(received) => received,
+            _ if member.id() == self.peers.store().0 => {
+                let report = self.own_state().await.ok()?;
+                Received { time_milliseconds: report.machine.time_milliseconds, report }
+            }
+            Outcome::Unsupported | Outcome::Silent => return None,
+        };
+        member.state = Some(received);
+        Some(())
+    }
+}

@@ -1,0 +1,121 @@
+//! Collects what `synod doctor` shows and saves.
+
+use super::super::findings::Finding;
+use super::super::findings::diagnosis::{self, Measured};
+use super::super::measurements::Measurements;
+use super::super::observation::ObservedMember;
+use super::{Asking, Monitor, Outcome, Shared};
+use crate::limits::{
+    DESCRIBED_METRICS_BYTES_MAX, DIAGNOSIS_SECONDS_DEFAULT, LATEST_DIAGNOSIS_AGE_MAX,
+    MEASUREMENT_GRACE, PATIENT_REPORT_TIMEOUT,
+};
+use std::collections::BTreeMap;
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use synod_access::{Failure, KnownMember};
+use synod_api::synod::monitoring::v1 as pb;
+
+/// The diagnoses for callers that do not wait.
+#[derive(Default)]
+pub(super) struct Latest {
+    completed: Option<(Instant, pb::DiagnoseResponse)>,
+    is_running: bool,
+}
+
+impl Monitor {
+    /// The response without its header.
+    pub(in super::super) async fn diagnose(
+        &self,
+        seconds: u8,
+    ) -> Result<pb::DiagnoseResponse, Failure> {
+        let measurements = self.0.collect_measurements(seconds).await?;
+        let mut cluster = self.0.observe(None, Asking::within(PATIENT_REPORT_TIMEOUT)).await?;
+        for member in &mut cluster.members {
+            // One that pauses just now is not down.
+            member.answers |= member.known.is_connected && measurements.contains_key(&member.id());
+        }
+        let names = |has_measured: bool| {
+            let is_listed =
+                |it: &&ObservedMember| measurements.contains_key(&it.id()) == has_measured;
+            cluster.members.iter().filter(is_listed).map(ObservedMember::name).collect()
+        };
+        let measured =
+            Measured { cluster: &cluster, seconds: seconds.into(), by_member: &measurements };
+        Ok(pb::DiagnoseResponse {
+            header: None,
+            findings: diagnosis::diagnose(measured).iter().map(Finding::message).collect(),
+            observed: names(true),
+            unobserved: names(false),
+            seconds: seconds.into(),
+            time_milliseconds: cluster.time_milliseconds,
+        })
+    }
+
+    /// The last result of this call's diagnoses, or an empty one. Begins the next, unless one is running.
+    pub(in super::super) fn latest_diagnosis(&self) -> pb::DiagnoseResponse {
+        let mut latest = self.0.latest();
+        if !std::mem::replace(&mut latest.is_running, true) {
+            let monitor = self.clone();
+            tokio::spawn(async move {
+                let diagnosis = monitor.diagnose(DIAGNOSIS_SECONDS_DEFAULT).await;
+                let completed = diagnosis.ok().map(|diagnosis| (Instant::now(), diagnosis));
+                *monitor.0.latest() = Latest { completed, is_running: false };
+            });
+        }
+        latest.completed.take_if(|(completed, _)| completed.elapsed() > LATEST_DIAGNOSIS_AGE_MAX);
+        latest.completed.as_ref().map(|(_, diagnosis)| diagnosis.clone()).unwrap_or_default()
+    }
+
+    /// The response without its header.
+    pub(in super::super) async fn describe(&self) -> Result<pb::DescribeResponse, Failure> {
+        let (own, mut all) = (self.0.own_description().await, pb::DescribeResponse::default());
+        for (name, description) in self.0.collect(own, Asking::within(MEASUREMENT_GRACE)).await? {
+            match description {
+                Some(description) => {
+                    all.members.push(pb::MemberDescription { name, ..description })
+                }
+                None => all.silent.push(name),
+            }
+        }
+        Ok(all)
+    }
+}
+
+impl Shared {
+    fn latest(&self) -> MutexGuard<'_, Latest> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// By the ids of the members that have measured.
+    async fn collect_measurements(
+        &self,
+        seconds: u8,
+    ) -> Result<BTreeMap<u64, Measurements>, Failure> {
+        let members = self.node.overview()?.members;
+        let timeout = Duration::from_secs(seconds.into()) + MEASUREMENT_GRACE;
+        let asking = Asking { arguments: &[seconds], timeout };
+        let (own, others) =
+            tokio::join!(self.meter.measure(seconds), self.ask_others(&members, asking));
+        let reported = |(known, outcome): (&KnownMember, Outcome<Measurements>)| match outcome {
+            Outcome::Reported(received) => Some((known.member.id, received.report)),
+            Outcome::Unsupported | Outcome::Silent => None,
+        };
+        let all =
+            members.iter().zip(others).filter_map(reported).chain([(self.peers.store().0, own)]);
+        Ok(all.filter(|(_, measurements)| measurements.period_milliseconds > 0).collect())
+    }
+
+    /// Without its name.
+    pub(super) async fn own_description(&self) -> pb::MemberDescription {
+        let mut metrics = Arc::clone(&self.pages).metrics_text().await.unwrap_or_default();
+        if let Some(kept) = metrics.as_bytes().get(..DESCRIBED_METRICS_BYTES_MAX) {
+            metrics.truncate(kept.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+        }
+        let setting = |(name, value): &(&str, String)| pb::Setting {
+            name: (*name).to_owned(),
+            value: value.clone(),
+        };
+        let settings = self.meter.facts.settings.iter().map(setting).collect();
+        pb::MemberDescription { name: String::new(), metrics, settings }
+    }
+}

@@ -1,0 +1,47 @@
+//! Gives the readiness probe and the removal of members their verdict.
+
+use super::{Asking, Shared};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use synod_access::{Answer, Failure, Judge};
+use synod_consensus::{GroupId, StoreId};
+
+impl Judge for Shared {
+    /// A member stays ready: a change of rows would otherwise take all members out of their load balancer at once.
+    fn incompleteness(self: Arc<Self>) -> Answer<Option<String>> {
+        Box::pin(async move {
+            if self.was_complete.load(Ordering::Relaxed) {
+                return Ok(None);
+            }
+            // An old state of group 0 may not say what this member should have.
+            self.node.in_group(GroupId::META).linearize().await?;
+            let gaps = self.own_gaps.get(|_| Arc::clone(&self).find_own_gaps()).await?;
+            self.was_complete.fetch_or(gaps.is_empty(), Ordering::Relaxed);
+            Ok(clauses(&gaps))
+        })
+    }
+
+    fn risk_of_removal(self: Arc<Self>, member: u64) -> Answer<Option<String>> {
+        Box::pin(async move {
+            let cluster = self.observe(None, Asking::QUICKLY).await?;
+            // One that has not joined has no verdict, and no data.
+            let verdict = cluster.verdicts().remove(&StoreId(member)).unwrap_or_default();
+            Ok(clauses(&cluster.explain_risks(&verdict.against_removal)))
+        })
+    }
+}
+
+impl Shared {
+    /// Names no key spaces, because the probe needs no login.
+    async fn find_own_gaps(self: Arc<Self>) -> Result<Vec<String>, Failure> {
+        let cluster = self.observe(None, Asking::QUICKLY).await?;
+        Ok(match cluster.verdicts().get(&self.peers.store()) {
+            Some(verdict) => cluster.explain_gaps(&verdict.gaps, false),
+            None => vec!["it is not a member".to_owned()],
+        })
+    }
+}
+
+fn clauses(clauses: &[String]) -> Option<String> {
+    (!clauses.is_empty()).then(|| clauses.join("; "))
+}

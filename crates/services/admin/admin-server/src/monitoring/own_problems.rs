@@ -1,0 +1,66 @@
+//! What keeps clients from this member although its data is in order: limits of the operating system, and expired certificates.
+
+use super::machine;
+use super::measurements::Certificate;
+use std::path::Path;
+use synod_access::{MemberProblem, MemberProblems};
+
+const LIMIT_REACHED: &str = "limit-reached";
+pub(super) const CERTIFICATE_EXPIRED: &str = "certificate-expired";
+
+/// Raises the problems that exist now, and clears the others.
+pub(super) fn refresh(problems: &MemberProblems, directory: &Path, certificates: &[Certificate]) {
+    let set = |kind, subject: &str, text: Option<String>, remedy| match text {
+        Some(text) => {
+            let subject = subject.to_owned();
+            problems.raise(MemberProblem { kind, subject, is_critical: true, text, remedy });
+        }
+        None => problems.clear(kind, subject),
+    };
+    set(
+        LIMIT_REACHED,
+        "connections",
+        synod_frontend::connection_shortage()
+            .map(|cause| format!("It refuses new connections: {cause}.")),
+        "Close idle connections, or raise the limit of open files (ulimit -Hn, or LimitNOFILE= of a systemd unit).",
+    );
+    set(
+        LIMIT_REACHED,
+        "threads",
+        machine::thread_refusal().map(|cause| format!("It cannot start threads: {cause}.")),
+        "Raise the limit of processes (ulimit -u, or TasksMax= of a systemd unit), or that of memory.",
+    );
+    set(
+        LIMIT_REACHED,
+        "inodes",
+        machine::lacks_inodes(directory)
+            .then(|| "Its disk has no inodes left for new files.".to_owned()),
+        "Delete other programs' files from the file system of its data directory.",
+    );
+    for certificate in certificates {
+        let (subject, _, remedy) = certificate.describe("this member");
+        let text = (certificate.seconds_left <= 0).then(|| format!("{subject} has expired."));
+        set(CERTIFICATE_EXPIRED, &certificate.port, text, remedy);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_a_problem_from_its_end_until_it_is_replaced() {
+        let problems = MemberProblems::default();
+        let with = |seconds_left| {
+            refresh(
+                &problems,
+                Path::new("."),
+                &[Certificate { port: "peers".into(), seconds_left }],
+            );
+            problems.current().into_iter().map(|it| it.text).collect::<Vec<_>>()
+        };
+        assert_eq!(with(1), [""; 0]);
+        assert_eq!(with(0), ["The certificate of this member for peers has expired."]);
+        assert_eq!(with(1000), [""; 0]);
+    }
+}

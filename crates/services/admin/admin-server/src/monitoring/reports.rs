@@ -1,0 +1,296 @@
+//! The reports that members send each other, each on a byte stream of its own. `docs/format/peer.md` has the bytes.
+
+use super::measurements::Measurements;
+use crate::limits::REPORT_BYTES_MAX;
+use crate::time::now_milliseconds;
+use prost::Message;
+use std::io;
+use synod_access::{LocalGroup, LocalReplica, MemberProblem};
+use synod_api::synod::monitoring::v1 as pb;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+/// A response, and the question that asks for it.
+pub(super) trait Report: Message + Default {
+    const QUESTION: u8;
+}
+
+/// What a member says of itself.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct State {
+    #[prost(message, required, tag = 1)]
+    pub(super) machine: pb::MemberReport,
+    /// The members to which it has a connection, and itself.
+    #[prost(uint64, repeated, tag = 2)]
+    pub(super) reached: Vec<u64>,
+    #[prost(message, repeated, tag = 3)]
+    pub(super) groups: Vec<GroupReport>,
+    #[prost(message, required, tag = 4)]
+    pub(super) chunks: ChunkReport,
+    /// Only from the leader of the sagas, and only if some are stuck.
+    #[prost(message, optional, tag = 5)]
+    pub(super) sagas: Option<SagaReport>,
+    #[prost(message, repeated, tag = 6)]
+    pub(super) problems: Vec<ProblemReport>,
+    /// Absent in releases that do not tell how far their store and their replicas are.
+    #[prost(message, optional, tag = 7)]
+    pub(super) store: Option<StoreReport>,
+}
+
+/// See [`synod_catalog::StoreFacts`].
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct StoreReport {
+    #[prost(int64, tag = 1)]
+    pub(super) examined_rows: i64,
+    #[prost(uint64, tag = 2)]
+    pub(super) lacking: u64,
+}
+
+/// See [`MemberProblem`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ProblemReport {
+    #[prost(string, tag = 1)]
+    pub(super) kind: String,
+    #[prost(string, tag = 2)]
+    pub(super) subject: String,
+    #[prost(bool, tag = 3)]
+    pub(super) is_critical: bool,
+    #[prost(string, tag = 4)]
+    pub(super) text: String,
+    #[prost(string, tag = 5)]
+    pub(super) remedy: String,
+}
+
+impl From<MemberProblem> for ProblemReport {
+    fn from(MemberProblem { kind, subject, is_critical, text, remedy }: MemberProblem) -> Self {
+        Self { kind: kind.to_owned(), subject, is_critical, text, remedy: remedy.to_owned() }
+    }
+}
+
+/// See [`synod_saga_server::Health`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct SagaReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) stuck: u64,
+    #[prost(uint64, tag = 2)]
+    pub(super) since_milliseconds: u64,
+    /// Empty if the member may call none.
+    #[prost(string, tag = 3)]
+    pub(super) service: String,
+}
+
+impl SagaReport {
+    pub(super) fn of(
+        synod_saga_server::Health { stuck, longest }: synod_saga_server::Health,
+    ) -> Option<Self> {
+        let (since_milliseconds, service) = longest.unwrap_or_default();
+        (stuck > 0).then_some(Self { stuck, since_milliseconds, service })
+    }
+}
+
+/// See [`LocalGroup`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct GroupReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) id: u64,
+    #[prost(message, optional, tag = 2)]
+    pub(super) replica: Option<ReplicaReport>,
+    #[prost(string, optional, tag = 3)]
+    pub(super) port_problem: Option<String>,
+}
+
+/// See [`LocalReplica`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ReplicaReport {
+    #[prost(uint64, optional, tag = 1)]
+    pub(super) leader: Option<u64>,
+    #[prost(uint64, tag = 2)]
+    pub(super) term: u64,
+    #[prost(uint64, repeated, tag = 3)]
+    pub(super) voters: Vec<u64>,
+    #[prost(uint64, tag = 4)]
+    pub(super) bytes: u64,
+    #[prost(uint64, optional, tag = 5)]
+    pub(super) quota_bytes: Option<u64>,
+    #[prost(uint64, repeated, tag = 6)]
+    pub(super) outgoing: Vec<u64>,
+    #[prost(uint64, tag = 7)]
+    pub(super) committed: u64,
+    #[prost(bool, tag = 8)]
+    pub(super) is_up_to_date: bool,
+}
+
+/// The member's store of chunks.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct ChunkReport {
+    #[prost(uint64, tag = 1)]
+    pub(super) stored: u64,
+    /// Missing or damaged, and another member may have them.
+    #[prost(uint64, tag = 2)]
+    pub(super) repairable: u64,
+    /// No member has them intact.
+    #[prost(uint64, tag = 3)]
+    pub(super) lost: u64,
+    /// Whether it refuses chunks for lack of space.
+    #[prost(bool, tag = 4)]
+    pub(super) is_full: bool,
+}
+
+/// The requests of a member's clients in the last hour.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Traffic {
+    /// The upper bounds of the buckets, ascending.
+    #[prost(uint64, repeated, tag = 1)]
+    pub(super) bounds_microseconds: Vec<u64>,
+    #[prost(message, repeated, tag = 2)]
+    pub(super) steps: Vec<Step>,
+}
+
+/// See [`synod_frontend::TrafficStep`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Step {
+    #[prost(string, tag = 1)]
+    pub(super) protocol: String,
+    #[prost(uint64, tag = 2)]
+    pub(super) time_seconds: u64,
+    #[prost(uint64, tag = 3)]
+    pub(super) failures: u64,
+    #[prost(uint64, repeated, tag = 4)]
+    pub(super) counts: Vec<u64>,
+}
+
+/// A member's slow requests.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Slow {
+    #[prost(message, repeated, tag = 1)]
+    pub(super) requests: Vec<pb::SlowRequest>,
+}
+
+impl Report for State {
+    const QUESTION: u8 = 1;
+}
+
+impl Report for Traffic {
+    const QUESTION: u8 = 2;
+}
+
+impl Report for Slow {
+    const QUESTION: u8 = 3;
+}
+
+/// The question has one more byte: for how many seconds to measure.
+impl Report for Measurements {
+    const QUESTION: u8 = 4;
+}
+
+impl Report for pb::MemberDescription {
+    const QUESTION: u8 = 5;
+}
+
+impl From<LocalGroup> for GroupReport {
+    fn from(LocalGroup { id, replica, port_problem }: LocalGroup) -> Self {
+        let report = |it: LocalReplica| ReplicaReport {
+            leader: it.leadership.leader,
+            term: it.leadership.term,
+            voters: it.voters,
+            bytes: it.bytes,
+            quota_bytes: it.quota_bytes,
+            outgoing: it.outgoing,
+            committed: it.committed,
+            is_up_to_date: it.is_up_to_date,
+        };
+        Self { id, replica: replica.map(report), port_problem }
+    }
+}
+
+/// A report, and when it was made by this member's clock: halfway between question and response.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Received<R> {
+    pub(super) report: R,
+    pub(super) time_milliseconds: u64,
+}
+
+/// Asks for a report on an open stream.
+pub(super) async fn ask<R: Report>(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    arguments: &[u8],
+) -> io::Result<Received<R>> {
+    let (asked, mut bytes) = (now_milliseconds(), Vec::new());
+    stream.write_all(&[&[R::QUESTION], arguments].concat()).await?;
+    stream.flush().await?;
+    stream.take(REPORT_BYTES_MAX).read_to_end(&mut bytes).await?;
+    let time_milliseconds = asked.midpoint(now_milliseconds());
+    // The length exposes a report that broke off.
+    Ok(Received { report: R::decode_length_delimited(bytes.as_slice())?, time_milliseconds })
+}
+
+/// Sends a report, and ends the stream.
+pub(super) async fn respond(
+    mut stream: impl AsyncWrite + Unpin,
+    report: impl Report,
+) -> io::Result<()> {
+    stream.write_all(&report.encode_length_delimited_to_vec()).await?;
+    stream.shutdown().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn read(response: &[u8]) -> io::Result<State> {
+        let (near, mut far) = tokio::io::duplex(1024);
+        far.write_all(response).await.unwrap();
+        far.shutdown().await.unwrap();
+        let received = ask::<State>(near, &[]).await;
+        assert_eq!(far.read_u8().await.unwrap(), 1);
+        received.map(|it| it.report)
+    }
+
+    /// The bytes of the format's description.
+    #[tokio::test]
+    async fn a_report_keeps_its_format_and_counts_only_if_it_is_complete() {
+        let replica = ReplicaReport {
+            leader: Some(7),
+            term: 2,
+            voters: vec![7],
+            bytes: 9,
+            quota_bytes: Some(10),
+            ..ReplicaReport::default()
+        };
+        let state = State {
+            problems: Vec::new(),
+            machine: pb::MemberReport { time_milliseconds: 5, ..Default::default() },
+            reached: vec![7],
+            groups: vec![GroupReport {
+                id: 1,
+                replica: Some(replica),
+                port_problem: Some("x".into()),
+            }],
+            chunks: ChunkReport { stored: 3, repairable: 2, lost: 1, is_full: true },
+            ..State::default()
+        };
+        let bytes = b"\x25\x0a\x02\x08\x05\x12\x01\x07\
+            \x1a\x12\x08\x01\x12\x0b\x08\x07\x10\x02\x1a\x01\x07\x20\x09\x28\x0a\x1a\x01x\
+            \x22\x08\x08\x03\x10\x02\x18\x01\x20\x01";
+        let mut sent = Vec::new();
+        respond(&mut sent, state.clone()).await.unwrap();
+        assert_eq!(sent, bytes);
+        assert_eq!(read(bytes).await.unwrap(), state);
+        for length in 0..bytes.len() {
+            assert!(read(&bytes[..length]).await.is_err(), "{length}");
+        }
+    }
+
+    #[test]
+    fn the_fields_for_a_verdict_keep_their_format() {
+        let replica = ReplicaReport {
+            outgoing: vec![3],
+            committed: 4,
+            is_up_to_date: true,
+            ..Default::default()
+        };
+        assert_eq!(replica.encode_to_vec(), b"\x32\x01\x03\x38\x04\x40\x01");
+        let state =
+            State { store: Some(StoreReport { examined_rows: 5, lacking: 6 }), ..State::default() };
+        assert!(state.encode_to_vec().ends_with(b"\x3a\x04\x08\x05\x10\x06"));
+    }
+}

@@ -1,0 +1,182 @@
+//! Synod's own Streams service: shows topics and consumer groups with their lag, and creates and deletes topics.
+
+mod extents;
+mod metrics;
+mod monitor;
+mod progress;
+
+pub use monitor::StreamsMonitor;
+
+use crate::files::not_here;
+use crate::limits::STREAMS_PAGE_MAX;
+use synod_access::{Failure, Refused};
+use synod_api::etcdserverpb::ResponseHeader;
+use synod_api::synod::streams::v1 as pb;
+use synod_auth::{Denied, GroupUse, Need, TopicUse};
+use synod_etcd_server::errors::failure;
+use synod_etcd_server::extension::{Call, ServiceBase, header};
+use synod_frontend::grpc::status;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::settings::Settings;
+use synod_kafka_server::PARTITIONS_DEFAULT;
+use synod_kafka_wire::ErrorCode;
+use tonic::{Code, Request, Response, Status};
+
+/// The service. The port of a team's key space has no streams.
+pub(crate) struct Streams(pub(crate) ServiceBase, pub(crate) Option<StreamsMonitor>);
+
+impl Streams {
+    /// Refuses a caller who lacks `need`, by rights that are as new as the request.
+    async fn monitor_for(&self, call: &Call, need: Need) -> Result<&StreamsMonitor, Status> {
+        call.access.depend_on(need.clone());
+        call.access.confirm_rights().await.map_err(failure)?;
+        call.access.require_all(&[need]).await.map_err(failure)?;
+        self.1.as_ref().ok_or_else(not_here)
+    }
+}
+
+#[tonic::async_trait]
+impl pb::streams_server::Streams for Streams {
+    async fn list_brokers(
+        &self,
+        request: Request<pb::ListBrokersRequest>,
+    ) -> Result<Response<pb::ListBrokersResponse>, Status> {
+        let (call, pb::ListBrokersRequest {}) = self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::Login).await?;
+        monitor.streams().current_topics().await.map_err(failure)?;
+        let brokers = monitor.brokers().map_err(failure)?.into_iter().map(|(_, it)| it).collect();
+        Ok(Response::new(pb::ListBrokersResponse { header: header_of(&call), brokers }))
+    }
+
+    async fn list_topics(
+        &self,
+        request: Request<pb::ListTopicsRequest>,
+    ) -> Result<Response<pb::ListTopicsResponse>, Status> {
+        let (call, pb::ListTopicsRequest { after }) = self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::Login).await?;
+        let all = monitor.streams().current_topics().await.map_err(failure)?;
+        let mut shown = all.iter().filter(|it| {
+            it.name > after && call.access.allows(&Need::topic(&it.name, TopicUse::See))
+        });
+        let page: Vec<_> = shown.by_ref().take(STREAMS_PAGE_MAX).cloned().collect();
+        let more = shown.next().is_some();
+        let topics = monitor.summaries(&page).await;
+        Ok(Response::new(pb::ListTopicsResponse { header: header_of(&call), topics, more }))
+    }
+
+    async fn describe_topic(
+        &self,
+        request: Request<pb::DescribeTopicRequest>,
+    ) -> Result<Response<pb::DescribeTopicResponse>, Status> {
+        let (call, pb::DescribeTopicRequest { topic: name }) = self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::topic(&name, TopicUse::See)).await?;
+        let topic = match monitor.streams().current_topics().await.map_err(failure)?.by_name(&name)
+        {
+            Some(topic) => Some(monitor.details(topic).await),
+            None => None,
+        };
+        Ok(Response::new(pb::DescribeTopicResponse { header: header_of(&call), topic }))
+    }
+
+    async fn create_topic(
+        &self,
+        request: Request<pb::CreateTopicRequest>,
+    ) -> Result<Response<pb::CreateTopicResponse>, Status> {
+        let (call, pb::CreateTopicRequest { topic, partitions, settings }) =
+            self.0.admit(request)?;
+        let streams =
+            self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
+        let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)));
+        let partitions = match partitions {
+            0 => PARTITIONS_DEFAULT,
+            count => count.try_into().unwrap_or(i32::MAX),
+        };
+        streams
+            .create_topic(&call.access, &topic, partitions, settings)
+            .await
+            .map_err(status_of)?;
+        Ok(Response::new(pb::CreateTopicResponse { header: header_of(&call) }))
+    }
+
+    async fn delete_topic(
+        &self,
+        request: Request<pb::DeleteTopicRequest>,
+    ) -> Result<Response<pb::DeleteTopicResponse>, Status> {
+        let (call, pb::DeleteTopicRequest { topic }) = self.0.admit(request)?;
+        let streams =
+            self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
+        // A cluster without topics must not get the groups of streams for this.
+        let exists = streams.current_topics().await.map_err(failure)?.by_name(&topic).is_some();
+        let deleted = exists
+            && match streams.delete_topic(&call.access, &topic, None).await {
+                Err(error) if error.code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => false,
+                deleted => deleted.map(|_| true).map_err(status_of)?,
+            };
+        Ok(Response::new(pb::DeleteTopicResponse { header: header_of(&call), deleted }))
+    }
+
+    async fn list_consumer_groups(
+        &self,
+        request: Request<pb::ListConsumerGroupsRequest>,
+    ) -> Result<Response<pb::ListConsumerGroupsResponse>, Status> {
+        let (call, pb::ListConsumerGroupsRequest { after }) = self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::Login).await?;
+        monitor.streams().current_topics().await.map_err(failure)?;
+        let mut names = monitor.group_names().await.map_err(failure)?;
+        names.retain(|name| {
+            Some(name) > after.as_ref()
+                && call.access.allows(&Need::consumer_group(name, GroupUse::See))
+        });
+        let listed = names.len();
+        names.truncate(STREAMS_PAGE_MAX);
+        let (groups, read) = monitor.consumer_groups(&call.access, names).await.map_err(failure)?;
+        let summary =
+            |group| pb::ConsumerGroup { members: Vec::new(), positions: Vec::new(), ..group };
+        let (consumer_groups, more) = (groups.into_iter().map(summary).collect(), read < listed);
+        Ok(Response::new(pb::ListConsumerGroupsResponse {
+            header: header_of(&call),
+            consumer_groups,
+            more,
+        }))
+    }
+
+    async fn describe_consumer_group(
+        &self,
+        request: Request<pb::DescribeConsumerGroupRequest>,
+    ) -> Result<Response<pb::DescribeConsumerGroupResponse>, Status> {
+        let (call, pb::DescribeConsumerGroupRequest { consumer_group: name }) =
+            self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::consumer_group(&name, GroupUse::See)).await?;
+        monitor.streams().current_topics().await.map_err(failure)?;
+        let consumer_group =
+            monitor.consumer_groups(&call.access, vec![name]).await.map_err(failure)?.0.pop();
+        Ok(Response::new(pb::DescribeConsumerGroupResponse {
+            header: header_of(&call),
+            consumer_group,
+        }))
+    }
+}
+
+fn header_of(call: &Call) -> Option<ResponseHeader> {
+    Some(header::without_revision(call))
+}
+
+fn status_of(Error { code, text }: Error) -> Status {
+    let (code, is_refused) = match code {
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
+            return failure(Failure::Refused(Refused::Denied(Denied::NotPermitted)));
+        }
+        ErrorCode::TOPIC_ALREADY_EXISTS => (Code::AlreadyExists, true),
+        ErrorCode::INVALID_TOPIC_EXCEPTION
+        | ErrorCode::INVALID_CONFIG
+        | ErrorCode::INVALID_REQUEST
+        | ErrorCode::INVALID_PARTITIONS => (Code::InvalidArgument, true),
+        ErrorCode::LEADER_NOT_AVAILABLE => (Code::Unavailable, true),
+        _ => (Code::Unavailable, false),
+    };
+    status(code, &format!("synod: {text}"), is_refused)
+}
+
+fn count<T>(items: impl Iterator<Item = T>) -> u32 {
+    items.count().try_into().unwrap_or(u32::MAX)
+}

@@ -1,0 +1,187 @@
+//! Reads the offsets and sizes of partitions, from this node or from a host. `docs/format/peer.md` has the bytes.
+
+use crate::limits::{EXTENTS_ASKED_MAX, EXTENTS_TIMEOUT};
+use bytes::{Buf, BufMut};
+use futures::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use synod_access::{Access, Peers, Service};
+use synod_api::synod::streams::v1::Extent;
+use synod_consensus::{GroupId, StoreId};
+use synod_kafka_rules::topics::Topic;
+use synod_partitions::{PartitionId, TopicId};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// What is known of the partitions that were asked for. Those of a group without a majority are missing.
+pub(super) type Extents = BTreeMap<PartitionId, Extent>;
+
+const PARTITION_BYTES: usize = 16 + 4;
+const EXTENT_BYTES: usize = 3 * 8;
+
+/// Partitions, by data group.
+#[derive(Default)]
+pub(super) struct Wanted(BTreeMap<GroupId, BTreeSet<PartitionId>>);
+
+impl Wanted {
+    pub(super) fn add(&mut self, topic: &Topic, partition: u32) {
+        if let Some(group) = topic.partitions.get(partition as usize) {
+            self.0
+                .entry(*group)
+                .or_default()
+                .insert(PartitionId { topic: topic.id, index: partition });
+        }
+    }
+
+    pub(super) fn add_topic(&mut self, topic: &Topic) {
+        for (partition, _) in (0..).zip(&topic.partitions) {
+            self.add(topic, partition);
+        }
+    }
+}
+
+/// The way to the data groups.
+#[derive(Clone)]
+pub(super) struct Hosts {
+    pub(super) node: Access,
+    pub(super) peers: Arc<dyn Peers>,
+}
+
+impl Hosts {
+    /// Each extent has every message that was acknowledged before this call.
+    pub(super) async fn extents(&self, wanted: Wanted) -> Extents {
+        let groups = wanted.0.into_iter().map(|(group, partitions)| async move {
+            let (partitions, mut found) = (Vec::from_iter(partitions), Vec::new());
+            for some in partitions.chunks(EXTENTS_ASKED_MAX) {
+                let Some(extents) = self.of_any_host(group, some).await else { break };
+                found.extend(some.iter().copied().zip(extents));
+            }
+            found
+        });
+        join_all(groups).await.into_iter().flatten().collect()
+    }
+
+    async fn of_any_host(&self, group: GroupId, partitions: &[PartitionId]) -> Option<Vec<Extent>> {
+        let (route, own) = (self.node.route(group).await.ok()?, self.peers.store());
+        let mut hosts = route.reachable;
+        hosts.sort_by_key(|host| (*host != own, Some(*host) != route.leader));
+        for host in hosts.into_iter().take(2) {
+            let read = async {
+                match host == own {
+                    true => self.read(group, partitions.to_vec()).await,
+                    false => self.ask(host, group, partitions).await,
+                }
+            };
+            if let Ok(Ok(extents)) = timeout(EXTENTS_TIMEOUT, read).await {
+                return Some(extents);
+            }
+        }
+        None
+    }
+
+    async fn read(&self, group: GroupId, partitions: Vec<PartitionId>) -> io::Result<Vec<Extent>> {
+        let access = self.node.in_group(group);
+        access.linearize().await.map_err(io::Error::other)?;
+        let state = access.reader().await.map_err(io::Error::other)?;
+        let read = move |id| {
+            let it = state.partition(id).map_err(io::Error::other)?;
+            Ok(Extent {
+                start_offset: it.start.unsigned_abs(),
+                end_offset: it.end.unsigned_abs(),
+                bytes: it.bytes,
+            })
+        };
+        spawn_blocking(move || partitions.into_iter().map(read).collect()).await?
+    }
+
+    async fn ask(
+        &self,
+        host: StoreId,
+        group: GroupId,
+        partitions: &[PartitionId],
+    ) -> io::Result<Vec<Extent>> {
+        let mut stream = self.peers.open_stream(host, Service::PARTITIONS).await?;
+        stream.write_all(&encode_question(group, partitions)).await?;
+        stream.flush().await?;
+        let mut response = vec![0; partitions.len() * EXTENT_BYTES];
+        stream.read_exact(&mut response).await?;
+        Ok(decode_extents(&response))
+    }
+
+    /// Responds to other members until the node stops. The transport limits the number of streams.
+    pub(super) async fn serve_peers(self) {
+        let mut streams = self.peers.take_streams(Service::PARTITIONS);
+        while let Some((_, mut stream)) = streams.recv().await {
+            let hosts = self.clone();
+            // The member that asked notices a failure.
+            tokio::spawn(timeout(EXTENTS_TIMEOUT, async move {
+                let (group, partitions) = read_question(&mut stream).await?;
+                stream.write_all(&encode_extents(&hosts.read(group, partitions).await?)).await?;
+                stream.shutdown().await
+            }));
+        }
+    }
+}
+
+fn encode_question(group: GroupId, partitions: &[PartitionId]) -> Vec<u8> {
+    let mut out = group.0.to_le_bytes().to_vec();
+    out.put_u32_le(u32::try_from(partitions.len()).expect("a question is limited"));
+    for PartitionId { topic, index } in partitions {
+        out.put_slice(&topic.0);
+        out.put_u32_le(*index);
+    }
+    out
+}
+
+async fn read_question(
+    mut stream: impl AsyncRead + Unpin,
+) -> io::Result<(GroupId, Vec<PartitionId>)> {
+    let (group, count) =
+        (GroupId(stream.read_u64_le().await?), stream.read_u32_le().await? as usize);
+    if count > EXTENTS_ASKED_MAX {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    let mut bytes = vec![0; count * PARTITION_BYTES];
+    stream.read_exact(&mut bytes).await?;
+    let partition = |mut it: &[u8]| PartitionId {
+        topic: TopicId(it.get_u128().to_be_bytes()),
+        index: it.get_u32_le(),
+    };
+    Ok((group, bytes.chunks_exact(PARTITION_BYTES).map(partition).collect()))
+}
+
+fn encode_extents(extents: &[Extent]) -> Vec<u8> {
+    let numbers = extents.iter().flat_map(|it| [it.start_offset, it.end_offset, it.bytes]);
+    numbers.flat_map(u64::to_le_bytes).collect()
+}
+
+fn decode_extents(bytes: &[u8]) -> Vec<Extent> {
+    let extent = |mut it: &[u8]| Extent {
+        start_offset: it.get_u64_le(),
+        end_offset: it.get_u64_le(),
+        bytes: it.get_u64_le(),
+    };
+    bytes.chunks_exact(EXTENT_BYTES).map(extent).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The bytes of the format's description.
+    #[tokio::test]
+    async fn questions_and_responses_keep_their_format() {
+        let partitions = vec![PartitionId { topic: TopicId(*b"0123456789abcdef"), index: 2 }];
+        let question = b"\x11\0\0\0\0\0\0\0\x01\0\0\x000123456789abcdef\x02\0\0\0";
+        assert_eq!(encode_question(GroupId(17), &partitions), question);
+        assert_eq!(read_question(&question[..]).await.unwrap(), (GroupId(17), partitions));
+        let too_many = read_question(&[0xff; 12][..]).await;
+        assert_eq!(too_many.unwrap_err().kind(), io::ErrorKind::InvalidData);
+        let extents = [Extent { start_offset: 1, end_offset: 2, bytes: 3 }];
+        let response = b"\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0";
+        assert_eq!(encode_extents(&extents), response);
+        assert_eq!(decode_extents(response), extents);
+    }
+}

@@ -1,0 +1,253 @@
+//! The engine of one node: its configuration, its start and stop, and the interface for its host.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::execution::TaskContext;
+use synod_access::{AccessControl, Context, Peers, Service};
+use synod_consensus::{GroupId, StoreId};
+use synod_files_server::Files;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::{mpsc, watch};
+
+use crate::cleanup::TaskCleanup;
+use crate::dial::Dialer;
+use crate::executor::Worker;
+use crate::gateway::{Gateway, Inner, Serves};
+use crate::jobs::{self, JobMetrics, Jobs};
+use crate::leader_term::LeaderTerm;
+use crate::leadership::LeadershipWatcher;
+use crate::limits;
+use crate::resources::Resources;
+use crate::server::serve;
+use crate::session::Sessions;
+use crate::sockets::Sockets;
+use crate::storage::Storage;
+use crate::tasks::Tasks;
+use crate::wire::compute_server::ComputeServer;
+use crate::wire::jobs_server::JobsServer;
+
+/// The configuration of an engine.
+#[derive(Clone, Debug)]
+pub struct EngineConfig {
+    /// The name of the node, for errors.
+    pub name: String,
+    /// The directory for shuffle data and spilled operators. It must be used by the engine only,
+    /// which deletes its contents on start and on stop.
+    pub directory: PathBuf,
+    /// The memory that all operators together may use, in bytes.
+    pub memory_bytes: usize,
+    /// The disk space for shuffle data and spilled operators, in bytes.
+    pub disk_bytes: u64,
+    /// The number of partitions processed at once, and of the threads that process them.
+    pub task_threads: usize,
+    /// [`limits::SINGLE_TASK_BYTES_MAX`], except in tests.
+    pub single_task_bytes_max: u64,
+    /// Injects a fault: Ballista recovers jobs that lost an executor, instead of the engine
+    /// restarting them. Their answers are then wrong, as a test shows.
+    pub injected_fault_recover_jobs: bool,
+}
+
+impl EngineConfig {
+    /// The configuration of the engine that runs a task.
+    #[must_use]
+    pub fn of(context: &TaskContext) -> Option<Arc<Self>> {
+        context.session_config().get_extension()
+    }
+
+    /// Returns the defaults for an engine that keeps its files in `directory`: one task thread for
+    /// each CPU core, and those in [`limits`].
+    pub fn new(directory: PathBuf) -> Self {
+        let task_threads = std::thread::available_parallelism().map_or(1, usize::from);
+        Self {
+            name: "a node".to_owned(),
+            directory,
+            disk_bytes: limits::DISK_BYTES_DEFAULT,
+            memory_bytes: limits::MEMORY_BYTES_DEFAULT,
+            task_threads,
+            single_task_bytes_max: limits::SINGLE_TASK_BYTES_MAX,
+            injected_fault_recover_jobs: false,
+        }
+    }
+}
+
+/// What the engine uses of its node.
+#[derive(Clone)]
+pub struct NodeServices {
+    /// Streams to and from the other engines.
+    pub peers: Arc<dyn Peers>,
+    /// Decides what users may do.
+    pub access_control: AccessControl,
+    /// Without them, jobs use only the nodes' own disks.
+    pub files: Option<Files>,
+}
+
+/// The engine of one node. Dropping it stops it, with everything that it runs.
+pub struct Engine {
+    gateway: Gateway,
+    leader_term: watch::Receiver<Option<Arc<LeaderTerm>>>,
+    tasks: Arc<Tasks>,
+    cleanup: TaskCleanup,
+    directory: PathBuf,
+    /// `None` only while stopping.
+    runtime: Option<Runtime>,
+}
+
+impl Engine {
+    /// Starts the engine on its own threads.
+    ///
+    /// # Errors
+    ///
+    /// If the directory cannot be emptied, its path is too long for Unix sockets, or threads cannot
+    /// be started.
+    pub fn start(config: EngineConfig, node: NodeServices) -> io::Result<Self> {
+        let NodeServices { peers, access_control, files } = node;
+        let directories = Directories::make(&config.directory)?;
+        let runtime = threads()?;
+        let handle = runtime.handle().clone();
+        let (local, local_streams) = mpsc::channel(limits::LOCAL_STREAMS_QUEUE);
+        let leader = peers.leader();
+        let dialer = Dialer::new(peers.clone(), local);
+        let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
+        let storage =
+            Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
+        let sessions = Sessions::new(&directories.spill, &config, sockets.overrides(), storage)
+            .map_err(io::Error::other)?;
+        let (leader_term_sender, leader_term) = watch::channel(None);
+        let gateway = Gateway {
+            inner: Arc::new(Inner {
+                runtime: handle.clone(),
+                dialer: dialer.clone(),
+                leader: leader.clone(),
+                leader_term: leader_term.clone(),
+                connections: Arc::default(),
+                jobs: Jobs::new(&access_control),
+                access_control,
+                files,
+            }),
+            serves: Serves::Clients,
+        };
+        let store = dialer.store();
+        let resources = Resources::new(config.clone(), directories.work.clone());
+        runtime.spawn(resources.clone().watch_disk());
+        let worker = Worker::new(
+            &directories.work,
+            resources,
+            config.task_threads,
+            sessions.clone(),
+            dialer,
+            leader.clone(),
+            handle,
+        )
+        .map_err(io::Error::other)?;
+        let executor = worker.executor.clone();
+        let tasks = worker.tasks.clone();
+        let cleanup = worker.cleanup.clone();
+        let incoming = peers.take_streams(Service::COMPUTE);
+        let for_nodes = Gateway { serves: Serves::Nodes, ..gateway.clone() };
+        let served = serve(incoming, local_streams, executor, leader_term.clone(), for_nodes);
+        runtime.spawn(served);
+        runtime.spawn(worker.run());
+        runtime.spawn(jobs::runner::run(gateway.inner.clone()));
+        runtime.spawn(
+            LeadershipWatcher { store, leader, sessions, leader_term: leader_term_sender }.run(),
+        );
+        let directory = config.directory;
+        Ok(Self { gateway, leader_term, tasks, cleanup, directory, runtime: Some(runtime) })
+    }
+
+    /// Returns the service for the client port. It answers until the engine stops, which ends all
+    /// open answers.
+    pub fn service(&self) -> ComputeServer<Gateway> {
+        ComputeServer::new(self.gateway.clone())
+    }
+
+    /// Returns the service for the client port that lists and cancels jobs.
+    pub fn jobs_service(&self) -> JobsServer<Gateway> {
+        JobsServer::new(self.gateway.clone())
+    }
+
+    /// Returns a function that reads this node's metrics.
+    pub fn metrics(&self) -> impl Fn() -> JobMetrics + Send + Sync + use<> {
+        let (inner, tasks) = (self.gateway.inner.clone(), self.tasks.clone());
+        move || JobMetrics { tasks_running: tasks.running().len() as u64, ..inner.jobs.metrics() }
+    }
+
+    /// Returns whether this node runs the scheduler now.
+    pub fn leads(&self) -> bool {
+        self.leader_term.borrow().is_some()
+    }
+
+    /// Returns the number of tasks that this node runs now.
+    pub fn tasks(&self) -> usize {
+        self.tasks.running().len()
+    }
+
+    /// Reports that a node is gone. If this node runs the scheduler, it reassigns the lost
+    /// node's work at once, instead of after [`limits::RECONNECT_TIMEOUT`] or more. A wrong report
+    /// does no harm: a node that is alive gets tasks again with its next poll.
+    pub fn node_lost(&self, store: StoreId) {
+        let Some(leader_term) = self.leader_term.borrow().clone() else { return };
+        let runtime = leader_term.runtime().clone();
+        let leader_term = Arc::downgrade(&leader_term);
+        runtime.spawn(async move {
+            if let Some(leader_term) = leader_term.upgrade() {
+                leader_term.declare_store_lost(store).await;
+            }
+        });
+    }
+
+    /// Stops the engine, waits until it has stopped, and removes its files. Waits at most
+    /// [`limits::STOP_TIMEOUT`] for the engine's own threads, and as long again for its tasks.
+    /// Blocks the thread, so it must not be called from asynchronous code.
+    pub fn stop(mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_timeout(limits::STOP_TIMEOUT);
+        }
+        self.cleanup.remove(&self.directory);
+    }
+}
+
+impl Drop for Engine {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+fn threads() -> io::Result<Runtime> {
+    Builder::new_multi_thread()
+        .worker_threads(limits::ENGINE_THREADS)
+        .max_blocking_threads(limits::BLOCKING_THREADS_MAX)
+        .thread_stack_size(limits::PLANNING_STACK_BYTES)
+        .thread_name("synod-compute")
+        .enable_all()
+        .build()
+}
+
+/// The engine's directories.
+struct Directories {
+    work: PathBuf,
+    spill: PathBuf,
+    sockets: PathBuf,
+}
+
+impl Directories {
+    /// Empties the engine's directory and creates all directories except `sockets`.
+    fn make(directory: &Path) -> io::Result<Self> {
+        match std::fs::remove_dir_all(directory) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+        let directories = Self {
+            work: directory.join("work"),
+            spill: directory.join("spill"),
+            sockets: directory.join("to"),
+        };
+        std::fs::create_dir_all(&directories.work)?;
+        std::fs::create_dir_all(&directories.spill)?;
+        Ok(directories)
+    }
+}

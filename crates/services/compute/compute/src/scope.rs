@@ -1,0 +1,90 @@
+//! What one attempt of a request has on the leader.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use datafusion::prelude::SessionContext;
+use synod_access::Access;
+use synod_auth::Need;
+use synod_files_server::Files;
+use tokio::sync::mpsc;
+
+use crate::error::Error;
+use crate::leader_term::LeaderTerm;
+use crate::limits::NOTICES_MAX;
+use crate::pool::Connections;
+use crate::storage::Storage;
+use crate::tables;
+
+/// One attempt of a request. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Scope {
+    pub(crate) leader_term: Arc<LeaderTerm>,
+    /// Connections to executors, from which results are fetched.
+    pub(crate) connections: Arc<Connections>,
+    /// The user's access to the default key space. The request ends when a right that it
+    /// [depends on](Access::depend_on) is withdrawn.
+    pub(crate) access: Access,
+    /// The files that the user may use.
+    pub(crate) storage: Storage,
+    /// `None` on a node that serves no files.
+    pub(crate) files: Option<Files>,
+    notices: mpsc::Sender<String>,
+    noticed: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl Scope {
+    /// Also returns the receiver of the notices.
+    pub(crate) fn new(
+        leader_term: Arc<LeaderTerm>,
+        connections: Arc<Connections>,
+        access: Access,
+        files: Option<Files>,
+    ) -> (Self, mpsc::Receiver<String>) {
+        let (notices, received) = mpsc::channel(NOTICES_MAX + 1);
+        let storage = Storage::new(access.clone(), files.clone());
+        let noticed = Arc::default();
+        (Self { leader_term, connections, access, storage, files, notices, noticed }, received)
+    }
+
+    /// Whether the user is an administrator, as everybody is while authentication is disabled.
+    pub(crate) fn is_administrator(&self) -> bool {
+        self.access.allows(&Need::Root)
+    }
+
+    pub(crate) fn cluster_version(&self) -> u32 {
+        self.access.status().cluster_version
+    }
+
+    /// Completes once the user has lost the login, or a right that the request depends on.
+    pub(crate) async fn withdrawn(&self) -> Error {
+        // A refusal is decided by confirmed rights, because this node may not know the user yet.
+        let failure = match self.access.require_login().await {
+            Ok(()) => self.access.withdrawn().await,
+            Err(failure) => failure,
+        };
+        Error::from(failure).about("the user's rights do not cover the job any more")
+    }
+
+    /// Prints a line on the client's stderr, once.
+    pub(crate) fn notice(&self, text: impl Into<String>) {
+        let mut noticed = self.noticed.lock().expect("no holder panics");
+        let text = if noticed.len() < NOTICES_MAX {
+            text.into()
+        } else {
+            "further notices are left out".to_owned()
+        };
+        if noticed.insert(text.clone()) {
+            // The queue has room for all of them, so this fails only after the request has ended.
+            let _ended = self.notices.try_send(text);
+        }
+    }
+
+    /// Creates a session with these settings, in which the user's files are tables.
+    pub(crate) async fn session(&self, settings: &[(&str, &str)]) -> Result<SessionContext, Error> {
+        let session =
+            self.leader_term.sessions().session(self.leader_term.cores().await, settings)?;
+        tables::register(self, &session)?;
+        Ok(session)
+    }
+}

@@ -1,0 +1,253 @@
+//! The session of one request: its settings, and the definitions that its statements have needed.
+//!
+//! # Invariants
+//! - A stored definition is planned anew for each request that names it, with the rights of that request's user.
+//! - Every plan comes from [`Session::plan`], which refuses what would write or define on its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use datafusion::common::TableReference;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::execution::context::SQLOptions;
+use datafusion::logical_expr::{DdlStatement, LogicalPlan, Statement as Planned};
+use datafusion::prelude::SessionContext;
+use datafusion::sql::parser::Statement;
+use datafusion::sql::planner::object_name_to_table_reference;
+use datafusion::sql::sqlparser::ast::ObjectName;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use synod_files_server::{Definition, Files};
+
+use super::definition::{Create, noun};
+use super::limits::VIEW_DEPTH_MAX;
+use super::script::parse;
+use super::settings::is_harmless;
+use super::table_functions::TableFunctions;
+use crate::error::Error;
+use crate::limits::CLUSTER_VERSION;
+use crate::scope::Scope;
+use crate::wire::{KeySpaceToken, SqlSession, TemporaryDefinition};
+
+/// The names of tables and views.
+pub(super) type Names = BTreeSet<String>;
+
+pub(super) struct Session {
+    pub(super) scope: Scope,
+    pub(super) context: SessionContext,
+    /// The definitions that only this session has. They hide stored ones.
+    pub(super) temporary: BTreeMap<String, Create>,
+    /// The definitions that this request has stored, or found stored as it gave them.
+    pub(super) created: BTreeMap<String, Create>,
+    /// Whether this request has changed stored definitions.
+    pub(super) has_stored: bool,
+    /// The `SET` statement of each setting.
+    settings: BTreeMap<String, String>,
+    /// What `context` has, each with all definitions that it uses.
+    loaded: BTreeMap<String, Names>,
+    /// The stored or temporary views that are being planned, the outermost first.
+    loading: Vec<String>,
+    functions: TableFunctions,
+}
+
+impl Session {
+    pub(super) async fn new(scope: &Scope, tokens: Vec<KeySpaceToken>) -> Result<Self, Error> {
+        Ok(Self {
+            scope: scope.clone(),
+            context: scope.session(&[]).await?,
+            temporary: BTreeMap::new(),
+            created: BTreeMap::new(),
+            has_stored: false,
+            settings: BTreeMap::new(),
+            loaded: BTreeMap::new(),
+            loading: Vec::new(),
+            functions: TableFunctions::new(tokens),
+        })
+    }
+
+    /// Whether the user has chosen the number of partitions.
+    pub(super) fn has_set_partitions(&self) -> bool {
+        self.settings.contains_key("datafusion.execution.target_partitions")
+    }
+
+    /// Continues what [`Session::state`] has returned in an earlier request.
+    pub(super) async fn resume(&mut self, state: &SqlSession) -> Result<(), Error> {
+        for parsed in parse(&state.settings.join("\n;"))? {
+            self.set(parsed.text, parsed.statement).await?;
+        }
+        for TemporaryDefinition { name, text } in &state.definitions {
+            self.temporary.insert(name.clone(), Create::parse(text)?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn state(&self) -> SqlSession {
+        let definition = |(name, create): (&String, &Create)| TemporaryDefinition {
+            name: name.clone(),
+            text: create.text.clone(),
+        };
+        SqlSession {
+            settings: self.settings.values().cloned().collect(),
+            definitions: self.temporary.iter().map(definition).collect(),
+        }
+    }
+
+    /// Runs `SET` or `RESET`.
+    pub(super) async fn set(&mut self, text: &str, statement: Statement) -> Result<(), Error> {
+        let plan =
+            self.context.state().statement_to_plan(statement).await.map_err(Error::of_planning)?;
+        let (name, value) = match &plan {
+            LogicalPlan::Statement(Planned::SetVariable(set)) => {
+                (&set.variable, Some(set.value.as_str()))
+            }
+            LogicalPlan::Statement(Planned::ResetVariable(reset)) => (&reset.variable, None),
+            _ => return Err(unsupported()),
+        };
+        if !self.scope.is_administrator() && !is_harmless(name, value) {
+            self.scope.access.about(format!("setting {name}")).refuse();
+            return Err(Error::denied(format!(
+                "permission denied: only administrators may change {name}, or give it this value"
+            )));
+        }
+        match value {
+            Some(_) => self.settings.insert(name.clone(), text.to_owned()),
+            None => self.settings.remove(name),
+        };
+        self.context.execute_logical_plan(plan).await.map(drop).map_err(Error::of_planning)
+    }
+
+    /// Plans a statement that only reads.
+    pub(super) async fn plan(&mut self, statement: Statement) -> Result<LogicalPlan, Error> {
+        let (plan, _) = self.plan_any(statement).await?;
+        only_reads(&plan)?;
+        let is_recursive =
+            plan.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))?;
+        if is_recursive && !matches!(plan, LogicalPlan::Explain(_)) {
+            return Err(Error::invalid(
+                "WITH RECURSIVE is not supported: the engine cannot distribute it",
+            ));
+        }
+        Ok(plan)
+    }
+
+    /// Also returns the definitions that the statement uses, directly or not.
+    async fn plan_any(&mut self, mut statement: Statement) -> Result<(LogicalPlan, Names), Error> {
+        self.functions.replace_calls(&self.scope, &self.context, &mut statement).await?;
+        let mut used = Names::new();
+        if !matches!(statement, Statement::CreateExternalTable(_)) {
+            let references = self.context.state().resolve_table_references(&statement);
+            for reference in references.map_err(Error::of_planning)? {
+                if let Some(name) = self.name_in(&reference) {
+                    used.extend(self.load(name).await?);
+                }
+            }
+        }
+        let plan = self.context.state().statement_to_plan(statement).await;
+        Ok((plan.map_err(Error::of_planning)?, used))
+    }
+
+    /// Puts the definition with this name into the context, if there is one. Returns it, and those that it uses.
+    fn load(&mut self, name: String) -> BoxFuture<'_, Result<Names, Error>> {
+        let loading = async move {
+            if !self.loaded.contains_key(&name) {
+                let Some(create) = self.find(&name).await? else { return Ok(Names::new()) };
+                if self.loading.contains(&name) {
+                    return Err(Error::invalid(format!(
+                        "the view {name} uses itself: replace or drop it"
+                    )));
+                }
+                if self.loading.len() >= VIEW_DEPTH_MAX {
+                    return Err(Error::invalid(format!(
+                        "views are nested more than {VIEW_DEPTH_MAX} deep"
+                    )));
+                }
+                self.loading.push(name.clone());
+                let built = self.build(&name, &create).await;
+                self.loading.pop();
+                let is_named_by_user = self.loading.is_empty();
+                built.map_err(|it| {
+                    if is_named_by_user {
+                        it.about(format!("in the {} {name}", noun(create.kind)))
+                    } else {
+                        it
+                    }
+                })?;
+            }
+            Ok(self.loaded[&name].iter().cloned().chain([name.clone()]).collect())
+        };
+        loading.boxed()
+    }
+
+    async fn find(&self, name: &str) -> Result<Option<Create>, Error> {
+        match self.temporary.get(name) {
+            Some(create) => Ok(Some(create.clone())),
+            None => self.stored(name).await?.map(|it| Create::parse(&it.text)).transpose(),
+        }
+    }
+
+    /// Plans a definition and puts it into the context, in place of another. Returns the definitions that it uses.
+    pub(super) async fn build(&mut self, name: &str, create: &Create) -> Result<Names, Error> {
+        let (plan, used) = self.plan_any(create.statement(name)).await?;
+        if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &plan {
+            only_reads(&view.input)?;
+        }
+        self.unload(name)?;
+        self.context.execute_logical_plan(plan).await.map_err(Error::of_planning)?;
+        self.loaded.insert(name.to_owned(), used.clone());
+        Ok(used)
+    }
+
+    pub(super) fn unload(&mut self, name: &str) -> Result<(), Error> {
+        self.loaded.remove(name);
+        self.context
+            .deregister_table(TableReference::bare(name))
+            .map(drop)
+            .map_err(Error::of_planning)
+    }
+
+    /// The name of a definition, as a statement gives it.
+    pub(super) fn name(&self, name: &ObjectName) -> Result<String, Error> {
+        let folds = self.context.copied_config().options().sql_parser.enable_ident_normalization;
+        let reference =
+            object_name_to_table_reference(name.clone(), folds).map_err(Error::of_planning)?;
+        self.name_in(&reference).ok_or_else(|| {
+            Error::invalid(format!("{name}: there are no schemas: use a plain name"))
+        })
+    }
+
+    fn name_in(&self, reference: &TableReference) -> Option<String> {
+        let is_default = reference.catalog().is_none_or(|it| it == "datafusion")
+            && reference.schema().is_none_or(|it| it == "public");
+        is_default.then(|| reference.table().to_owned())
+    }
+
+    /// Whether a stored definition may have this name. It must not take the place of a file or a function in others' queries.
+    pub(super) fn is_storable(&self, name: &str) -> bool {
+        !name.contains(|it: char| it == '/' || it == '.' || it.is_control())
+            && self.context.table_function(name).is_err()
+    }
+
+    /// Where definitions are stored, if the cluster has such a place.
+    pub(super) fn files(&self) -> Option<&Files> {
+        self.scope.files.as_ref().filter(|_| self.scope.cluster_version() >= CLUSTER_VERSION)
+    }
+
+    pub(super) async fn stored(&self, name: &str) -> Result<Option<Definition>, Error> {
+        let Some(files) = self.files().filter(|_| self.is_storable(name)) else { return Ok(None) };
+        let found = files.definition(&self.scope.access, name).await;
+        found.map_err(|error| Error::from(error).about(format!("cannot look up the table {name}")))
+    }
+}
+
+/// Refuses `INSERT`, `SELECT INTO`, `PREPARE` and the like, also within `EXPLAIN`.
+fn only_reads(plan: &LogicalPlan) -> Result<(), Error> {
+    let options =
+        SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
+    options.verify_plan(plan).map_err(|_| unsupported())
+}
+
+pub(super) fn unsupported() -> Error {
+    Error::invalid(
+        "this statement is not supported: there are queries and their EXPLAIN, COPY (query) TO 's3://...', CREATE EXTERNAL TABLE, \
+         CREATE VIEW, DROP, SET, SHOW and DESCRIBE",
+    )
+}

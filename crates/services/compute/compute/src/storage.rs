@@ -1,0 +1,139 @@
+//! The files that jobs read and write: those of the cluster, and for administrators those on the nodes' own disks.
+//!
+//! # Invariants
+//! - The leader checks the user's rights when it [resolves](Storage::resolve) a name, and again in the entry that publishes an
+//!   [`Output`]. Tasks act as their node, on files that the leader has named.
+//! - A read returns bytes of the version that was resolved, or an error that names the file.
+
+mod compression;
+mod input;
+mod local;
+mod object_store;
+mod output;
+mod pattern;
+mod stored;
+mod writer;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use datafusion::execution::TaskContext;
+use futures::StreamExt;
+use futures::stream::BoxStream;
+use synod_access::Access;
+use synod_auth::Need;
+use synod_files_server::Files;
+
+pub(crate) use self::object_store::VersionStore;
+pub use self::object_store::store_url;
+use crate::error::Error;
+pub use compression::Compression;
+pub use input::InputFile;
+pub use output::{Begun, Output, OutputKind, PARTS_MAX};
+pub use stored::is_stored;
+pub use writer::FileWriter;
+
+/// The bytes of a file, in pieces of up to about 1 MiB.
+pub type ByteStream = BoxStream<'static, Result<Bytes, Error>>;
+
+/// Files as one caller may use them. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Storage {
+    access: Access,
+    files: Option<Files>,
+}
+
+impl Storage {
+    /// Without `files`, there are only those on the nodes' disks.
+    #[must_use]
+    pub fn new(access: Access, files: Option<Files>) -> Self {
+        Self { access, files }
+    }
+
+    /// The storage of the node that runs a task.
+    ///
+    /// # Errors
+    /// The task does not run in an engine.
+    pub fn of(context: &TaskContext) -> Result<Self, Error> {
+        let storage = context.session_config().get_extension::<Self>();
+        storage.map(Arc::unwrap_or_clone).ok_or_else(|| Error::failed("the task has no storage"))
+    }
+
+    /// Returns the files that a name stands for, at least one, sorted by URL.
+    ///
+    /// The name is that of a file, a directory or a glob; a file takes precedence. Directories and globs skip names that begin
+    /// with `_` or `.`. A stored directory includes everything below it; one on the nodes' disks only the directories of
+    /// partitions, such as `day=1`.
+    ///
+    /// # Errors
+    /// Nothing has this name, or the caller may not read it.
+    pub async fn resolve(&self, name: &str) -> Result<Vec<InputFile>, Error> {
+        let found = if is_stored(name) {
+            stored::resolve(self, name).await
+        } else {
+            self.resolve_local(name).await
+        };
+        let mut files = found.map_err(|error| error.about(name))?;
+        files.sort_by(|one, other| one.url.cmp(&other.url));
+        files.dedup_by(|one, other| one.url == other.url);
+        Ok(files)
+    }
+
+    async fn resolve_local(&self, name: &str) -> Result<Vec<InputFile>, Error> {
+        let path = local::path_of(name)?.to_owned();
+        let advice = "only administrators may use the nodes' disks: store the file, and name it as s3://BUCKET/KEY";
+        self.require(Need::Root, name, advice).await?;
+        local::blocking(move || local::resolve(&path)).await
+    }
+
+    /// Reads a range of a file, which is cut at the file's end.
+    #[must_use]
+    pub fn read(&self, file: &InputFile, range: Range<u64>) -> ByteStream {
+        let end = range.end.min(file.size);
+        let (range, url) = (range.start.min(end)..end, file.url.clone());
+        let bytes = if is_stored(&url) {
+            stored::read(self.clone(), file.clone(), range)
+        } else {
+            local::read(file.clone(), range)
+        };
+        bytes.map(move |read| read.map_err(|error| error.about(&url))).fuse().boxed()
+    }
+
+    /// Reads a whole file, and decompresses it if its name says that it is compressed.
+    #[must_use]
+    pub fn read_decompressed(&self, file: &InputFile) -> ByteStream {
+        let bytes = self.read(file, 0..file.size);
+        match Compression::of(&file.url).filter(|_| file.size > 0) {
+            Some(compression) => compression.decompress(&file.url, bytes),
+            None => bytes,
+        }
+    }
+
+    pub(crate) fn access(&self) -> &Access {
+        &self.access
+    }
+
+    pub(crate) fn files(&self) -> Result<&Files, Error> {
+        self.files.as_ref().ok_or_else(|| Error::invalid("this node does not serve stored files"))
+    }
+
+    /// Refuses a caller who lacks a right, and ends the request if it is withdrawn later.
+    async fn require(&self, need: Need, name: &str, advice: &str) -> Result<(), Error> {
+        let access = self.access.about(name.to_owned());
+        let checked = match &need {
+            Need::Root => access.require_root().await,
+            other => access.require_all(std::slice::from_ref(other)).await,
+        };
+        match checked {
+            Ok(()) => {
+                self.access.depend_on(need);
+                Ok(())
+            }
+            Err(synod_access::Failure::Refused(synod_access::Refused::Denied(_))) => {
+                Err(Error::denied(format!("permission denied: {advice}")))
+            }
+            Err(failure) => Err(failure.into()),
+        }
+    }
+}

@@ -1,0 +1,379 @@
+//! The stored output of a job, which appears completely or not at all.
+//!
+//! The output `DIRECTORY/NAME` is staged in `DIRECTORY/_NAME.synod-job-ID/`. Each run of the job has a directory there, in which
+//! tasks write under `attempts/`. The leader moves the files of successful attempts to `output/`, and renames that.
+//!
+//! # Invariants
+//! - The rename requires that the output does not exist, that the user may write it, and that no file is missing. So it is safe
+//!   against a run of an earlier leader that still goes on, and against a cleanup.
+//! - An output names its job. A job that finds its own output is done.
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use synod_access::{Access, draw};
+use synod_auth::{FileNeed, Need};
+use synod_files_server::limits::{PAGE_RESULTS_MAX, RENAMED_OBJECTS_MAX};
+use synod_files_server::{
+    Attributes, Conditions, Files, Item, ListRequest, Name, Object, Path, PutOptions, Refusal,
+};
+
+use super::Storage;
+use super::stored::{path_of, refused, url_of};
+use crate::error::Error;
+use crate::limits::{RENAMES_AT_ONCE_MAX, SUMMARY_BYTES_MAX};
+
+/// The number of files in an output: those that one rename moves, without `_SUCCESS`.
+pub const PARTS_MAX: usize = RENAMED_OBJECTS_MAX as usize - 1;
+
+/// Separates an output's name from the id of its job, in the name of the staging directory.
+const STAGING_INFIX: &str = ".synod-job-";
+
+/// What the name of a run's directory begins with.
+const RUN_PREFIX: &str = "run-";
+
+/// The file that has the summary of a directory.
+const SUCCESS: &str = "_SUCCESS";
+
+/// The header that has the summary of a single file, with `;` for line breaks.
+const SUMMARY_HEADER: &str = "x-amz-meta-synod-job";
+
+/// What an output is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OutputKind {
+    /// A directory with parts and `_SUCCESS`.
+    Directory,
+    /// A single file.
+    File,
+}
+
+/// The result of [`Output::begin`].
+#[derive(Debug)]
+pub enum Begun {
+    /// The job must run.
+    New(Box<Output>),
+    /// The job has published its output before, with this summary.
+    Done(String),
+}
+
+/// The output of one run of a job. Dropping it removes what the run has staged.
+#[derive(Debug)]
+pub struct Output {
+    target: Target,
+    /// This run's directory.
+    run: Path,
+}
+
+/// The output of all runs of a job.
+#[derive(Clone, Debug)]
+struct Target {
+    storage: Storage,
+    files: Files,
+    node: Access,
+    url: String,
+    path: Path,
+    kind: OutputKind,
+    job: String,
+}
+
+impl Output {
+    /// Checks that the caller may write the output and that it does not exist, and creates its bucket if the caller may. `job`
+    /// is the job's id: letters, digits, `-` and `_`.
+    ///
+    /// # Errors
+    /// One of these checks fails.
+    pub async fn begin(
+        storage: &Storage,
+        url: &str,
+        kind: OutputKind,
+        job: &str,
+    ) -> Result<Begun, Error> {
+        let begun = async { Target::new(storage, url, kind, job)?.begin().await };
+        begun.await.map_err(|error| error.about(url))
+    }
+
+    /// The URL of the directory that belongs to all runs of a job, with a slash at its end. It is removed when the job ends.
+    ///
+    /// # Errors
+    /// No output can have this URL, or no job this id.
+    pub fn job_directory(url: &str, job: &str) -> Result<String, Error> {
+        let staging =
+            output_path(url).and_then(|path| staging_of(&path, job)).map_err(|it| it.about(url))?;
+        Ok(url_of(staging.bucket(), &staging.prefix()))
+    }
+
+    /// Removes what any run of a job has staged. No run can publish afterwards what it had begun before. This checks no rights.
+    ///
+    /// # Errors
+    /// The cluster cannot delete files now.
+    pub async fn discard(storage: &Storage, url: &str, job: &str) -> Result<(), Error> {
+        let target = Target::new(storage, url, OutputKind::Directory, job)?;
+        target.remove(&staging_of(&target.path, job)?).await
+    }
+
+    /// The summary of the job's output, if that is published. This checks no rights.
+    ///
+    /// # Errors
+    /// The cluster cannot read files now.
+    pub async fn published(
+        storage: &Storage,
+        url: &str,
+        kind: OutputKind,
+        job: &str,
+    ) -> Result<Option<String>, Error> {
+        Ok(Target::new(storage, url, kind, job)?.existing().await?.flatten())
+    }
+
+    /// The URL below which tasks [create](Storage::create) files, with a slash at its end. Each attempt needs its own names.
+    #[must_use]
+    pub fn staging_url(&self) -> String {
+        url_of(self.run.bucket(), &format!("{}attempts/", self.run.prefix()))
+    }
+
+    /// Publishes staged files, given as their URLs and their names in the output. A single file needs no name.
+    ///
+    /// `summary` has lines of a name, a space and a value, the first of which is `job ID`. Returns the summary that the output
+    /// has, which is that of another run if it was faster.
+    ///
+    /// # Errors
+    /// There is then no output, unless the error is [unavailable](Error::is_unavailable).
+    pub async fn publish(
+        self,
+        parts: Vec<(String, String)>,
+        summary: &str,
+    ) -> Result<String, Error> {
+        let target = &self.target;
+        assert!(target.owns(summary), "a summary names its job");
+        let published = match target.kind {
+            OutputKind::Directory => self.publish_directory(parts, summary).await,
+            OutputKind::File => self.publish_file(parts, summary).await,
+        };
+        let summary = match published {
+            Ok(()) => summary.to_owned(),
+            Err(error) => match target.existing().await? {
+                Some(Some(summary)) => summary,
+                Some(None) => return Err(exists().about(&target.url)),
+                None => return Err(error.about(&target.url)),
+            },
+        };
+        target.remove_staging().await;
+        Ok(summary)
+    }
+
+    async fn publish_directory(
+        &self,
+        parts: Vec<(String, String)>,
+        summary: &str,
+    ) -> Result<(), Error> {
+        let Target { files, node, storage, path, .. } = &self.target;
+        let output = Path::new(self.run.bucket(), format!("{}output", self.run.prefix()))
+            .map_err(refused)?;
+        let count = parts.len() as u64 + 1;
+        let renames = parts.into_iter().map(|(url, name)| {
+            let to = Name::new(output.bucket(), output.prefix() + &name).map_err(refused);
+            async move {
+                files
+                    .rename(node, &self.staged(&url)?, &to?, &Conditions::default())
+                    .await
+                    .map_err(of_staging)
+            }
+        });
+        let renames: Vec<_> = renames.collect();
+        stream::iter(renames)
+            .buffer_unordered(RENAMES_AT_ONCE_MAX)
+            .try_for_each(async |_| Ok(()))
+            .await?;
+        let as_node = Storage::new(node.clone(), Some(files.clone()));
+        let mut success =
+            as_node.create(&url_of(output.bucket(), &(output.prefix() + SUCCESS))).await?;
+        success.write(Bytes::from(summary.to_owned())).await?;
+        success.commit().await?;
+        files.publish_directory(&storage.access, &output, count, path).await.map_err(of_staging)
+    }
+
+    async fn publish_file(&self, parts: Vec<(String, String)>, summary: &str) -> Result<(), Error> {
+        let Target { files, node, storage, path, .. } = &self.target;
+        let [(url, _)] = &parts[..] else {
+            return Err(Error::failed("a single file has one part"));
+        };
+        let staged = self.staged(url)?;
+        let blob = files.open(node, staged.clone()).await.map_err(of_staging)?.object().blob;
+        let header = (SUMMARY_HEADER.to_owned(), Bytes::from(summary.replace('\n', ";")));
+        let options = PutOptions { headers: vec![header], ..PutOptions::default() };
+        files.replace_headers(node, &staged, blob, &options).await.map_err(of_staging)?;
+        files
+            .publish_file(&storage.access, &staged, &path.name().map_err(refused)?)
+            .await
+            .map_err(of_staging)
+    }
+
+    fn staged(&self, url: &str) -> Result<Name, Error> {
+        assert!(url.starts_with(&self.staging_url()), "only staged files are published");
+        path_of(url)?.name().map_err(refused)
+    }
+}
+
+impl Drop for Output {
+    fn drop(&mut self) {
+        let (target, run) = (self.target.clone(), self.run.clone());
+        self.target.files.runtime().spawn(async move { target.report(target.remove(&run).await) });
+    }
+}
+
+impl Target {
+    fn new(storage: &Storage, url: &str, kind: OutputKind, job: &str) -> Result<Self, Error> {
+        Ok(Self {
+            storage: storage.clone(),
+            files: storage.files()?.clone(),
+            node: storage.access.as_node(),
+            url: url.to_owned(),
+            path: output_path(url)?,
+            kind,
+            job: job.to_owned(),
+        })
+    }
+
+    async fn begin(self) -> Result<Begun, Error> {
+        let staging = staging_of(&self.path, &self.job)?;
+        self.files.ready()?;
+        let key = if self.kind == OutputKind::File {
+            self.path.key().to_owned()
+        } else {
+            self.path.prefix()
+        };
+        let need = Need::Files(FileNeed::Write { bucket: self.path.bucket().to_owned(), key });
+        let advice =
+            "the user has no right to write this; `synod role get ROLE` shows the rights of a role";
+        self.storage.require(need, &self.url, advice).await?;
+        if let Some(summary) = self.existing().await? {
+            let summary = summary.ok_or_else(exists)?;
+            self.remove_staging().await;
+            return Ok(Begun::Done(summary));
+        }
+        let created = self.files.create_bucket(&self.storage.access, self.path.bucket()).await;
+        created.map_err(|error| {
+            Error::from(error).about("the bucket does not exist, and cannot be created")
+        })?;
+        let run = format!("{}{RUN_PREFIX}{:016x}", staging.prefix(), u64::from_le_bytes(draw()?));
+        let output =
+            Output { run: Path::new(staging.bucket(), run).map_err(refused)?, target: self };
+        output
+            .target
+            .files
+            .make_directory(&output.target.node, &output.run, Attributes::default())
+            .await?;
+        Ok(Begun::New(Box::new(output)))
+    }
+
+    /// `None` if nothing has the output's name. Otherwise the summary, if the output is this job's.
+    async fn existing(&self) -> Result<Option<Option<String>>, Error> {
+        let summary = match self.files.item(&self.node, &self.path).await? {
+            None => return Ok(None),
+            Some(Item::File(object)) => summary_in(&object),
+            Some(Item::Directory(_)) => self.read_success().await?,
+        };
+        Ok(Some(summary.filter(|it| self.owns(it))))
+    }
+
+    async fn read_success(&self) -> Result<Option<String>, Error> {
+        let name = Name::new(self.path.bucket(), self.path.prefix() + SUCCESS).map_err(refused)?;
+        let open = match self.files.open(&self.node, name).await {
+            Err(synod_files_server::Error::Refused(Refusal::NoSuchKey)) => return Ok(None),
+            open => open?,
+        };
+        let (mut download, mut bytes) = (open.read(0..SUMMARY_BYTES_MAX).await?, Vec::new());
+        while let Some(piece) = download.next().await? {
+            bytes.extend_from_slice(&piece);
+        }
+        Ok(String::from_utf8(bytes).ok())
+    }
+
+    fn owns(&self, summary: &str) -> bool {
+        summary.lines().next().and_then(|line| line.strip_prefix("job ")) == Some(&self.job)
+    }
+
+    async fn remove_staging(&self) {
+        self.report(Output::discard(&self.storage, &self.url, &self.job).await);
+    }
+
+    fn report(&self, removed: Result<(), Error>) {
+        if let Err(error) = removed {
+            tracing::warn!(output = self.url, %error, "cannot remove the staging directory beside an output: delete it");
+        }
+    }
+
+    /// Deletes all objects in a directory. Unlike [`Files::remove`], this leaves no marker for its parent.
+    async fn remove(&self, directory: &Path) -> Result<(), Error> {
+        let request = ListRequest {
+            bucket: directory.bucket().to_owned(),
+            prefix: directory.prefix(),
+            delimiter: String::new(),
+            after: String::new(),
+            results_max: PAGE_RESULTS_MAX,
+        };
+        loop {
+            let page = match self.files.list(&self.node, request.clone()).await {
+                Err(synod_files_server::Error::Refused(Refusal::NoSuchBucket)) => return Ok(()),
+                page => page?,
+            };
+            if page.results.is_empty() {
+                return Ok(());
+            }
+            let name = |key: &str| Ok((Name::new(directory.bucket(), key)?, Conditions::default()));
+            let names: Result<Vec<_>, Refusal> =
+                page.results.iter().map(|it| name(it.name())).collect();
+            self.files
+                .delete_many(&self.node, &names.map_err(refused)?)
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
+        }
+    }
+}
+
+/// The directory of the run that a path is staged in.
+pub(super) fn run_directory_of(path: &Path) -> Option<Path> {
+    let is_staging = |it: Path| it.last().starts_with('_') && it.last().contains(STAGING_INFIX);
+    let is_run =
+        |it: &Path| it.last().starts_with(RUN_PREFIX) && it.parent().is_some_and(is_staging);
+    std::iter::successors(path.parent(), Path::parent).find(is_run)
+}
+
+fn output_path(url: &str) -> Result<Path, Error> {
+    let path = path_of(url.trim_end_matches('/'))?;
+    if path.key().is_empty() {
+        return Err(Error::invalid(format!(
+            "an output cannot be a whole bucket: name a directory in it, such as s3://{}/result",
+            path.bucket()
+        )));
+    }
+    Ok(path)
+}
+
+fn staging_of(output: &Path, job: &str) -> Result<Path, Error> {
+    if job.is_empty() || !job.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it)) {
+        return Err(Error::invalid("the id of a job consists of letters, digits, - and _"));
+    }
+    let name = output.last();
+    let parent = &output.key()[..output.key().len() - name.len()];
+    Path::new(output.bucket(), format!("{parent}_{name}{STAGING_INFIX}{job}")).map_err(refused)
+}
+
+fn summary_in(object: &Object) -> Option<String> {
+    let (_, value) = object.headers.iter().find(|(name, _)| name == SUMMARY_HEADER)?;
+    Some(str::from_utf8(value).ok()?.replace(';', "\n"))
+}
+
+fn exists() -> Error {
+    Error::invalid(
+        "the output exists already: delete it with `synod files rm --recursive`, or choose another name",
+    )
+}
+
+fn of_staging(error: synod_files_server::Error) -> Error {
+    match error {
+        synod_files_server::Error::Refused(Refusal::NoSuchKey) => Error::failed(
+            "the job's staged files beside the output were deleted: run the job again",
+        ),
+        other => other.into(),
+    }
+}

@@ -1,0 +1,129 @@
+//! The calls that are answered on the port's fast path.
+//!
+//! # Invariants
+//! The effect and the response of such a call are those of the service.
+
+use crate::errors::Error;
+use crate::kv;
+use crate::proto::etcdserverpb::request_op::Request as Operation;
+use crate::proto::etcdserverpb::{DeleteRangeRequest, RangeRequest, TxnRequest};
+use crate::service_base::ServiceBase;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use prost::Message;
+use synod_access::Access;
+use synod_frontend::grpc::{UnaryCalls, framed};
+use synod_metrics::stages::{Stages, charge, measure};
+use tokio::task::JoinSet;
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+
+type Answer = BoxFuture<'static, Result<Bytes, Status>>;
+
+/// Reads, writes and transactions.
+pub(crate) struct KvCalls(pub(crate) ServiceBase);
+
+/// The calls on the fast path.
+#[derive(Clone, Copy, Debug)]
+enum Call {
+    Range,
+    Put,
+    DeleteRange,
+    Txn,
+}
+
+impl Call {
+    fn at(path: &str) -> Option<Self> {
+        Some(match path.strip_prefix("/etcdserverpb.KV/")? {
+            "Range" => Self::Range,
+            "Put" => Self::Put,
+            "DeleteRange" => Self::DeleteRange,
+            "Txn" => Self::Txn,
+            _ => return None,
+        })
+    }
+}
+
+impl UnaryCalls for KvCalls {
+    fn has(&self, path: &str) -> bool {
+        Call::at(path).is_some()
+    }
+
+    fn answer(
+        &self,
+        path: &str,
+        access: Access,
+        metadata: &MetadataMap,
+        message: Bytes,
+    ) -> Result<Answer, Status> {
+        let base = self.0.call(access);
+        base.check_leader(metadata)?;
+        // One future for each kind, so that a put allocates only what a put needs.
+        Ok(match Call::at(path).expect("the port has asked whether it is one") {
+            Call::Put => {
+                let request = decoded(message)?;
+                Box::pin(async move { framed(&kv::put(&base, request).await?) })
+            }
+            Call::Range => {
+                let request: RangeRequest = decoded(message)?;
+                let is_large = !request.range_end.is_empty();
+                spawn_if_large(
+                    is_large,
+                    Box::pin(async move { framed(&kv::range(&base, request).await?) }),
+                )
+            }
+            Call::DeleteRange => {
+                let request: DeleteRangeRequest = decoded(message)?;
+                let is_large = !request.range_end.is_empty();
+                let answer = async move { framed(&kv::delete_range(&base, request).await?) };
+                spawn_if_large(is_large, Box::pin(answer))
+            }
+            Call::Txn => {
+                let request: TxnRequest = decoded(message)?;
+                let is_large = names_ranges(&request);
+                spawn_if_large(
+                    is_large,
+                    Box::pin(async move { framed(&kv::txn(&base, request).await?) }),
+                )
+            }
+        })
+    }
+}
+
+/// Runs a call that may have a large answer in a task of its own, so that the other calls of the
+/// connection continue while the answer is encoded. The task is aborted if this future is dropped.
+fn spawn_if_large(is_large: bool, answer: Answer) -> Answer {
+    if !is_large {
+        return answer;
+    }
+    Box::pin(async {
+        let mut task = JoinSet::new();
+        task.spawn(async {
+            let mut stages = Stages::ZERO;
+            (measure(&mut stages, answer).await, stages)
+        });
+        let ended = task.join_next().await.expect("the task was just spawned");
+        let ended = ended.map(|(answer, stages)| {
+            charge(stages);
+            answer
+        });
+        ended.unwrap_or_else(|ended| match ended.try_into_panic() {
+            // The call ends here in the same way as one without a task.
+            Ok(panic) => std::panic::resume_unwind(panic),
+            Err(_) => Err(Error::Stopped.into()),
+        })
+    })
+}
+
+fn names_ranges(request: &TxnRequest) -> bool {
+    request.success.iter().chain(&request.failure).any(|operation| match &operation.request {
+        Some(Operation::RequestRange(range)) => !range.range_end.is_empty(),
+        Some(Operation::RequestDeleteRange(delete)) => !delete.range_end.is_empty(),
+        Some(Operation::RequestTxn(txn)) => names_ranges(txn),
+        Some(Operation::RequestPut(_)) | None => false,
+    })
+}
+
+fn decoded<T: Message + Default>(message: Bytes) -> Result<T, Status> {
+    T::decode(message).map_err(|error| Status::internal(error.to_string()))
+}

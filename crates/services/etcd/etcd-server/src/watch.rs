@@ -1,0 +1,277 @@
+//! The Watch service: gRPC asks a [`Session`] for one message after another, and the sans-IO
+//! [`WatchStream`] decides what they are.
+//!
+//! A message is made only when there is room to send it. So a slow client costs its cursors and one
+//! response, whatever is written meanwhile. When a client disconnects, its session is dropped.
+
+use crate::call::Call;
+use crate::convert;
+use crate::errors::{Error, failure, fatal};
+use crate::header;
+use crate::proto::etcdserverpb as pb;
+use crate::service_base::ServiceBase;
+use crate::usage::WatchProgress;
+use bytes::Bytes;
+use futures::stream::{BoxStream, unfold};
+use pb::watch_request::RequestUnion;
+use prost::Message;
+use std::hash::{BuildHasher, RandomState};
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_auth::Denied;
+use synod_frontend::grpc::{GrpcCall, address_of};
+use synod_mvcc::{CancelReason, KeySet, Reader, WatchLimits, WatchMessage, WatchPoll, WatchStream};
+use tokio::sync::watch;
+use tokio::task::coop::consume_budget;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tonic::codegen::http::Uri;
+use tonic::{Request, Response, Status, Streaming};
+
+const PATH: &str = "/etcdserverpb.Watch/Watch";
+
+/// The service.
+pub(crate) struct Watch(pub(crate) ServiceBase);
+
+#[tonic::async_trait]
+impl pb::watch_server::Watch for Watch {
+    type WatchStream = BoxStream<'static, Result<pb::WatchResponse, Status>>;
+
+    async fn watch(
+        &self,
+        request: Request<Streaming<pb::WatchRequest>>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let demands_leader = header::demands_leader(request.metadata());
+        let address = address_of(request.extensions());
+        let (call, requests) = self.0.admit_stream(request).await?;
+        let session = Session::new(call, requests, demands_leader, address)?;
+        Ok(Response::new(Box::pin(unfold(Some(session), Session::next))))
+    }
+}
+
+/// One stream of one client.
+struct Session {
+    base: Call,
+    /// Where the client is.
+    address: Option<IpAddr>,
+    requests: Streaming<pb::WatchRequest>,
+    stream: WatchStream,
+    changed: watch::Receiver<u64>,
+    /// Why watches are refused, if they are.
+    denied: Denied,
+    /// No keys.
+    nothing: Arc<KeySet>,
+    /// Whether the stream may have a message to send.
+    has_messages: bool,
+    /// Whether the client is still sending.
+    client_sends: bool,
+    progress: Interval,
+    sent: WatchProgress,
+    leader: LeaderCheck,
+    /// The shutdown signal. It is kept because a new wait costs more than resuming one.
+    closing: Pin<Box<dyn Future<Output = ()> + Send>>,
+}
+
+impl Session {
+    fn new(
+        base: Call,
+        requests: Streaming<pb::WatchRequest>,
+        demands_leader: bool,
+        address: Option<IpAddr>,
+    ) -> Result<Self, Status> {
+        Ok(Self {
+            address,
+            requests,
+            stream: WatchStream::new(WatchLimits::default()),
+            changed: base.revision_changed()?,
+            denied: Denied::NotPermitted,
+            nothing: Arc::default(),
+            has_messages: false,
+            client_sends: true,
+            progress: progress_ticks(base.limits.watch_progress_interval),
+            sent: WatchProgress::follow(&base)?,
+            leader: LeaderCheck::new(demands_leader, base.limits.leaderless_grace),
+            closing: Box::pin(base.closing.clone().signal()),
+            base,
+        })
+    }
+
+    /// The next message, or the error that ends the stream.
+    async fn next(
+        session: Option<Self>,
+    ) -> Option<(Result<pb::WatchResponse, Status>, Option<Self>)> {
+        let mut session = session?;
+        loop {
+            match session.handle_event().await {
+                Ok(Some(message)) => return Some((Ok(message), Some(session))),
+                Ok(None) => {}
+                Err(status) => return Some((Err(status), None)),
+            }
+        }
+    }
+
+    /// Handles the first event that is ready, and returns the message that it leads to, if any.
+    async fn handle_event(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
+        let may_receive = self.client_sends && self.stream.accepts_requests();
+        tokio::select! {
+            request = self.requests.message(), if may_receive => {
+                self.handle_request(request?).await?;
+            }
+            // Yields to other tasks of the runtime when this one has used up its budget.
+            () = consume_budget(), if self.has_messages => return self.next_message().await,
+            moved = self.changed.changed(), if !self.has_messages => {
+                moved.map_err(|_| Error::Stopped)?;
+                self.has_messages = !self.stream.is_empty();
+            }
+            _ = self.progress.tick() => self.tick_progress(),
+            _ = self.leader.ticks.tick(), if self.leader.demanded => {
+                let leader = self.base.leadership().leader;
+                if self.leader.overdue(leader.is_some(), Instant::now()) {
+                    return Err(Error::NoLeader.into());
+                }
+            }
+            () = &mut self.closing => return Err(Error::Stopped.into()),
+        }
+        Ok(None)
+    }
+
+    /// Handles a request. `None` means that the client sends no more requests; its watches
+    /// continue.
+    async fn handle_request(&mut self, request: Option<pb::WatchRequest>) -> Result<(), Status> {
+        let Some(request) = request else {
+            self.client_sends = false;
+            return Ok(());
+        };
+        let reader = self.reader().await?;
+        match request.request_union {
+            Some(RequestUnion::CreateRequest(request)) => {
+                let range = convert::watch_request(request.clone()).range;
+                if !reader.shows(&range) {
+                    self.audit_refusal(RequestUnion::CreateRequest(request.clone()));
+                }
+                self.stream.create(convert::watch_request(request), &reader);
+            }
+            Some(RequestUnion::CancelRequest(request)) => self.stream.cancel(request.watch_id),
+            Some(RequestUnion::ProgressRequest(_)) => self.stream.request_progress(),
+            None => return Ok(()),
+        }
+        self.has_messages = true;
+        Ok(())
+    }
+
+    /// Each watch is a request of its own, which is refused or ended within the stream.
+    fn audit_refusal(&self, watch: RequestUnion) {
+        let message = Bytes::from(pb::WatchRequest { request_union: Some(watch) }.encode_to_vec());
+        let audited = GrpcCall::new(Uri::from_static(PATH), self.address, message);
+        self.base.access.clone().for_request(audited).refuse_with(self.denied);
+    }
+
+    /// The next message, if there is one.
+    async fn next_message(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
+        let reader = self.reader().await?;
+        match self.stream.poll(&reader).map_err(|reason| fatal(&reason))? {
+            WatchPoll::Message(message) => {
+                if let WatchMessage::Canceled { id, reason: CancelReason::NotPermitted } = message {
+                    let cancel = pb::WatchCancelRequest { watch_id: id };
+                    self.audit_refusal(RequestUnion::CancelRequest(cancel));
+                }
+                if let WatchMessage::Events { id, revision, .. } = message {
+                    self.sent.events(id, &self.stream, revision);
+                }
+                let header = |revision| header::at(&self.base, revision);
+                return Ok(Some(convert::response(
+                    message,
+                    reader.revision(),
+                    self.denied,
+                    header,
+                )));
+            }
+            WatchPoll::Busy => {}
+            WatchPoll::Idle => {
+                self.has_messages = false;
+                self.sent.everything(reader.revision());
+            }
+        }
+        Ok(None)
+    }
+
+    /// The local state. A client without any right gets one that shows nothing: it learns from the answer
+    /// to each watch what it lacks, and may use the stream once it has it.
+    async fn reader(&mut self) -> Result<Reader, Status> {
+        let (reader, denied) = self.base.access.reader_or(&self.nothing).await.map_err(failure)?;
+        self.denied = denied;
+        Ok(reader)
+    }
+
+    fn tick_progress(&mut self) {
+        self.stream.tick_progress();
+        self.has_messages = true;
+    }
+}
+
+/// Ticks for progress notifications. Up to a tenth is added to the interval, so that streams opened
+/// together do not send together.
+fn progress_ticks(interval: Duration) -> Interval {
+    let thousandth = u32::try_from(RandomState::new().hash_one(interval) % 100).expect("below 100");
+    let period = interval + interval / 1000 * thousandth;
+    ticks(period)
+}
+
+fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval_at(Instant::now() + period, period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
+/// Finds out that this member has no leader, for a client that demands one.
+struct LeaderCheck {
+    demanded: bool,
+    /// See [`crate::Limits::leaderless_grace`].
+    grace: Duration,
+    ticks: Interval,
+    leaderless_since: Option<Instant>,
+}
+
+impl LeaderCheck {
+    fn new(demanded: bool, grace: Duration) -> Self {
+        Self { demanded, grace, ticks: ticks(grace / 4), leaderless_since: None }
+    }
+
+    /// Whether there has been no leader for the whole grace.
+    fn overdue(&mut self, leader_known: bool, now: Instant) -> bool {
+        if leader_known {
+            self.leaderless_since = None;
+            return false;
+        }
+        let since = *self.leaderless_since.get_or_insert(now);
+        now.duration_since(since) >= self.grace
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_demanding_client_is_sent_away_only_after_the_whole_grace_without_a_leader() {
+        let mut check = LeaderCheck::new(true, Duration::from_secs(3));
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        assert!(!check.overdue(false, at(0)));
+        assert!(!check.overdue(false, at(2)));
+        assert!(!check.overdue(true, at(3)), "a leader was found");
+        assert!(!check.overdue(false, at(4)));
+        assert!(!check.overdue(false, at(6)));
+        assert!(check.overdue(false, at(7)));
+    }
+
+    #[tokio::test]
+    async fn progress_comes_at_the_interval_or_up_to_a_tenth_later() {
+        let interval = Duration::from_secs(600);
+        for _ in 0..100 {
+            let period = progress_ticks(interval).period();
+            assert!(period >= interval && period < interval + interval / 10);
+        }
+    }
+}

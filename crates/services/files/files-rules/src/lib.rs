@@ -1,0 +1,68 @@
+//! Buckets, objects and uploads as keys of one group, and what each store must do with its chunks.
+//!
+//! A [`State`] reads the records and decides on requests. A decision that changes something is an [`Entry`]: one transaction
+//! that takes effect only if what it was decided on is unchanged. Small objects are stored in that transaction. Larger ones
+//! consist of [`Piece`]s, whose chunks are on the members that the [`Placement`] names. [`State::compare`] tells a store which
+//! chunks it lacks and which it may free. `docs/internals/files.md` explains the design, `docs/format/files.md` the bytes.
+//!
+//! For protocols of file systems, the same objects form a tree of [`Path`]s, with directories that are renamed in one entry.
+//!
+//! The crate does no I/O: `synod-files-server` runs it on nodes, and `synod-sim` in the simulator.
+//!
+//! # Invariants
+//! - A request takes effect at most once, and the entry that performs it also evaluates its conditions.
+//! - A chunk that a piece names, or may still name, is never garbage.
+//! - Every call may fail with [`Error::Unreadable`], in addition to the refusals that it lists.
+//!
+//! # Tests
+//! `tests/suite/` applies entries to a real key space: repeated, delayed, and in every order.
+
+mod backup;
+mod buckets;
+mod check;
+mod checksum;
+mod codec;
+mod collect;
+mod compare;
+mod conditions;
+mod definitions;
+mod entry;
+mod error;
+mod ids;
+mod keys;
+mod leased;
+pub mod limits;
+mod list;
+mod multipart;
+mod name;
+mod part;
+mod placement;
+mod receipts;
+mod records;
+mod state;
+mod tree;
+mod write;
+
+pub use backup::{Progress, Saved};
+pub use check::RecordCheck;
+pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
+pub use compare::{Comparison, Finding, Span};
+pub use conditions::{Conditions, Etags};
+pub use definitions::{Definition, DefinitionChange, DefinitionKind, DefinitionRefusal};
+pub use entry::{ChangedName, Decision, Entry, Now};
+pub use error::{Error, Refusal};
+pub use ids::{Blob, ChunkId, PieceId, Stamp, WriterId};
+pub use keys::{all_pieces, piece_in};
+pub use leased::Leased;
+pub use list::{ListRequest, Listed, Page};
+pub use multipart::{CompletedPart, Completion};
+pub use name::{Name, check_bucket_name, check_s3_bucket_name};
+pub use part::FileChange;
+pub use placement::Placement;
+pub use receipts::Receipt;
+pub use records::{Bucket, Etag, Headers, Object, Original, Piece, Run, Upload, check_headers};
+pub use state::{Counts, State};
+pub use tree::{
+    Attributes, Children, Directory, IfExists, Item, NewFile, Path, Removal, Summary, Unlink,
+};
+pub use write::{Content, PutOptions};

@@ -1,0 +1,77 @@
+//! Tables and views: who may change them, retries, races and backups.
+
+use crate::common::Group;
+use synod_files_rules::DefinitionChange::{Create, Drop, Replace};
+use synod_files_rules::DefinitionKind::{Table, View};
+use synod_files_rules::DefinitionRefusal::{Absent, NotOwner, Taken, TooLarge};
+use synod_files_rules::limits::DEFINITION_BYTES_MAX;
+use synod_files_rules::{Definition, DefinitionChange, DefinitionRefusal, Receipt, Saved};
+
+fn view(owner: &str, text: &str) -> Definition {
+    Definition { name: "v".into(), kind: View, owner: owner.into(), text: text.into() }
+}
+
+fn change(
+    group: &mut Group,
+    request: &str,
+    only_of: Option<&str>,
+    change: DefinitionChange,
+) -> Result<(), DefinitionRefusal> {
+    let receipt = Receipt::of_definition(&[request], 1);
+    group.run(|state, now| state.change_definition(&change, only_of, receipt, now)).unwrap()
+}
+
+#[test]
+fn only_the_owner_and_administrators_change_a_definition() {
+    let (group, first) = (&mut Group::empty(), view("ann", "1"));
+    let (ann, bob, drop) = (Some("ann"), Some("bob"), Drop("v".into(), View));
+    assert_eq!(change(group, "1", ann, drop.clone()), Err(Absent));
+    assert_eq!(change(group, "2", ann, Create(first.clone())), Ok(()));
+    assert_eq!(change(group, "3", ann, Create(view("ann", "2"))), Err(Taken(first.clone())));
+    assert_eq!(change(group, "4", ann, Drop("v".into(), Table)), Err(Taken(first.clone())));
+    assert_eq!(change(group, "5", bob, Replace(view("bob", "2"))), Err(NotOwner(first.clone())));
+    assert_eq!(change(group, "6", bob, drop.clone()), Err(NotOwner(first)));
+    assert_eq!(change(group, "7", None, Replace(view("root", "2"))), Ok(()));
+    assert_eq!(group.state().definition("v"), Ok(Some(view("ann", "2"))));
+    assert_eq!(change(group, "8", ann, drop), Ok(()));
+    let long = view("ann", &"x".repeat(DEFINITION_BYTES_MAX + 1));
+    assert_eq!(change(group, "9", ann, Create(long)), Err(TooLarge));
+    assert_eq!(group.state().definitions().count(), 0);
+}
+
+#[test]
+fn a_retry_does_not_undo_a_later_change() {
+    let group = &mut Group::empty();
+    change(group, "create", None, Create(view("", "1"))).unwrap();
+    change(group, "drop", None, Drop("v".into(), View)).unwrap();
+    change(group, "again", None, Create(view("", "2"))).unwrap();
+    assert_eq!(change(group, "drop", None, Drop("v".into(), View)), Ok(()));
+    assert_eq!(group.state().definition("v"), Ok(Some(view("", "2"))));
+}
+
+#[test]
+fn of_two_creations_one_takes_effect() {
+    let mut group = Group::empty();
+    let [first, second] = ["ann", "bob"].map(|user| {
+        let (change, receipt) = (Create(view(user, "")), Receipt::of_definition(&[user], 1));
+        group.entry(|state, now| state.change_definition(&change, Some(user), receipt, now))
+    });
+    assert!(group.commit(&first) && !group.commit(&second));
+}
+
+#[test]
+fn a_backup_has_definitions_without_any_bucket() {
+    let group = &mut Group::empty();
+    assert_eq!(group.state().has_saved_records(), Ok(false));
+    change(group, "", None, Create(view("ann", "text"))).unwrap();
+    assert_eq!(group.state().has_saved_records(), Ok(true));
+    let [saved] = &group.state().saved_after(b"").unwrap()[..] else { panic!("one record") };
+    assert_eq!(
+        (&saved.key()[..], &saved.value()[..]),
+        (&b"tv"[..], &b"\x01\x02\x03ann\x04text"[..])
+    );
+    assert_eq!(Saved::decode(&saved.key(), saved.value()).as_ref(), Ok(saved));
+    assert_eq!(group.state().saved_after(&saved.key()), Ok(Vec::new()));
+    group.run(|state, _| state.restore_definition(&view("bob", "older"))).unwrap();
+    assert_eq!(group.state().definition("v"), Ok(Some(view("ann", "text"))));
+}

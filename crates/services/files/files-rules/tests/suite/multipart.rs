@@ -1,0 +1,105 @@
+//! Multipart uploads.
+
+use crate::common::{BUCKET, Group, inline, name};
+use synod_files_rules::limits::{ENTRY_KEYS_MAX, PART_BYTES_MIN};
+use synod_files_rules::{
+    Blob, CompletedPart, Completion, Conditions, Error, Object, Piece, PieceId, Refusal, Upload,
+};
+
+fn begin(group: &mut Group) -> Blob {
+    let (blob, upload) =
+        (group.blob(), Upload { created_ms: 1, checksum: None, headers: Vec::new() });
+    group.run(|state, _| state.create_upload(&name("key"), blob, &upload)).unwrap();
+    blob
+}
+
+fn add(group: &mut Group, blob: Blob, part: u16, size: u64) -> CompletedPart {
+    let piece = group.piece(size);
+    group.run(|state, _| state.put_part(&name("key"), PieceId { blob, part }, &piece)).unwrap();
+    CompletedPart { number: part, etag: piece.etag().to_string(), checksums: Vec::new() }
+}
+
+fn complete(group: &mut Group, blob: Blob, parts: &[&CompletedPart]) -> Result<Object, Error> {
+    let completion =
+        Completion { parts: parts.iter().copied().cloned().collect(), ..Completion::default() };
+    group.run(|state, now| state.complete_upload(&name("key"), blob, &completion, now))
+}
+
+#[test]
+fn a_completion_must_list_parts_that_form_an_object() {
+    let mut group = Group::new();
+    let blob = begin(&mut group);
+    let replaced = add(&mut group, blob, 1, PART_BYTES_MIN);
+    let [one, two, small, five] = [(1, PART_BYTES_MIN), (2, PART_BYTES_MIN), (3, 1), (5, 2)]
+        .map(|(part, size)| add(&mut group, blob, part, size));
+    assert_eq!(complete(&mut group, blob, &[]), Err(Refusal::NoParts.into()));
+    assert_eq!(complete(&mut group, blob, &[&two, &one]), Err(Refusal::InvalidPartOrder.into()));
+    assert_eq!(complete(&mut group, blob, &[&replaced]), Err(Refusal::InvalidPart(1).into()));
+    assert_eq!(complete(&mut group, blob, &[&small, &five]), Err(Refusal::PartTooSmall(3).into()));
+    let object = complete(&mut group, blob, &[&one, &two, &five]).unwrap();
+    let ends: Vec<_> = object.pieces().map(|(id, bytes)| (id.part, bytes.end)).collect();
+    assert_eq!(ends, [(1, PART_BYTES_MIN), (2, 2 * PART_BYTES_MIN), (5, 2 * PART_BYTES_MIN + 2)]);
+    assert_eq!((object.runs.len(), object.etag.parts), (2, 3));
+    assert_eq!(complete(&mut group, blob, &[&one, &two, &five]), Ok(object), "it can be repeated");
+    assert_eq!(complete(&mut group, blob, &[&one]), Err(Refusal::NoSuchUpload.into()));
+}
+
+#[test]
+fn a_completion_and_its_rivals_have_one_outcome_in_every_order() {
+    const RIVALS: usize = 6;
+    for mut order in 0..(1..=RIVALS).product::<usize>() {
+        let mut group = Group::new();
+        group.put("key", &inline("old"));
+        let blob = begin(&mut group);
+        let (listed, id) = (add(&mut group, blob, 1, 3), PieceId { blob, part: 1 });
+        let completion = Completion { parts: vec![listed.clone()], ..Completion::default() };
+        let (key, other): (_, Piece) = (name("key"), group.piece(4));
+        let mut rivals = vec![
+            (
+                "complete",
+                group.entry(|state, now| state.complete_upload(&key, blob, &completion, now)),
+            ),
+            (
+                "complete",
+                group.entry(|state, now| state.complete_upload(&key, blob, &completion, now)),
+            ),
+            ("part", group.entry(|state, _| state.put_part(&key, id, &other))),
+            ("abort", group.entry(|state, now| state.abort_upload(&key, blob, now))),
+            ("put", group.put_entry("key", &inline("new"), Conditions::default())),
+            ("delete", group.entry(|state, now| state.delete(&key, &Conditions::default(), now))),
+        ];
+        let mut done = Vec::new();
+        while !rivals.is_empty() {
+            let (at, rest) = (order % rivals.len(), order / rivals.len());
+            let (kind, entry) = rivals.remove(at);
+            order = rest;
+            let took_effect = group.commit(&entry);
+            assert!(!group.commit(&entry));
+            assert_eq!(
+                entry.took_effect(&group.state()),
+                Ok(Some(took_effect)),
+                "{kind} after {done:?}"
+            );
+            done.extend(took_effect.then_some(kind));
+        }
+        group.collect();
+        let piece = group.state().piece(id).unwrap().map(|it| it.etag().to_string());
+        if done.contains(&"complete") {
+            assert_eq!((done, piece), (vec!["complete"], Some(listed.etag)));
+        } else {
+            assert_eq!((done.contains(&"abort"), piece), (true, None), "{done:?}");
+        }
+    }
+}
+
+#[test]
+fn a_bucket_takes_its_uploads_along_in_entries_of_bounded_size() {
+    let mut group = Group::new();
+    let blob = begin(&mut group);
+    for part in 1..=u16::try_from(2 * ENTRY_KEYS_MAX).unwrap() {
+        add(&mut group, blob, part, 1);
+    }
+    while !group.run(|state, now| state.delete_bucket(BUCKET, now)).unwrap() {}
+    assert_eq!(group.collect(), 3);
+    assert_eq!(group.state().counts(), Ok(Default::default()));
+}

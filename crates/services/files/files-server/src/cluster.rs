@@ -1,0 +1,136 @@
+//! This node's view of the cluster: the group of files, and where chunks belong.
+
+use crate::Error;
+use crate::error::{STARTING, is_transient};
+use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use synod_access::{Access, AccessControl, ClusterClock, Context, draw};
+use synod_catalog::{GroupRecords, GroupState, Service, SlotTable};
+use synod_consensus::{GroupId, StoreId};
+use synod_files_rules::{Blob, Now, Placement, State};
+use synod_mvcc::{Reader, Revision};
+use tokio::time::{Instant, sleep};
+
+/// The cluster version that brings files.
+const CLUSTER_VERSION: u32 = 3;
+
+const NO_TABLE: Error = Error::Unavailable(
+    "files have no place yet; they need three members, or all, with capacity and not draining",
+);
+
+#[derive(Debug)]
+pub(crate) struct Cluster {
+    pub(crate) own: StoreId,
+    /// The node's own access to group 0.
+    pub(crate) meta: Access,
+    /// The group of files and the node's own access to it, once files can be stored.
+    files: OnceLock<(GroupId, Access)>,
+    /// With the revision of group 0 that it was read at.
+    placement: Mutex<Option<(Revision, Arc<Placement>)>>,
+}
+
+impl Cluster {
+    pub(crate) fn new(own: StoreId, access_control: &AccessControl) -> Self {
+        let meta = access_control.as_node(Context::new(GroupId::META));
+        Self { own, meta, files: OnceLock::new(), placement: Mutex::default() }
+    }
+
+    pub(crate) fn clock(&self) -> &ClusterClock {
+        &self.meta.environment().clock
+    }
+
+    pub(crate) async fn now(&self) -> Result<Now, Error> {
+        Ok(Now { time_ms: self.clock().stamp_ms().await, write_id: u64::from_le_bytes(draw()?) })
+    }
+
+    pub(crate) fn new_blob(&self) -> Result<Blob, Error> {
+        Ok(Blob::new(self.clock().now_ms(), draw()?))
+    }
+
+    /// The node's own access to the group of files.
+    pub(crate) fn node(&self) -> Result<&Access, Error> {
+        Ok(&self.ready()?.1)
+    }
+
+    /// The group of files.
+    pub(crate) fn group(&self) -> Result<GroupId, Error> {
+        Ok(self.ready()?.0)
+    }
+
+    /// A client's access to the group of files.
+    pub(crate) fn client(&self, access: &Access) -> Result<Access, Error> {
+        Ok(access.in_group(self.ready()?.0))
+    }
+
+    fn ready(&self) -> Result<&(GroupId, Access), Error> {
+        if let Some(ready) = self.files.get() {
+            return Ok(ready);
+        }
+        if self.meta.status().cluster_version < CLUSTER_VERSION {
+            return Err(Error::OldCluster);
+        }
+        let meta = self.meta_state()?;
+        let group = Service::Files.group(&meta)?.ok_or(STARTING)?;
+        // A group that is still being founded may be given up for another one.
+        if GroupRecords::read(&meta)?.get(group).is_none_or(|it| it.state != GroupState::Running) {
+            return Err(STARTING);
+        }
+        let access = self.meta.in_group(group);
+        access.reader_now()?;
+        self.placement()?;
+        Ok(self.files.get_or_init(|| (group, access)))
+    }
+
+    /// The local state of group 0.
+    pub(crate) fn meta_state(&self) -> Result<Reader, Error> {
+        Ok(self.meta.reader_now()?)
+    }
+
+    /// The local state of the group of files.
+    pub(crate) fn state(&self) -> Result<State, Error> {
+        Ok(State(self.node()?.reader_now()?))
+    }
+
+    /// A state of the group of files with every write that was acknowledged before this call.
+    pub(crate) async fn confirmed_state(&self) -> Result<State, Error> {
+        confirm(self.node()?).await?;
+        self.state()
+    }
+
+    /// The placement by the local state of group 0. No call returns an older one than a call before it.
+    pub(crate) fn placement(&self) -> Result<Arc<Placement>, Error> {
+        let mut known = self.placement.lock().unwrap_or_else(PoisonError::into_inner);
+        let meta = self.meta_state()?;
+        if let Some((_, placement)) = known.as_ref().filter(|(read, _)| *read >= meta.revision()) {
+            return Ok(Arc::clone(placement));
+        }
+        let table = SlotTable::read(&meta)?.ok_or(NO_TABLE)?;
+        let joined = self.meta.members().into_iter().filter(|member| !member.name.is_empty());
+        let placement = Arc::new(Placement::new(&table, joined.map(|it| StoreId(it.id)).collect()));
+        // Members that cannot be read look like none, and one copy would be a quorum of those.
+        if placement.members().is_empty() {
+            return Err(STARTING);
+        }
+        *known = Some((meta.revision(), Arc::clone(&placement)));
+        Ok(placement)
+    }
+
+    /// The placement with every change that was acknowledged before this call.
+    pub(crate) async fn confirmed_placement(&self) -> Result<Arc<Placement>, Error> {
+        confirm(&self.meta).await?;
+        self.placement()
+    }
+}
+
+/// Confirms a read of a group, and waits for a leader if there is none.
+pub(crate) async fn confirm(access: &Access) -> Result<(), Error> {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
+    loop {
+        match access.linearize().await {
+            Err(failure) if is_transient(&failure) && Instant::now() < deadline => {
+                sleep(RETRY_DELAY).await
+            }
+            confirmed => return Ok(confirmed?),
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Carries out the decisions of [`State`]: proposes their entries until each request has one outcome.
+//!
+//! # Invariants
+//! - No refusal rests on a state that may be behind.
+//! - A request is decided again only after its entry was certainly refused.
+
+use crate::Error;
+use crate::cluster::{Cluster, confirm};
+use crate::error::{CONTENDED, is_transient};
+use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use synod_access::{Access, Failure, Refused};
+use synod_auth::{FileNeed, Need};
+use synod_files_rules::{Decision, Entry, Now, State};
+use synod_mvcc::{Applied, Refusal};
+use tokio::time::{Instant, sleep};
+
+/// One request of a client, with the rights that it needs.
+#[derive(Debug)]
+pub(crate) struct Request<'a> {
+    cluster: &'a Cluster,
+    access: Access,
+    needs: &'a [Need],
+}
+
+impl<'a> Request<'a> {
+    pub(crate) fn new(
+        cluster: &'a Cluster,
+        access: &Access,
+        needs: &'a [Need],
+    ) -> Result<Self, Error> {
+        Ok(Self { cluster, access: cluster.client(access)?, needs })
+    }
+
+    /// Refuses a caller who lacks the rights by now.
+    pub(crate) async fn require_rights(&self) -> Result<(), Error> {
+        Ok(self.access.require_all(self.needs).await?)
+    }
+
+    /// The local state, if the caller has the rights.
+    async fn state(&self) -> Result<State, Error> {
+        // First the data, then the rights: they are at least as new as what is shown.
+        let state = self.cluster.state()?;
+        self.require_rights().await?;
+        Ok(state)
+    }
+
+    /// The same with every write that was acknowledged before this call.
+    pub(crate) async fn confirmed_state(&self) -> Result<State, Error> {
+        self.confirm().await?;
+        self.state().await
+    }
+
+    /// Waits until the local state has every acknowledged write to the names of the request, those of commits over several
+    /// groups included.
+    async fn confirm(&self) -> Result<(), Error> {
+        confirm(&self.access).await?;
+        let state = self.cluster.state()?;
+        if state.0.intents() == 0 {
+            return Ok(());
+        }
+        self.require_rights().await?;
+        for need in self.needs {
+            if let Need::Files(
+                FileNeed::Read { bucket, key }
+                | FileNeed::Write { bucket, key }
+                | FileNeed::Enter { bucket, key },
+            ) = need
+            {
+                for commit in state.open_commits(bucket, key)? {
+                    self.access.resolve_intent(commit).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks something on the local state, and on a confirmed one if that refuses.
+    pub(crate) async fn check<T>(
+        &self,
+        check: impl Fn(&State) -> Result<T, synod_files_rules::Error>,
+    ) -> Result<T, Error> {
+        let checked = check(&self.state().await?);
+        if let Err(synod_files_rules::Error::Refused(_)) = checked {
+            return Ok(check(&self.confirmed_state().await?)?);
+        }
+        Ok(checked?)
+    }
+
+    /// Decides on a write until its entry takes effect. The first try goes by the local state, which saves a round.
+    pub(crate) async fn write<T>(
+        &self,
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>,
+    ) -> Result<T, Error> {
+        let decision = decide(&self.state().await?, self.cluster.now().await?);
+        if let Ok(Decision::Propose(entry, result)) = decision
+            && self.propose_one(entry).await?
+        {
+            return Ok(result);
+        }
+        self.write_confirmed(decide).await
+    }
+
+    /// The same on confirmed states alone.
+    pub(crate) async fn write_confirmed<T>(
+        &self,
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>,
+    ) -> Result<T, Error> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        self.confirm().await?;
+        loop {
+            let decision = decide(&self.state().await?, self.cluster.now().await?)?;
+            match decision {
+                Decision::Done(result) => return Ok(result),
+                Decision::Propose(entry, result) => {
+                    if self.propose_one(entry).await? {
+                        return Ok(result);
+                    }
+                }
+            }
+            if Instant::now() > deadline {
+                return Err(CONTENDED);
+            }
+        }
+    }
+
+    pub(crate) async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {
+        self.propose(&[entry]).await?.pop().flatten().ok_or(Error::Unknown)
+    }
+
+    /// Proposes entries until they were applied once. Returns whether each took effect; `None` if that is not known.
+    pub(crate) async fn propose(&self, entries: &[Entry]) -> Result<Vec<Option<bool>>, Error> {
+        let (command, deadline) = (Entry::command(entries), Instant::now() + WAIT_TIMEOUT);
+        let mut may_have_been_applied = false;
+        let applied = loop {
+            let failure = match self.access.propose_needing(self.needs, &command).await {
+                Ok(Applied { result: Err(Refusal::BlockedByIntent(owner)), .. }) => {
+                    match self.access.resolve_intent(owner).await {
+                        Ok(()) if Instant::now() <= deadline => continue,
+                        // The entry had no effect, whatever became of the resolver.
+                        _ => Failure::Refused(Refused::NoLeader),
+                    }
+                }
+                Ok(applied) => break applied,
+                Err(failure) => failure,
+            };
+            may_have_been_applied |= matches!(failure, Failure::Unknown(_) | Failure::Fatal(_));
+            if !is_transient(&failure) || Instant::now() > deadline {
+                return Err(if may_have_been_applied { Error::Unknown } else { failure.into() });
+            }
+            sleep(RETRY_DELAY).await;
+        };
+        let effects = Entry::effects(&applied)?;
+        if !may_have_been_applied {
+            return Ok(effects.into_iter().map(Some).collect());
+        }
+        let state = self.cluster.state().map_err(|_| Error::Unknown)?;
+        let outcome = |(entry, is_done): (&Entry, bool)| {
+            if is_done { Some(true) } else { entry.took_effect(&state).ok().flatten() }
+        };
+        Ok(entries.iter().zip(effects).map(outcome).collect())
+    }
+}

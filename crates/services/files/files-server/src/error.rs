@@ -1,0 +1,109 @@
+//! Why a request for files failed, and what is known of its effect.
+
+use std::fmt;
+use synod_access::{Failure, Refused};
+use synod_auth::Denied;
+use synod_files_rules::Refusal;
+
+/// Why a request failed. Only after [`Error::Unknown`] may a write have taken effect.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Error {
+    /// The request is wrong, or the state refuses it.
+    Refused(Refusal),
+    /// The caller may not do this.
+    Denied(Denied),
+    /// The cluster's version is below 3.
+    OldCluster,
+    /// The cluster cannot do this now, for this reason.
+    Unavailable(&'static str),
+    /// This node has too many requests.
+    Busy,
+    /// Too few members have space left.
+    Full,
+    /// The write may have taken effect, or may still.
+    Unknown,
+    /// Every member has responded, and none has the right bytes.
+    Lost,
+    /// A fault that the operator must see to.
+    Internal(String),
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => refusal.fmt(f),
+            Self::Denied(reason) => reason.fmt(f),
+            Self::OldCluster => f.write_str(
+                "files need cluster version 3: run `synod cluster upgrade` once all members run this release",
+            ),
+            Self::Unavailable(why) => write!(f, "{why}: retry, and see `synod status` if this lasts"),
+            Self::Busy => f.write_str("this node has too many requests: retry later, or use another node"),
+            Self::Full => f.write_str(
+                "too few members have space left: delete files or add disks; `synod files status` shows each member",
+            ),
+            Self::Unknown => f.write_str(
+                "the cluster did not confirm the write in time, so it may or may not have taken effect: read the object to find out",
+            ),
+            Self::Lost => f.write_str(
+                "no member has an intact copy of this object: restore it from a backup; `synod files lost` lists all such objects",
+            ),
+            Self::Internal(text) => f.write_str(text),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<synod_files_rules::Error> for Error {
+    fn from(error: synod_files_rules::Error) -> Self {
+        match error {
+            synod_files_rules::Error::Refused(refusal) => Self::Refused(refusal),
+            unreadable @ synod_files_rules::Error::Unreadable(_) => {
+                Self::Internal(unreadable.to_string())
+            }
+        }
+    }
+}
+
+impl From<synod_mvcc::ReadError> for Error {
+    fn from(error: synod_mvcc::ReadError) -> Self {
+        synod_files_rules::Error::from(error).into()
+    }
+}
+
+impl From<Failure> for Error {
+    /// For a failure that has not changed an object.
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Refused(Refused::Denied(reason)) => Self::Denied(reason),
+            Failure::Refused(Refused::TooManyRequests) => Self::Busy,
+            Failure::Refused(Refused::DiskFull) => Self::Full,
+            Failure::Refused(Refused::Stopped) => STOPPING,
+            Failure::Refused(Refused::UnknownGroup) => STARTING,
+            Failure::Refused(_) | Failure::Unknown(_) => {
+                Self::Unavailable("this node cannot reach a majority of the members")
+            }
+            Failure::Fatal(text) => Self::Internal(text),
+        }
+    }
+}
+
+pub(crate) const CONTENDED: Error = Error::Unavailable("other clients keep changing this object");
+pub(crate) const STOPPING: Error = Error::Unavailable("this node is stopping");
+pub(crate) const STARTING: Error = Error::Unavailable("this node is not ready for files yet");
+
+/// Whether the same request may succeed in a moment, as after an election.
+pub(crate) fn is_transient(failure: &Failure) -> bool {
+    use Refused::{LeaderChanged, NoLeader, OldRights, TooManyRequests};
+    matches!(
+        failure,
+        Failure::Unknown(_)
+            | Failure::Refused(NoLeader | LeaderChanged | TooManyRequests | OldRights)
+    )
+}

@@ -1,0 +1,99 @@
+//! Reads all buckets, objects and definitions of one moment, for a backup.
+
+use crate::cluster::confirm;
+use crate::error::STARTING;
+use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use crate::shared::blocking;
+use crate::{Download, Error, Files, Hold, OpenObject};
+use bytes::Bytes;
+use synod_access::Access;
+use synod_catalog::{GroupRecords, GroupState, Service};
+use synod_files_rules::{Name, Object, Saved, State};
+use tokio::time::{Instant, sleep};
+
+/// One state of the files, and a [`Hold`] that keeps its objects readable.
+#[derive(Debug)]
+pub struct Export {
+    files: Files,
+    access: Access,
+    hold: Hold,
+    state: State,
+    /// The key of the last record that was listed.
+    listed: Bytes,
+}
+
+impl Files {
+    /// Begins an export with every write that was acknowledged before this call; `None` if there is no bucket and no
+    /// definition. For administrators.
+    pub async fn export(&self, access: &Access) -> Result<Option<Export>, Error> {
+        access.require_root().await?;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let has_records = loop {
+            match self.has_saved_records().await {
+                Err(error) if error == STARTING && Instant::now() < deadline => {
+                    sleep(RETRY_DELAY).await
+                }
+                found => break found?,
+            }
+        };
+        if !has_records {
+            return Ok(None);
+        }
+        let (hold, state) = self.hold(access).await?;
+        let (files, access) = (self.clone(), access.clone());
+        Ok(Some(Export { files, access, hold, state, listed: Bytes::new() }))
+    }
+
+    /// Needs no place for chunks, so a cluster that cannot store files can still be backed up.
+    async fn has_saved_records(&self) -> Result<bool, Error> {
+        let cluster = &self.shared.cluster;
+        confirm(&cluster.meta).await?;
+        let meta = cluster.meta_state()?;
+        let Some(group) = Service::Files.group(&meta)? else { return Ok(false) };
+        if GroupRecords::read(&meta)?.get(group).is_none_or(|it| it.state != GroupState::Running) {
+            return Ok(false);
+        }
+        let access = cluster.meta.in_group(group);
+        confirm(&access).await?;
+        let state = State(access.reader_now()?);
+        blocking(move || state.has_saved_records()).await
+    }
+}
+
+impl Export {
+    /// Exports another state instead, which must have been read after this export began.
+    #[must_use]
+    pub fn at(self, state: State) -> Self {
+        Self { state, listed: Bytes::new(), ..self }
+    }
+
+    /// The revision of the state.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.state.revision().0.unsigned_abs()
+    }
+
+    /// The next records; none at the end.
+    pub async fn next_page(&mut self) -> Result<Vec<Saved>, Error> {
+        let (state, listed) = (self.state.clone(), self.listed.clone());
+        let page = blocking(move || state.saved_after(&listed)).await?;
+        if let Some(last) = page.last() {
+            self.listed = last.key();
+        }
+        Ok(page)
+    }
+
+    /// Begins to read an object that was listed.
+    pub async fn read(&self, name: Name, object: Object) -> Result<Download, Error> {
+        let open = match self.state.inline_bytes(&object)? {
+            None => self.hold.open(name, object)?,
+            inline => OpenObject::new(&self.files, &self.access, name, object, inline),
+        };
+        open.read(0..u64::MAX).await
+    }
+
+    /// See [`Hold::has_lasted`].
+    pub async fn has_lasted(&self) -> Result<bool, Error> {
+        self.hold.has_lasted().await
+    }
+}

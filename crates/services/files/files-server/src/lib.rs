@@ -1,0 +1,62 @@
+//! Stores and reads files on the nodes of a cluster, for any protocol.
+//!
+//! A node has two roles. As a **gateway** it serves the calls of [`Files`]: it splits bodies into chunks, sends them to the
+//! members of a row, and commits the entries that `synod-files-rules` decides on. As a **store** it keeps chunks on its disk,
+//! serves them to gateways, and repairs itself. [`FilesService`] starts both. `docs/internals/files.md` explains the design.
+//!
+//! # Invariants
+//! - An acknowledged write is synced on a majority of its stores, and of the group's members.
+//! - A read returns exactly the bytes that were written, or fails.
+//! - Memory is bounded whatever the number and size of requests: see [`limits`].
+//! - No protocol's codes or texts are here.
+//!
+//! # Tests
+//! `tests/suite/` runs the service on real nodes in one process. `clients/files.py` kills nodes under real clients, and the
+//! simulator runs the decisions.
+
+mod cluster;
+mod collect;
+mod commit;
+mod definitions;
+mod error;
+mod export;
+mod fetch;
+mod files;
+mod get;
+mod hold;
+mod key_locks;
+pub mod limits;
+mod memory;
+mod publish;
+mod put;
+mod repair;
+mod restore;
+mod send;
+mod service;
+mod share;
+mod shared;
+mod status;
+mod store;
+mod stores;
+mod stream;
+mod tree;
+mod writers;
+
+pub use error::Error;
+pub use export::Export;
+pub use files::{Files, Parts};
+pub use get::{Download, OpenObject};
+pub use hold::Hold;
+pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
+pub use restore::{Restore, RestoreItem, Restored};
+pub use service::{DIRECTORY, FilesOptions, FilesService};
+pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
+pub use stream::FileStream;
+pub use synod_files_rules::{
+    Algorithm, Attributes, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, Children,
+    CompletedPart, Completion, Conditions, Counts, Definition, DefinitionChange, DefinitionKind,
+    DefinitionRefusal, Digests, Directory, Etag, Etags, FileChange, Hasher, Headers, IfExists,
+    Item, ListRequest, Listed, Name, NewFile, Object, Original, Page, Path, Piece, PutOptions,
+    RecordCheck, Refusal, Run, Saved, State, Summary, Upload, check_bucket_name,
+    check_s3_bucket_name, md5,
+};

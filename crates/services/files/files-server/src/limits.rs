@@ -1,0 +1,135 @@
+//! The limits of a node's work on files, each with its reason. Those of names and objects are in [`synod_files_rules::limits`].
+
+pub use synod_files_rules::limits::*;
+
+use std::time::Duration;
+
+/// How long a request waits for a leader, for members or for memory. It outlasts a few elections, and clients retry after it.
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long deleted objects stay readable by default, for downloads that have begun.
+pub const KEEP_DELETED_DEFAULT: Duration = Duration::from_secs(3600);
+
+/// The same at most while a member is short of space.
+pub const KEEP_DELETED_WHEN_FULL: Duration = Duration::from_secs(60);
+
+/// The least space that a store leaves free by default, in bytes, for the log and the engines. All disks fill alike, so without
+/// it all nodes would stop at once.
+pub const RESERVE_BYTES_MIN: u64 = 4 << 30;
+
+/// The share of a large disk that a store leaves free by default, as a divisor: 5%.
+pub const RESERVE_DIVISOR: u64 = 20;
+
+/// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
+pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
+
+/// The number of downloads on one node. Each holds a few hundred KiB.
+pub const DOWNLOADS_MAX: usize = 512;
+
+/// The memory of the chunks that uploads are filling, in bytes: enough for about 290 uploads at once.
+pub const FILLING_BYTES_MAX: usize = 112 << 20;
+
+/// The memory of the chunks on their way to the stores, in bytes. It covers the time of a sync at the speed of a fast network.
+pub(crate) const SENDING_BYTES_MAX: usize = 32 << 20;
+
+/// The memory of the chunks that other nodes have sent to this store, in bytes, for the same reason.
+pub(crate) const RECEIVING_BYTES_MAX: usize = 24 << 20;
+
+/// The memory of the chunks that a store fetches, in bytes. Clients keep most of the disk.
+pub(crate) const FETCHING_BYTES_MAX: usize = 16 << 20;
+
+/// The number of chunks that a store fetches at once. Small ones share their syncs.
+pub(crate) const FETCHING_CHUNKS_MAX: usize = 32;
+
+/// The number of chunks of one upload that wait for their quorum, so that one upload does not take all memory.
+pub(crate) const SENDING_CHUNKS_MAX: usize = 4;
+
+/// The number of threads that read chunks: the queue depth at which an SSD is fast.
+pub(crate) const READING_THREADS_MAX: usize = 16;
+
+/// The number of requests that one stream from another node may have open. It bounds the memory of their responses.
+pub(crate) const STREAM_REQUESTS_MAX: usize = 64;
+
+/// The delay before a request is tried again.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// How long a store may take for a request. One that takes longer counts as unreachable.
+pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How long a request waits for a store that it does not need: the last copy of a write, or the first choice of a read.
+pub(crate) const SLOW_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long requests do not wait for a store after it was slow.
+pub(crate) const SLOW_PENALTY: Duration = Duration::from_secs(10);
+
+/// How often a gateway asks the stores whether they accept chunks, while it has requests.
+pub(crate) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a request waits for that, if the last responses are much older.
+pub(crate) const PROBE_WAIT: Duration = Duration::from_millis(300);
+
+/// How long a gateway gives one writer to new uploads. The chunks of a failed upload are freed when its writer ends.
+pub(crate) const WRITER_AGE_MAX: Duration = Duration::from_secs(60);
+
+/// How long a gateway keeps a writer that no upload uses. A new one costs two entries.
+pub(crate) const WRITER_IDLE_MAX: Duration = Duration::from_secs(5);
+
+/// How often a lease is renewed: several times within its time to live.
+pub(crate) const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How often background work looks for something to do.
+pub(crate) const TICK: Duration = Duration::from_millis(500);
+
+/// The pause between two entries that delete pieces. Other groups get the thread that applies entries meanwhile.
+pub(crate) const COLLECT_PAUSE: Duration = Duration::from_millis(20);
+
+/// How often a store compares all its chunks with the pieces, besides following their changes.
+pub(crate) const WALK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+
+/// The number of pieces that a store remembers to look at, about 100 bytes each. Beyond it, the store walks again.
+pub(crate) const QUEUED_PIECES_MAX: usize = 100_000;
+
+/// The number of queued pieces that are compared after one confirmed read.
+pub(crate) const EXAMINED_PIECES_MAX: usize = 128;
+
+/// When a store first looks at a piece that has changed: its last copy has arrived by then.
+pub(crate) const EXAMINE_DELAY_MIN: Duration = Duration::from_secs(3);
+
+/// The longest backoff for a piece that is not in order yet.
+pub(crate) const EXAMINE_DELAY_MAX: Duration = Duration::from_secs(20);
+
+/// How long a store may take to tell whether it is complete. It is part of a report, for which others wait half a second.
+pub(crate) const FACTS_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// How long a report waits for the chunks of the newest pieces. A put is committed before its last copy arrives.
+pub(crate) const LAST_COPY_GRACE: Duration = Duration::from_millis(100);
+
+/// The number of such pieces that a report looks at again. A store that awaits more is behind anyway.
+pub(crate) const RECHECKED_PIECES_MAX: usize = 1024;
+
+/// How often a store checks that its segments still exist, which takes a few system calls for each.
+pub(crate) const SURVEY_INTERVAL_MIN: Duration = Duration::from_secs(2);
+
+/// A large store rests this many times as long as that check took, so it costs 1% of a thread.
+pub(crate) const SURVEY_REST_FACTOR: u32 = 100;
+
+/// How often a store logs why it cannot repair chunks. The cause is usually the same for thousands.
+pub(crate) const REPAIR_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How often a store reads and verifies each chunk.
+pub const SCRUB_INTERVAL: Duration = Duration::from_secs(14 * 24 * 3600);
+
+/// How long a member stays ready to leave after the last attempt to remove it.
+pub const LEAVING_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The number of small objects that a restore puts at once, so that they share their syncs.
+pub(crate) const RESTORE_PUTS_MAX: usize = 32;
+
+/// The size of such an object, in bytes. It is in memory meanwhile.
+pub(crate) const RESTORE_BUFFERED_BYTES_MAX: u64 = 1 << 20;
+
+/// After so many records a restore waits for its puts and records its position, from which it continues after an interruption.
+pub(crate) const RESTORE_CHECKPOINT_RECORDS: usize = 1000;
+
+/// The same after so many bytes.
+pub(crate) const RESTORE_CHECKPOINT_BYTES: u64 = 64 << 20;

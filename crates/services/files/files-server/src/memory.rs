@@ -1,0 +1,108 @@
+//! Bounds the memory and the threads of uploads and downloads.
+//!
+//! An upload keeps one buffer for as long as its client takes. The more uploads there are, the smaller the buffers of new ones
+//! are, so slow clients cannot use the memory up. A full buffer moves to a second budget, which does not depend on clients.
+
+use crate::Error;
+use crate::limits::{DOWNLOADS_MAX, FILLING_BYTES_MAX, SENDING_BYTES_MAX, WAIT_TIMEOUT};
+use std::sync::Arc;
+use synod_chunk_store::{BLOCK_BYTES, CHUNK_BYTES_MAX};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+#[derive(Debug)]
+pub(crate) struct Memory {
+    filling: Budget,
+    pub(crate) sending: Budget,
+    /// One permit for each thread that may hash.
+    pub(crate) hashing: Budget,
+    downloads: Budget,
+}
+
+/// A number of bytes or threads that requests share, in the order in which they ask.
+#[derive(Debug)]
+pub(crate) struct Budget {
+    left: Arc<Semaphore>,
+    total: usize,
+}
+
+pub(crate) type Share = OwnedSemaphorePermit;
+
+impl Budget {
+    pub(crate) fn new(total: usize) -> Self {
+        Self { left: Arc::new(Semaphore::new(total)), total }
+    }
+
+    pub(crate) async fn take(&self, amount: usize) -> Share {
+        let amount = u32::try_from(amount.min(self.total)).expect("budgets are below 4 GiB");
+        Arc::clone(&self.left).acquire_many_owned(amount).await.expect("it is never closed")
+    }
+
+    async fn take_soon(&self, amount: usize) -> Result<Share, Error> {
+        timeout(WAIT_TIMEOUT, self.take(amount)).await.map_err(|_| Error::Busy)
+    }
+
+    fn used(&self) -> usize {
+        self.total - self.left.available_permits()
+    }
+}
+
+impl Memory {
+    pub(crate) fn new() -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        Self {
+            filling: Budget::new(FILLING_BYTES_MAX),
+            sending: Budget::new(SENDING_BYTES_MAX),
+            // One core stays with consensus and the other clients.
+            hashing: Budget::new(cores.max(2) - 1),
+            downloads: Budget::new(DOWNLOADS_MAX),
+        }
+    }
+
+    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. Those of an upload that `is_paced` are
+    /// small, because a small write may have to wait for one.
+    pub(crate) async fn begin_upload(
+        &self,
+        size: u64,
+        is_paced: bool,
+    ) -> Result<(usize, Share), Error> {
+        let chunk_bytes = match self.filling.used() >> 20 {
+            _ if is_paced => CHUNK_BYTES_MAX / 16,
+            0..16 => CHUNK_BYTES_MAX,
+            16..48 => CHUNK_BYTES_MAX / 4,
+            _ => CHUNK_BYTES_MAX / 16,
+        };
+        let buffer_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(chunk_bytes);
+        Ok((chunk_bytes, self.filling.take_soon(buffer_bytes).await?))
+    }
+
+    pub(crate) async fn begin_download(&self) -> Result<Share, Error> {
+        self.downloads.take_soon(1).await
+    }
+
+    /// How many blocks a download reads at a time. Few downloads get large reads, which cost less CPU time.
+    pub(crate) fn blocks_per_read(&self) -> u32 {
+        let bytes = if self.downloads.used() <= 16 { READ_BYTES_MAX } else { READ_BYTES_MAX / 4 };
+        (bytes / BLOCK_BYTES) as u32
+    }
+}
+
+/// The largest read from a store, in bytes. Other responses wait behind it for a millisecond on a fast network.
+pub(crate) const READ_BYTES_MAX: usize = 1 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[tokio::test]
+    async fn hundreds_of_stalled_uploads_leave_room_for_another() {
+        let memory = Memory::new();
+        let mut begin =
+            || tokio::task::unconstrained(memory.begin_upload(u64::MAX, false)).now_or_never();
+        let stalled: Vec<_> = std::iter::from_fn(&mut begin).map(Result::unwrap).collect();
+        assert_eq!((stalled[0].0, stalled.len()), (CHUNK_BYTES_MAX, 292));
+        drop(stalled);
+        assert_eq!(begin().unwrap().unwrap().0, CHUNK_BYTES_MAX);
+    }
+}

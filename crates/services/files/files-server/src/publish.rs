@@ -1,0 +1,43 @@
+//! Makes the output of a job visible, which the nodes have staged under a name of their own.
+//!
+//! The job's user needs the right to the output alone, so the source must never be a name that a client has chosen.
+
+use crate::files::writing;
+use crate::{Error, Files};
+use synod_access::Access;
+use synod_auth::{FileNeed, Need};
+use synod_files_rules::{Conditions, Etags, Name, Path};
+
+impl Files {
+    /// Renames a directory with `count` objects in one entry: see [`synod_files_rules::State::rename_complete`].
+    pub async fn publish_directory(
+        &self,
+        access: &Access,
+        staged: &Path,
+        count: u64,
+        output: &Path,
+    ) -> Result<(), Error> {
+        let needs = [Need::Files(FileNeed::Write {
+            bucket: output.bucket().to_owned(),
+            key: output.prefix(),
+        })];
+        self.request(access, &needs)?
+            .write_confirmed(|state, now| state.rename_complete(staged, count, output, now))
+            .await
+    }
+
+    /// Renames an object, unless another one has the new name.
+    pub async fn publish_file(
+        &self,
+        access: &Access,
+        staged: &Name,
+        output: &Name,
+    ) -> Result<(), Error> {
+        let needs = [writing(output)];
+        let if_absent = Conditions { if_none_match: Some(Etags::Any), ..Conditions::default() };
+        self.request(access, &needs)?
+            .write_confirmed(|state, now| state.rename(staged, output, &if_absent, now))
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,70 @@
+//! Tells whether this store has every chunk that it should have, and notices segments that vanish from its disk.
+
+use super::follow::{follow, missing_in};
+use crate::Error;
+use crate::limits::{
+    LAST_COPY_GRACE, RECHECKED_PIECES_MAX, SURVEY_INTERVAL_MIN, SURVEY_REST_FACTOR,
+};
+use crate::shared::{Shared, blocking};
+use std::sync::Arc;
+use synod_access::MemberProblem;
+use synod_catalog::StoreFacts;
+use synod_chunk_store::ChunkStore;
+use synod_files_rules::PieceId;
+use tokio::time::{Instant, sleep};
+
+/// The kind of the finding that the store cannot use its disk.
+const UNUSABLE: &str = "files-unusable";
+
+/// What the store has of the pieces that this node's replica had at the call. Later ones do not count, so that a store is complete
+/// during uploads.
+pub(crate) async fn store_facts(shared: &Arc<Shared>) -> Result<StoreFacts, Error> {
+    let problems = shared.cluster.meta.environment().problems.current();
+    if problems.iter().any(|problem| problem.kind == UNUSABLE) || follow(shared).await? {
+        return Ok(StoreFacts::default());
+    }
+    // In this order: a piece stops being awaited only once its problems are counted.
+    let mut awaited = shared.backlog.awaited();
+    let mut facts = shared.backlog.facts();
+    if (1..=RECHECKED_PIECES_MAX).contains(&awaited.len()) {
+        sleep(LAST_COPY_GRACE).await;
+        awaited = still_awaited(shared, awaited).await?;
+    }
+    facts.lacking += awaited.len() as u64;
+    Ok(facts)
+}
+
+async fn still_awaited(shared: &Arc<Shared>, pieces: Vec<PieceId>) -> Result<Vec<PieceId>, Error> {
+    let shared = Arc::clone(shared);
+    blocking(move || missing_in(&shared, &shared.cluster.state()?, pieces)).await
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn watch_segments(shared: Arc<Shared>) {
+    let problems = &shared.cluster.meta.environment().problems;
+    loop {
+        let begun = Instant::now();
+        match survey_segments(&shared).await {
+            Err(Error::Internal(cause)) => problems.raise(MemberProblem {
+                kind: UNUSABLE,
+                subject: String::new(),
+                is_critical: true,
+                text: format!("Its store of chunks cannot use its disk: {cause}."),
+                remedy: "Check the disk, and the permissions of chunks/ in the data directory.",
+            }),
+            _ => problems.clear(UNUSABLE, ""),
+        }
+        sleep(SURVEY_INTERVAL_MIN.max(begun.elapsed() * SURVEY_REST_FACTOR)).await;
+    }
+}
+
+/// If a segment has vanished or shrunk, the store is incomplete until a walk has found the chunks that were in it.
+pub(crate) async fn survey_segments(shared: &Shared) -> Result<(), Error> {
+    shared.store.space().map_err(|error| Error::Internal(error.to_string()))?;
+    if shared.store.has_lost_bytes().await? {
+        let left = shared.store.run(ChunkStore::begin_anew).await;
+        shared.backlog.require_walk();
+        left?;
+    }
+    Ok(())
+}

@@ -1,0 +1,70 @@
+//! Follows the changes of pieces, so that a store need not walk to notice them.
+
+use crate::Error;
+use crate::shared::{Shared, blocking, lock};
+use std::sync::Arc;
+use synod_files_rules::{Finding, PieceId, Span, State, all_pieces, piece_in};
+use synod_mvcc::{WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream};
+
+/// The number of polls before other work gets its turn. Each looks at about a thousand events.
+const POLLS_MAX: usize = 8;
+
+/// Adds the pieces that have changed to the backlog. Returns whether more changes wait.
+pub(super) async fn follow(shared: &Arc<Shared>) -> Result<bool, Error> {
+    let shared = Arc::clone(shared);
+    blocking(move || poll(&shared, &mut lock(&shared.backlog.changes))).await
+}
+
+fn poll(shared: &Shared, changes: &mut Option<WatchStream>) -> Result<bool, Error> {
+    let state = shared.cluster.state()?;
+    // After an error events may be lost, so the stream is put back only on success.
+    let mut stream = changes.take().unwrap_or_else(|| {
+        // The walk covers what has happened until now.
+        shared.backlog.require_walk();
+        let mut stream = WatchStream::new(WatchLimits::default());
+        stream.create(WatchRequest { fragment: true, ..WatchRequest::new(all_pieces()) }, &state.0);
+        stream
+    });
+    let mut is_idle = false;
+    for _ in 0..POLLS_MAX {
+        match stream.poll(&state.0).map_err(|fatal| Error::Internal(fatal.to_string()))? {
+            WatchPoll::Idle => {
+                is_idle = true;
+                break;
+            }
+            WatchPoll::Message(WatchMessage::Events { events, .. }) => {
+                let changed: Vec<_> =
+                    events.iter().filter_map(|(it, _)| piece_in(it.key())).collect();
+                changed.iter().for_each(|id| shared.backlog.hint(*id));
+                shared.backlog.await_chunks(missing_in(shared, &state, changed)?);
+            }
+            // The events were compacted while this node was behind.
+            WatchPoll::Message(WatchMessage::Canceled { .. }) => return Ok(true),
+            WatchPoll::Message(_) | WatchPoll::Busy => {}
+        }
+    }
+    *changes = Some(stream);
+    Ok(!is_idle)
+}
+
+/// Those of the pieces of which this store should have a chunk that it lacks. Reads the disk.
+pub(super) fn missing_in(
+    shared: &Shared,
+    state: &State,
+    pieces: Vec<PieceId>,
+) -> Result<Vec<PieceId>, Error> {
+    let (placement, mut missing) = (shared.cluster.placement()?, Vec::new());
+    for id in pieces {
+        let mut rest = Some(Span::of(id));
+        while let Some(span) = rest {
+            let held = shared.store.list_now(span)?;
+            let comparison = state.compare((shared.cluster.own, &placement), span, &held)?;
+            rest = comparison.rest;
+            if comparison.findings.iter().any(|(_, it)| *it == Finding::Missing) {
+                missing.push(id);
+                break;
+            }
+        }
+    }
+    Ok(missing)
+}

@@ -1,0 +1,70 @@
+//! What the requests and the background tasks of a node share.
+
+use crate::cluster::Cluster;
+use crate::error::STOPPING;
+use crate::key_locks::KeyLocks;
+use crate::memory::Memory;
+use crate::repair::Backlog;
+use crate::store::Store;
+use crate::stores::Stores;
+use crate::writers::Writers;
+use crate::{Error, FilesOptions};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) options: FilesOptions,
+    /// See [`crate::Files::runtime`].
+    pub(crate) runtime: Handle,
+    pub(crate) cluster: Cluster,
+    pub(crate) store: Store,
+    pub(crate) stores: Stores,
+    pub(crate) backlog: Backlog,
+    pub(crate) writers: Writers,
+    pub(crate) key_locks: KeyLocks,
+    pub(crate) memory: Memory,
+    pub(crate) is_stopping: watch::Sender<bool>,
+}
+
+impl Shared {
+    /// Waits until a chunk of this size may be sent or fetched beside the small writes of other groups.
+    pub(crate) async fn turn(&self, bytes: usize) -> Result<(), Error> {
+        let group = self.cluster.group()?;
+        self.store.charge_to(group);
+        self.options.pacer.turn(group, bytes).await;
+        Ok(())
+    }
+
+    /// Runs work that outlives its request, until the service stops.
+    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let mut is_stopping = self.is_stopping.subscribe();
+        self.runtime.spawn(async move {
+            tokio::select! {
+                () = work => {}
+                _ = is_stopping.wait_for(|it| *it) => {}
+            }
+        });
+    }
+}
+
+/// Runs work that reads the disk or computes for long, off the threads of the runtime.
+pub(crate) async fn blocking<T: Send + 'static, E: Into<Error> + Send + 'static>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, Error> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result.map_err(Into::into),
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        Err(_) => Err(STOPPING),
+    }
+}
+
+/// A panic in a request ends only that request, so a poisoned lock is used further.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(crate) fn random() -> Result<u64, Error> {
+    Ok(u64::from_le_bytes(synod_access::draw()?))
+}

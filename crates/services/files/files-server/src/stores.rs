@@ -1,0 +1,133 @@
+//! Asks the stores of all members, this node's included, and remembers how each has fared.
+
+mod answer;
+mod frame;
+mod link;
+mod message;
+mod serve;
+
+pub(crate) use message::{Held, Request, Response};
+pub(crate) use serve::serve;
+
+use crate::limits::{PROBE_INTERVAL, PROBE_WAIT, SLOW_PENALTY, SLOW_TIMEOUT};
+use crate::shared::{Shared, lock};
+use crate::status::Condition;
+use link::Link;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use synod_access::Peers;
+use synod_consensus::StoreId;
+use synod_files_rules::Placement;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+pub(crate) struct Stores {
+    peers: Arc<dyn Peers>,
+    members: Mutex<BTreeMap<StoreId, Member>>,
+    /// Changes whenever a probe ends.
+    probed: watch::Sender<()>,
+}
+
+#[derive(Default)]
+struct Member {
+    /// One for chunks that are written and one for the rest, so that no read waits behind a disk that syncs.
+    links: Arc<[Link; 2]>,
+    /// What it said last, and when.
+    heard: Option<(Condition, Instant)>,
+    is_probed: bool,
+    slow_until: Option<Instant>,
+}
+
+impl fmt::Debug for Stores {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Stores")
+    }
+}
+
+impl Stores {
+    pub(crate) fn new(peers: Arc<dyn Peers>) -> Self {
+        Self { peers, members: Mutex::default(), probed: watch::Sender::new(()) }
+    }
+
+    /// What is known of a store, without asking.
+    pub(crate) fn condition(&self, store: StoreId) -> Condition {
+        lock(&self.members).get(&store).map_or(Condition::Unreachable, Member::condition)
+    }
+
+    pub(crate) fn note_slow(&self, store: StoreId) {
+        lock(&self.members).entry(store).or_default().slow_until =
+            Some(Instant::now() + SLOW_PENALTY);
+    }
+
+    fn note(&self, store: StoreId, condition: Condition) {
+        lock(&self.members).entry(store).or_default().heard = Some((condition, Instant::now()));
+    }
+}
+
+impl Member {
+    fn condition(&self) -> Condition {
+        let is_slow = self.slow_until.is_some_and(|until| Instant::now() < until);
+        match self.heard.map_or(Condition::Unreachable, |(condition, _)| condition) {
+            Condition::Accepts | Condition::Unreachable if is_slow => Condition::Slow,
+            condition => condition,
+        }
+    }
+
+    fn is_heard_within(&self, intervals: u32) -> bool {
+        self.heard.is_some_and(|(_, when)| when.elapsed() < intervals * PROBE_INTERVAL)
+    }
+}
+
+/// Asks a store; `None` if it cannot be reached. The caller limits the time.
+pub(crate) async fn ask(
+    shared: &Arc<Shared>,
+    store: StoreId,
+    request: Request,
+) -> Option<Response> {
+    let stores = &shared.stores;
+    let response = if store == shared.cluster.own {
+        Some(answer::answer(shared, request).await)
+    } else {
+        let links = Arc::clone(&lock(&stores.members).entry(store).or_default().links);
+        links[usize::from(matches!(request, Request::Put(_)))].ask(shared, store, &request).await
+    };
+    match &response {
+        None => stores.note(store, Condition::Unreachable),
+        Some(Response::Refused(condition)) => stores.note(store, *condition),
+        Some(Response::Status(status)) => stores.note(store, status.condition),
+        Some(_) => {}
+    }
+    response
+}
+
+/// The condition of every member. Asks those that were not heard lately, and waits for them only after a longer silence.
+pub(crate) async fn conditions(
+    shared: &Arc<Shared>,
+    placement: &Placement,
+) -> BTreeMap<StoreId, Condition> {
+    let stores = &shared.stores;
+    let mut probed = stores.probed.subscribe();
+    {
+        let mut members = lock(&stores.members);
+        members.retain(|store, _| placement.members().contains(store));
+        for store in placement.members() {
+            let member = members.entry(*store).or_default();
+            if !member.is_heard_within(1) && !std::mem::replace(&mut member.is_probed, true) {
+                shared.spawn(probe(Arc::clone(shared), *store));
+            }
+        }
+    }
+    let are_known =
+        |_: &()| lock(&stores.members).values().all(|it| !it.is_probed || it.is_heard_within(4));
+    let _ = timeout(PROBE_WAIT, probed.wait_for(are_known)).await;
+    placement.members().iter().map(|store| (*store, stores.condition(*store))).collect()
+}
+
+async fn probe(shared: Arc<Shared>, store: StoreId) {
+    if timeout(SLOW_TIMEOUT, ask(&shared, store, Request::Status)).await.is_err() {
+        shared.stores.note(store, Condition::Unreachable);
+    }
+    lock(&shared.stores.members).entry(store).or_default().is_probed = false;
+    shared.stores.probed.send_replace(());
+}

@@ -1,0 +1,76 @@
+//! Carries out a request to this node's store, whichever node it comes from.
+
+use super::{Held, Request, Response};
+use crate::Error;
+use crate::memory::READ_BYTES_MAX;
+use crate::repair::survey_segments;
+use crate::shared::Shared;
+use crate::status::own_status;
+use std::sync::Arc;
+use synod_chunk_store::{BLOCK_BYTES, ChunkName, ChunkStore, ReadError};
+use synod_files_rules::ChunkId;
+use tracing::debug;
+
+pub(super) async fn answer(shared: &Arc<Shared>, request: Request) -> Response {
+    try_answer(shared, request).await.unwrap_or_else(|error| {
+        debug!("the store cannot respond: {error}");
+        Response::Failed
+    })
+}
+
+async fn try_answer(shared: &Arc<Shared>, request: Request) -> Result<Response, Error> {
+    Ok(match request {
+        Request::Put(chunk) => {
+            shared.store.admitted().await;
+            // If no piece ever names it, only this makes the store look at it before its next walk.
+            shared.backlog.hint(ChunkId::from(chunk.name).piece);
+            shared.store.put(chunk, false).await.map_or_else(Response::Refused, |()| Response::Done)
+        }
+        Request::Read { name, first, count } => read(shared, name, first, count).await?,
+        Request::Confirm(held) => Response::Confirmed(confirm(shared, held).await?),
+        Request::Suspect(name) => {
+            shared.backlog.suspect(name);
+            Response::Done
+        }
+        Request::Status => Response::Status(own_status(shared)),
+        Request::Check { verifies } => {
+            // An error is reported as a problem of the member, and the walk finds the chunks that it concerns.
+            let _ = survey_segments(shared).await;
+            shared.backlog.walk(verifies).await;
+            Response::Status(own_status(shared))
+        }
+        Request::Lost => Response::Lost(shared.backlog.lost_blobs()),
+    })
+}
+
+async fn read(shared: &Shared, name: ChunkName, first: u32, count: u32) -> Result<Response, Error> {
+    match shared.store.read(name, first, count.min((READ_BYTES_MAX / BLOCK_BYTES) as u32)).await? {
+        Ok(blocks) => Ok(Response::Blocks(blocks)),
+        Err(ReadError::Missing) => Ok(Response::NoCopy),
+        Err(ReadError::Damaged(_)) => {
+            shared.backlog.suspect(name);
+            Ok(Response::NoCopy)
+        }
+        Err(error) => Err(Error::Internal(format!("{error:?}"))),
+    }
+}
+
+/// Runs on the store's thread, as the freeing of misplaced chunks does. So no copy is confirmed that the store has decided to
+/// free.
+async fn confirm(shared: &Arc<Shared>, held: Vec<Held>) -> Result<Vec<bool>, Error> {
+    let (count, on_thread) = (held.len(), Arc::clone(shared));
+    let confirm = move |store: &mut ChunkStore| {
+        let (Shared { cluster, backlog, .. }, reader) = (&*on_thread, store.reader());
+        let placement = cluster.placement();
+        let confirms = |it: &Held| {
+            placement
+                .as_ref()
+                .is_ok_and(|known| known.may_confirm(cluster.own, it.slot, it.version))
+                && matches!(reader.find(&it.name), Ok(Some(_)))
+                && reader.is_cut_off(&it.name) == Ok(false)
+                && !backlog.is_suspect(it.name)
+        };
+        Ok(held.iter().map(confirms).collect())
+    };
+    Ok(shared.store.run(confirm).await?.unwrap_or_else(|| vec![false; count]))
+}

@@ -1,0 +1,273 @@
+//! The calls on files and directories, for protocols of file systems. `stream.rs` creates files.
+//!
+//! A right to `a/` covers the directory `a`, but not a file with that name. So a request needs the right to its path as a
+//! directory, and its entry the rights to all names that it changes.
+
+use crate::error::CONTENDED;
+use crate::files::reading;
+use crate::limits::{SLOW_TIMEOUT, WAIT_TIMEOUT};
+use crate::shared::blocking;
+use crate::stores::{self, Request};
+use crate::{Error, Files};
+use std::sync::Arc;
+use synod_access::Access;
+use synod_auth::{FileNeed, Need};
+use synod_consensus::StoreId;
+use synod_files_rules::{
+    Attributes, ChangedName, Children, Decision, Entry, IfExists, Item, Now, Path, Receipt,
+    Refusal, Removal, State, Summary, Unlink,
+};
+use tokio::time::{Instant, timeout};
+
+type Right = fn(&str, &str) -> Need;
+
+fn writing(bucket: &str, key: &str) -> Need {
+    Need::Files(FileNeed::Write { bucket: bucket.to_owned(), key: key.to_owned() })
+}
+
+/// Any right at or below a path.
+pub(crate) fn reach(path: &Path) -> Need {
+    Need::Files(FileNeed::Enter { bucket: path.bucket().to_owned(), key: path.prefix() })
+}
+
+/// A right to a path as a file if the caller has it, which covers the directory. Otherwise the right to the directory.
+fn widest(access: &Access, right: Right, path: &Path) -> Need {
+    let of_file = right(path.bucket(), path.key());
+    if access.allows(&of_file) { of_file } else { right(path.bucket(), &path.prefix()) }
+}
+
+/// The needs of a request, and those of its entry beyond them. A request that reads, such as a rename, must be able to read what
+/// it removes.
+pub(crate) fn needs_of(entry: &Entry, of_request: &[Need]) -> Vec<Need> {
+    let mut needs = of_request.to_vec();
+    let reads = needs.iter().any(|it| matches!(it, Need::Files(FileNeed::Read { .. })));
+    for ChangedName { bucket, key, is_removed } in entry.changed_names() {
+        let covers = |need: &Need| matches!(need, Need::Files(FileNeed::Write { bucket: same, key: prefix }) if *same == bucket && key.starts_with(prefix));
+        needs.extend((!of_request.iter().any(covers)).then(|| writing(&bucket, &key)));
+        needs.extend((reads && is_removed).then(|| reading(&bucket, &key)));
+    }
+    needs
+}
+
+/// What a path names, as far as the caller may see it. The request has confirmed the caller's rights.
+fn visible(
+    state: &State,
+    path: &Path,
+    access: &Access,
+) -> Result<Option<Item>, synod_files_rules::Error> {
+    if access.allows(&reading(path.bucket(), path.key())) {
+        state.item(path)
+    } else {
+        Ok(state.directory(path)?.map(Item::Directory))
+    }
+}
+
+impl Files {
+    /// The file or directory with a path. Any right below a directory is enough to see it.
+    pub async fn item(&self, access: &Access, path: &Path) -> Result<Option<Item>, Error> {
+        let need = Some(reading(path.bucket(), path.key())).filter(|it| access.allows(it));
+        let needs = [need.unwrap_or_else(|| reach(path))];
+        Ok(visible(&self.request(access, &needs)?.confirmed_state().await?, path, access)?)
+    }
+
+    /// A page of a directory. A file is listed alone, with an empty name.
+    pub async fn children(
+        &self,
+        access: &Access,
+        path: &Path,
+        after: String,
+    ) -> Result<Children, Error> {
+        self.read_tree(access, path, move |state, path, item| match item {
+            Item::File(_) => {
+                Ok(Children { items: [(String::new(), item)].into(), is_truncated: false })
+            }
+            Item::Directory(_) => state.children(path, &after),
+        })
+        .await
+    }
+
+    /// Counts what a path contains. This takes as long as it has many names.
+    pub async fn summary(&self, access: &Access, path: &Path) -> Result<Summary, Error> {
+        self.read_tree(access, path, |state, path, item| match item {
+            Item::File(object) => Ok(Summary { files: 1, directories: 0, bytes: object.size }),
+            Item::Directory(_) => state.summary(path),
+        })
+        .await
+    }
+
+    async fn read_tree<T: Send + 'static>(
+        &self,
+        access: &Access,
+        path: &Path,
+        read: impl FnOnce(&State, &Path, Item) -> Result<T, synod_files_rules::Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (needs, path) = ([widest(access, reading, path)], path.clone());
+        let state = self.request(access, &needs)?.confirmed_state().await?;
+        let item = visible(&state, &path, access)?.ok_or(Refusal::NoSuchKey)?;
+        blocking(move || read(&state, &path, item)).await
+    }
+
+    /// Refuses a caller who may not read, or not write, all of a path.
+    pub async fn check_access(
+        &self,
+        access: &Access,
+        path: &Path,
+        reads: bool,
+        writes: bool,
+    ) -> Result<(), Error> {
+        let key = match self.item(access, path).await?.ok_or(Refusal::NoSuchKey)? {
+            Item::File(_) => path.key().to_owned(),
+            Item::Directory(_) => path.prefix(),
+        };
+        let needs = [
+            reads.then(|| reading(path.bucket(), &key)),
+            writes.then(|| writing(path.bucket(), &key)),
+        ];
+        self.request(access, &needs.into_iter().flatten().collect::<Vec<_>>())?
+            .require_rights()
+            .await
+    }
+
+    /// Creates a directory, and its bucket if that is missing. Any right below a directory that exists is enough.
+    pub async fn make_directory(
+        &self,
+        access: &Access,
+        path: &Path,
+        attributes: Attributes,
+    ) -> Result<(), Error> {
+        let (needs, path) = ([reach(path)], path.clone());
+        self.change(access, &needs, move |state, now| state.make_directory(&path, &attributes, now))
+            .await
+    }
+
+    /// Changes the attributes that are set.
+    pub async fn set_attributes(
+        &self,
+        access: &Access,
+        path: &Path,
+        attributes: Attributes,
+    ) -> Result<(), Error> {
+        let (needs, path) = ([widest(access, writing, path)], path.clone());
+        self.change(access, &needs, move |state, now| state.set_attributes(&path, &attributes, now))
+            .await
+    }
+
+    /// Renames a file or directory in one entry. A retry also succeeds if the first attempt's gateway no longer responds.
+    pub async fn rename_path(
+        &self,
+        access: &Access,
+        from: &Path,
+        to: &Path,
+        if_exists: IfExists,
+    ) -> Result<(), Error> {
+        let needs = [
+            widest(access, reading, from),
+            widest(access, writing, from),
+            widest(access, writing, to),
+        ];
+        let (unlink, to) = (self.unlink(access, from, &to.to_string()), to.clone());
+        let receipt = unlink.receipt;
+        match self
+            .change(access, &needs, move |state, now| {
+                state.rename_path(&unlink, &to, if_exists, now)
+            })
+            .await
+        {
+            Err(Error::Refused(Refusal::NoSuchKey)) if self.was_unanswered(receipt).await? => {
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Renames all objects in a directory in one entry: see [`State::rename_prefix`].
+    pub async fn rename_prefix(
+        &self,
+        access: &Access,
+        from: Path,
+        to: Path,
+    ) -> Result<Summary, Error> {
+        let needs = [
+            reading(from.bucket(), &from.prefix()),
+            writing(from.bucket(), &from.prefix()),
+            writing(to.bucket(), &to.prefix()),
+        ];
+        self.change(access, &needs, move |state, now| state.rename_prefix(&from, &to, now)).await
+    }
+
+    /// Deletes a file or directory, and returns whether it existed. A large directory takes several entries: after an error, a
+    /// retry deletes the rest.
+    pub async fn remove(
+        &self,
+        access: &Access,
+        path: &Path,
+        is_recursive: bool,
+    ) -> Result<bool, Error> {
+        let (needs, unlink) = ([widest(access, writing, path)], self.unlink(access, path, ""));
+        let mut has_begun = false;
+        loop {
+            let step = unlink.clone();
+            match self
+                .change(access, &needs, move |state, now| state.remove(&step, is_recursive, now))
+                .await?
+            {
+                Removal::Partial => has_begun = true,
+                Removal::Complete => return Ok(true),
+                Removal::Absent => {
+                    return Ok(has_begun || self.was_unanswered(unlink.receipt).await?);
+                }
+            }
+        }
+    }
+
+    fn unlink(&self, access: &Access, path: &Path, target: &str) -> Unlink {
+        let request = [access.user().unwrap_or_default(), &path.to_string(), target];
+        Unlink {
+            path: path.clone(),
+            keeps_parent: path
+                .parent()
+                .is_some_and(|it| access.allows(&writing(it.bucket(), &it.prefix()))),
+            receipt: Receipt::new(&request, self.shared.cluster.own.0),
+        }
+    }
+
+    /// Whether a member that no longer responds has just carried out the same request, so that its response may be lost. While
+    /// that member lives, the same request is that of another client, and only one of them may succeed.
+    async fn was_unanswered(&self, receipt: Receipt) -> Result<bool, Error> {
+        let Some(gateway) = self
+            .shared
+            .cluster
+            .state()?
+            .gateway_of(receipt, self.shared.cluster.clock().now_ms())?
+        else {
+            return Ok(false);
+        };
+        let asked = stores::ask(&self.shared, StoreId(gateway), Request::Status);
+        Ok(!matches!(timeout(SLOW_TIMEOUT, asked).await, Ok(Some(_))))
+    }
+
+    /// Decides on confirmed states until an entry takes effect.
+    pub(crate) async fn change<T: Send + 'static>(
+        &self,
+        access: &Access,
+        needs: &[Need],
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Result<T, Error> {
+        let (decide, deadline) = (Arc::new(decide), Instant::now() + WAIT_TIMEOUT);
+        while Instant::now() <= deadline {
+            let state = self.request(access, needs)?.confirmed_state().await?;
+            let (decide, now) = (Arc::clone(&decide), self.shared.cluster.now().await?);
+            let (entry, result) = match blocking(move || decide(&state, now)).await? {
+                Decision::Propose(entry, result) => (entry, result),
+                Decision::Done(result) => return Ok(result),
+            };
+            if self.request(access, &needs_of(&entry, needs))?.propose_one(entry).await? {
+                return Ok(result);
+            }
+        }
+        Err(CONTENDED)
+    }
+}

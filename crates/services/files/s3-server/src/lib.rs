@@ -1,0 +1,98 @@
+//! The S3 protocol: signatures, the framing of bodies, XML, routes and error codes, on top of `synod-files-server`.
+//!
+//! [`S3`] starts it on ports of its own. `service.rs` takes a request through these steps:
+//!
+//! | step | module |
+//! |---|---|
+//! | decode host name, path and query | `hosts`, `head` |
+//! | select the operation, and refuse what it does not support | `route` |
+//! | verify the signature, and find the user | `signature`, `authentication` |
+//! | refuse a write that may mean another bucket | `ambiguity` |
+//! | decode the body, and compare it with what the client declared | `payload`, `aws_chunked` |
+//! | call `synod-files-server` | `operations` |
+//! | send the response, and count the request | `reply` |
+//!
+//! # Invariants
+//! - What a request asks for is done or refused by name, never ignored.
+//! - A body that differs from its declared length, hash, signatures or checksum changes nothing.
+//! - After every response, the connection is either usable or closed.
+//! - The memory of a request is bounded, whatever the size of its body.
+//! - `synod-files-server` decides on rights and conditions. Only this crate has S3's error codes.
+//!
+//! # Tests
+//! Parsers are tested beside their code, signatures with values that botocore computed. `tests/suite/` sends raw HTTP to a
+//! real node, and `clients/` runs real clients.
+
+mod ambiguity;
+mod authentication;
+mod aws_chunked;
+mod body;
+mod checksum;
+mod conditions;
+mod cors;
+mod encoding;
+mod error;
+mod failures;
+mod head;
+mod hosts;
+mod limits;
+mod metadata;
+mod operations;
+pub mod parsers;
+mod payload;
+mod range;
+mod reply;
+mod response;
+mod route;
+mod service;
+mod signature;
+mod time;
+mod xml;
+
+pub use hosts::Domain;
+
+use hosts::Hosts;
+use service::Service;
+use synod_access::Failure;
+use synod_files_server::Files;
+use synod_frontend::http::serve_transfers;
+use synod_frontend::{ClientPort, Opened, Protocol};
+
+/// The region that clients should use. Any other works too, but boto3 signs presigned URLs with version 2 for old AWS regions.
+pub const REGION: &str = "synod";
+
+/// The protocol's name in metrics and in the audit log.
+const PROTOCOL: &str = "s3";
+
+/// The S3 protocol. It serves the [`Files`] among the extensions of its frontend.
+#[derive(Debug, Default)]
+pub struct S3 {
+    hosts: Hosts,
+}
+
+impl S3 {
+    /// Takes the subdomains of `domains` for buckets. The node's `own_names` never name a bucket.
+    #[must_use]
+    pub fn new(domains: Vec<Domain>, own_names: &[String]) -> Self {
+        Self { hosts: Hosts::new(domains, own_names) }
+    }
+}
+
+impl Protocol for S3 {
+    fn open(&self, ports: Vec<ClientPort>) -> Opened {
+        let hosts = self.hosts.clone();
+        Box::new(move |frontend| {
+            Box::pin(async move {
+                let files = frontend.extensions.get::<Files>().cloned();
+                let files = files.ok_or_else(|| {
+                    Failure::Fatal("cannot serve S3 without the service for files".into())
+                })?;
+                let (counters, closing) =
+                    (frontend.metrics.add_protocol(PROTOCOL), frontend.closing.clone());
+                let services = Service::boxed(frontend, files.clone(), hosts, counters.clone());
+                files.run(serve_transfers(ports, &services, &counters, &closing)).await;
+                Ok(())
+            })
+        })
+    }
+}

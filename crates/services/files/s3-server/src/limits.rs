@@ -1,0 +1,55 @@
+//! The limits of the protocol, each with its reason. Those of objects and uploads are in `synod-files-server`.
+
+use std::time::Duration;
+
+/// How far the time of a signature may be from this node's clock, in seconds. As in AWS: it bounds replays.
+pub(crate) const CLOCK_SKEW_SECONDS_MAX: i64 = 15 * 60;
+
+/// How long a presigned URL may be valid, in seconds. As in AWS: SDKs refuse to sign more.
+pub(crate) const PRESIGNED_SECONDS_MAX: i64 = 7 * 24 * 3600;
+
+/// How many parameters a query may have. A presigned URL has seven, and one for each header that it replaces.
+pub(crate) const QUERY_PARAMETERS_MAX: usize = 128;
+
+/// How long a request body may be silent. An upload holds memory that others may wait for.
+pub(crate) const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long a silent body is awaited once more. If this process was the one that stood still, the bytes are in its socket.
+pub(crate) const BODY_IDLE_GRACE: Duration = Duration::from_secs(1);
+
+/// The size limit of an XML request body, in bytes: enough for 10,000 parts with checksums, or 1,000 long keys.
+pub(crate) const XML_BYTES_MAX: usize = 2 << 20;
+
+/// How deeply XML elements may be nested. S3's requests have three levels.
+pub(crate) const XML_DEPTH_MAX: usize = 8;
+
+/// How many elements an XML request may have. A completion has up to eight for each of 10,000 parts, if it lists empty
+/// checksums.
+pub(crate) const XML_ELEMENTS_MAX: usize = 90_000;
+
+/// The size limit of the line before a chunk of `aws-chunked`, in bytes. With a signature it has at most 99.
+pub(crate) const CHUNK_HEADER_BYTES_MAX: usize = 128;
+
+/// The size limit of what follows the last chunk, in bytes. A checksum and a signature have less than 200.
+pub(crate) const TRAILER_BYTES_MAX: usize = 512;
+
+/// How many bytes a runtime thread hashes or parses at once. More would delay other requests by over 0.1 ms.
+pub(crate) const INLINE_WORK_BYTES_MAX: usize = 16 << 10;
+
+/// The size limit of the names and values of an object's user metadata, in bytes. As in AWS: every listing reads it.
+pub(crate) const USER_METADATA_BYTES_MAX: usize = 2 << 10;
+
+/// How many keys one `DeleteObjects` may name. As in AWS: clients split longer lists.
+pub(crate) const DELETIONS_MAX: usize = 1000;
+
+/// How many CORS rules a bucket may have. As in AWS: each request of a web page is compared with all of them.
+pub(crate) const CORS_RULES_MAX: usize = 100;
+
+/// How often a copy in progress sends a space. Clients time out after a minute of silence, some after 30 s.
+pub(crate) const COPY_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How many characters of a client's text an error quotes. Responses and log lines stay short.
+pub(crate) const QUOTED_CHARS_MAX: usize = 100;
+
+/// How long health reports an ambiguous write: monitoring sees it many times, and it ends soon after the client is corrected.
+pub(crate) const AMBIGUITY_REPORT_DURATION: Duration = Duration::from_secs(3600);

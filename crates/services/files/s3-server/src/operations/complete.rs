@@ -1,0 +1,71 @@
+//! Makes an object of the parts of an upload.
+
+use super::Call;
+use super::uploads::{part_number, upload_id};
+use crate::checksum::{self, Shown};
+use crate::conditions::{self, unquoted};
+use crate::error::{Code, Error, Result};
+use crate::payload::Payload;
+use crate::response::{Response, quoted_etag};
+use crate::xml::{Document, Element};
+use synod_files_server::{Blob, ChecksumType, CompletedPart, Completion, Name};
+
+pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
+    let (head, name, id) = (&call.head, call.name()?, upload_id(&call.head)?);
+    check_type(call, &name, id).await?;
+    let completion = Completion {
+        conditions: conditions::of_target(head)?,
+        checksum: payload.take_checksum(),
+        size: head.number_header("x-amz-mp-object-size")?,
+        original: None,
+        parts: payload.document(parse_completion).await?,
+    };
+    let object = call.files.complete_upload(&call.access, &name, id, &completion).await?;
+    let Shown { names, value, kind } = Shown::of(&object);
+    let document = Document::new("CompleteMultipartUploadResult", |xml| {
+        xml.text("Location", head.object_url())
+            .text("Bucket", name.bucket())
+            .requested_key(name.key());
+        xml.text("ETag", quoted_etag(object.etag))
+            .text(names.element, value)
+            .text("ChecksumType", kind);
+    });
+    Ok(document.into())
+}
+
+/// Refuses a type of checksum that is not the upload's.
+async fn check_type(call: &Call, name: &Name, id: Blob) -> Result<()> {
+    let Some(declared) = checksum::chosen_type(&call.head)? else { return Ok(()) };
+    let actual = match call.files.parts(&call.access, name, id, 0, 0).await.map_err(Error::from) {
+        // The completion decides whether this is a retry.
+        Err(error) if error.code == Code::NoSuchUpload => return Ok(()),
+        parts => parts?.upload.checksum.map_or(ChecksumType::FullObject, |(_, kind)| kind),
+    };
+    if declared != actual {
+        let message = format!("The upload has the checksum type {}.", checksum::type_name(actual));
+        return Err(Code::BadDigest.because(message));
+    }
+    Ok(())
+}
+
+pub(crate) fn parse_completion(bytes: &[u8]) -> Result<Vec<CompletedPart>> {
+    let root = Element::parse(bytes, "CompleteMultipartUpload")?;
+    root.allow_only(&["Part"])?;
+    root.children.iter().map(parse_part).collect()
+}
+
+fn parse_part(part: &Element) -> Result<CompletedPart> {
+    let mut checksums = Vec::new();
+    // Some clients repeat the size and time that `ListParts` showed, and list every algorithm, with or without a value.
+    for child in part.children.iter().filter(|child| child.name.starts_with("Checksum")) {
+        let text = child.text()?.trim();
+        if !text.is_empty() {
+            checksums.push(checksum::decode(
+                checksum::algorithm_named(&child.name, |names| names.element)?,
+                text,
+            )?);
+        }
+    }
+    let number = part_number(part.required("PartNumber")?.trim())?;
+    Ok(CompletedPart { number, etag: unquoted(part.required("ETag")?).into(), checksums })
+}

@@ -1,0 +1,104 @@
+//! Returns an object, a range or a part of it, or only its headers.
+
+use super::Call;
+use super::uploads::part_number;
+use crate::error::{Code, Result};
+use crate::head::Head;
+use crate::range::ByteRange;
+use crate::response::{Content, Response};
+use crate::time::http_time;
+use crate::{checksum, conditions, metadata};
+use futures::{StreamExt, stream};
+use http::{Method, StatusCode};
+use std::ops::Range;
+use synod_files_server::{Object, Refusal};
+
+/// What a response of status 304 repeats beside ETag and time (RFC 9110, section 15.4.5).
+const CACHE_HEADERS: [&str; 2] = ["cache-control", "expires"];
+
+pub(super) async fn object(call: &Call) -> Result<Response> {
+    let head = &call.head;
+    let (conditions, overrides) = (conditions::of_target(head)?, metadata::overrides(head)?);
+    if !overrides.is_empty() && !call.has_signed {
+        return Err(Code::InvalidRequest
+            .because("The response- parameters need a signed request, such as a presigned URL."));
+    }
+    let found = call.files.open(&call.access, call.name()?).await?;
+    let object = found.object();
+    match conditions.check_read(object) {
+        Err(Refusal::NotModified) => return Ok(not_modified(object)),
+        checked => checked?,
+    }
+    let selected = select(head, object)?;
+    let response = describe(head, object, selected.as_ref())?.with_headers(overrides);
+    let range = selected.unwrap_or(0..object.size);
+    let length = range.end - range.start;
+    let response = response.with_header("content-length", length.to_string());
+    if head.method == Method::HEAD || length == 0 {
+        return Ok(response);
+    }
+    let data = stream::try_unfold(found.read(range).await?, async |mut download| {
+        Ok(download.next().await?.map(|data| (data, download)))
+    });
+    Ok(response.with_content(Content::Data(length, data.boxed())))
+}
+
+fn validators(status: StatusCode, object: &Object) -> Response {
+    Response::empty(status)
+        .with_etag(object.etag)
+        .with_header("last-modified", http_time(object.modified_ms))
+}
+
+fn not_modified(object: &Object) -> Response {
+    let headers = object.headers.iter().filter(|(name, _)| CACHE_HEADERS.contains(&name.as_str()));
+    validators(StatusCode::NOT_MODIFIED, object).with_headers(headers.cloned())
+}
+
+/// The bytes of a partial response; `None` for the whole object.
+fn select(head: &Head, object: &Object) -> Result<Option<Range<u64>>> {
+    let range = head.list_header("range")?;
+    match head.parameter("partNumber") {
+        Some(_) if range.is_some() => {
+            Err(Code::InvalidRequest.because("The request has Range and partNumber. Send one."))
+        }
+        Some(number) => part(object, part_number(number)?),
+        None if !conditions::allows_range(head, object)? => Ok(None),
+        None => range
+            .as_deref()
+            .and_then(ByteRange::parse)
+            .map(|range| range.within(object.size))
+            .transpose(),
+    }
+}
+
+/// Parts are counted from 1 without gaps, whatever numbers they were uploaded with. A single put is one part.
+fn part(object: &Object, number: u16) -> Result<Option<Range<u64>>> {
+    let piece = object.pieces().nth(usize::from(number) - 1).map(|(_, range)| range);
+    match piece.or((number == 1).then_some(0..object.size)) {
+        Some(range) if !range.is_empty() => Ok(Some(range)),
+        // `Content-Range` cannot describe an empty range.
+        Some(_) if object.size == 0 => Ok(None),
+        _ => {
+            Err(Code::InvalidPartNumber
+                .because(format!("The object has no bytes in part {number}.")))
+        }
+    }
+}
+
+fn describe(head: &Head, object: &Object, range: Option<&Range<u64>>) -> Result<Response> {
+    let status = if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
+    let mut response = validators(status, object)
+        .with_header("accept-ranges", "bytes")
+        .with_header("content-type", "binary/octet-stream")
+        .with_headers(object.headers.iter().cloned());
+    if object.etag.parts > 0 && head.query.contains_key("partNumber") {
+        response = response.with_header("x-amz-mp-parts-count", object.etag.parts.to_string());
+    }
+    Ok(match (range, checksum::is_wanted(head)?) {
+        // SDKs would compare the checksum with the bytes of the range.
+        (Some(Range { start, end }), _) => response
+            .with_header("content-range", format!("bytes {start}-{}/{}", end - 1, object.size)),
+        (None, true) => response.with_checksum(object),
+        (None, false) => response,
+    })
+}

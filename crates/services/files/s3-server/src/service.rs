@@ -1,0 +1,133 @@
+//! Takes a request from its head to its response.
+
+use crate::ambiguity;
+use crate::authentication::authenticate;
+use crate::body::RequestBody;
+use crate::error::Result;
+use crate::head::Head;
+use crate::hosts::{Addressing, Hosts};
+use crate::limits::BODY_IDLE_TIMEOUT;
+use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
+use crate::operations::{self, Call};
+use crate::payload::Payload;
+use crate::reply::Reply;
+use crate::response::Response;
+use crate::route::{Operation, check_support};
+use http::header::{self, CONNECTION, ORIGIN};
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, Request};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use synod_files_server::Files;
+use synod_frontend::grpc::address_of;
+use synod_frontend::http::Services;
+use synod_frontend::{Frontend, ProtocolCounters, RequestId};
+use tonic::body::Body;
+
+/// The name in metrics of requests that select no supported operation.
+const UNSUPPORTED: &str = "Unsupported";
+
+/// What the requests of all ports share.
+pub(crate) struct Service {
+    frontend: Frontend,
+    files: Files,
+    hosts: Hosts,
+    counters: Arc<ProtocolCounters>,
+    /// Begins at a random number, so that the ids of different nodes and runs differ.
+    next_request_id: AtomicU64,
+}
+
+impl Service {
+    pub(crate) fn boxed(
+        frontend: Frontend,
+        files: Files,
+        hosts: Hosts,
+        counters: Arc<ProtocolCounters>,
+    ) -> Services {
+        let next_request_id = RandomState::new().hash_one(()).into();
+        let service = Arc::new(Self { frontend, files, hosts, counters, next_request_id });
+        Services::new(tower::service_fn(move |request| {
+            let service = Arc::clone(&service);
+            async move { Ok(service.serve(request).await) }
+        }))
+    }
+
+    async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
+        let (parts, body) = request.into_parts();
+        let addressing = self.hosts.addressing(&parts.headers);
+        let path = match &addressing {
+            Addressing::Host(bucket) => format!("/{bucket}{}", parts.uri.path()),
+            Addressing::Path | Addressing::UnknownHost(_) => parts.uri.path().to_owned(),
+        };
+        let routed =
+            Head::parse(&parts, addressing).and_then(|head| Ok((Operation::of(&head)?, head)));
+        let mut reply = self.reply(
+            &parts,
+            path,
+            routed.as_ref().map_or(UNSUPPORTED, |(operation, _)| operation.name()),
+        );
+        let body = reply.running.receive(body);
+        let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
+        let mut cors = HeaderMap::new();
+        let work = Box::pin(async {
+            match routed {
+                Ok((Operation::Preflight, head)) => preflight(&self.files, &head).await,
+                Ok((operation, head)) => {
+                    self.run(operation, &parts, head, &mut body, &mut cors).await
+                }
+                Err(error) => Err(error),
+            }
+        });
+        let result = reply.running.measure(work).await;
+        let mut response = reply.send(result);
+        response.headers_mut().extend(cors);
+        response.headers_mut().insert(header::VARY, VARY);
+        if !body.keeps_connection() || self.files.require_majority().is_err() {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+
+    fn reply(&self, parts: &Parts, path: String, operation: &'static str) -> Reply {
+        let id = RequestId::Number(self.next_request_id.fetch_add(1, Ordering::Relaxed));
+        Reply {
+            request_id: id.text(),
+            path,
+            running: self.counters.begin(operation).named(id, address_of(&parts.extensions)),
+        }
+    }
+
+    /// Sets `cors` first, so that a web page can read errors too.
+    async fn run(
+        &self,
+        operation: Operation,
+        parts: &Parts,
+        head: Head,
+        body: &mut RequestBody,
+        cors: &mut HeaderMap,
+    ) -> Result<Response> {
+        *cors = cors_headers(&self.files, &head).await?;
+        check_support(operation, &head)?;
+        self.files.require_majority()?;
+        let sender = authenticate(&self.frontend, parts, &head, operation).await?;
+        // While authentication is disabled, any page could otherwise write to a node that its user can reach. Browsers skip
+        // the preflight request for some posts, and after DNS rebinding.
+        let is_foreign_page = head.headers.contains_key(ORIGIN) && cors.is_empty();
+        if is_foreign_page
+            && !head.method.is_safe()
+            && (sender.access.user().is_none() || !sender.has_signed)
+        {
+            return Err(forbidden());
+        }
+        ambiguity::check(&self.files, &sender.access, &head).await?;
+        let payload = Payload::new(&head, body, sender.chain)?;
+        let call = Call {
+            files: self.files.clone(),
+            access: sender.access,
+            has_signed: sender.has_signed,
+            head,
+        };
+        operations::run(operation, &call, payload).await
+    }
+}

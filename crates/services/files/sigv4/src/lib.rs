@@ -1,0 +1,57 @@
+//! The parts of AWS Signature Version 4 that clients and servers share: encodings, the key, and the signed text.
+//!
+//! # Tests
+//! Those of `synod-s3-server` verify signatures of other implementations with these functions.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::digest::{SHA256, digest};
+use ring::hmac;
+use std::fmt::Write;
+
+/// The name of the algorithm.
+pub const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+
+/// The header that says how a body is signed and framed.
+pub const CONTENT_SHA256: &str = "x-amz-content-sha256";
+
+/// Its value for a body that the signature does not cover.
+pub const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
+
+/// All but the unreserved characters of RFC 3986.
+const COMPONENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const PATH: &AsciiSet = &COMPONENT.remove(b'/');
+
+/// Encodes a name or value of a query.
+#[must_use]
+pub fn encode_component(text: &str) -> String {
+    utf8_percent_encode(text, COMPONENT).to_string()
+}
+
+/// Encodes a path or a key: slashes stay.
+#[must_use]
+pub fn encode_path(text: &str) -> String {
+    utf8_percent_encode(text, PATH).to_string()
+}
+
+/// Lower-case hexadecimal digits.
+#[must_use]
+pub fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
+        write!(text, "{byte:02x}").expect("a string accepts every write");
+        text
+    })
+}
+
+/// Derives the key from the parts of the scope: date, region, service and a fixed end.
+#[must_use]
+pub fn signing_key(secret: &str, scope: &str) -> hmac::Key {
+    let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
+    let first = key(format!("AWS4{secret}").as_bytes());
+    scope.split('/').fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()))
+}
+
+/// The text that the key signs. `time_and_scope` has these two in one line each.
+#[must_use]
+pub fn string_to_sign(time_and_scope: &str, canonical_request: &[u8]) -> String {
+    format!("{ALGORITHM}\n{time_and_scope}\n{}", hex(digest(&SHA256, canonical_request).as_ref()))
+}

@@ -1,0 +1,159 @@
+//! The Java exceptions that clients get, and those for the errors of `synod-files-server`.
+
+use crate::head::Head;
+use http::StatusCode;
+use serde_json::{Value, json};
+use synod_access::Failure;
+use synod_auth::Denied;
+use synod_files_server::{Error as FilesError, Refusal};
+
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Exception {
+    AccessControl,
+    FileAlreadyExists,
+    FileNotFound,
+    IllegalArgument,
+    InvalidPath,
+    Io,
+    ParentNotDirectory,
+    PathIsNotEmptyDirectory,
+    /// Clients retry at this node.
+    Retriable,
+    Runtime,
+    Security,
+    /// Clients fail over to another node.
+    Standby,
+    /// The write may have taken effect. Clients do not retry.
+    UnknownOutcome,
+    UnsupportedOperation,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Error {
+    pub(crate) exception: Exception,
+    pub(crate) message: String,
+}
+
+impl Exception {
+    pub(crate) fn because(self, message: impl Into<String>) -> Error {
+        Error { exception: self, message: message.into() }
+    }
+
+    fn class(self) -> &'static str {
+        match self {
+            Self::AccessControl => "org.apache.hadoop.security.AccessControlException",
+            Self::FileAlreadyExists => "org.apache.hadoop.fs.FileAlreadyExistsException",
+            Self::FileNotFound => "java.io.FileNotFoundException",
+            Self::IllegalArgument => "java.lang.IllegalArgumentException",
+            Self::InvalidPath => "org.apache.hadoop.fs.InvalidPathException",
+            Self::Io | Self::UnknownOutcome => "java.io.IOException",
+            Self::ParentNotDirectory => "org.apache.hadoop.fs.ParentNotDirectoryException",
+            Self::PathIsNotEmptyDirectory => {
+                "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException"
+            }
+            Self::Retriable => "org.apache.hadoop.ipc.RetriableException",
+            Self::Runtime => "java.lang.RuntimeException",
+            Self::Security => "java.lang.SecurityException",
+            Self::Standby => "org.apache.hadoop.ipc.StandbyException",
+            Self::UnsupportedOperation => "java.lang.UnsupportedOperationException",
+        }
+    }
+
+    /// As in HDFS, 403 stands for most of `IOException`'s subclasses.
+    pub(crate) fn status(self) -> StatusCode {
+        match self {
+            Self::IllegalArgument | Self::InvalidPath | Self::UnsupportedOperation => {
+                StatusCode::BAD_REQUEST
+            }
+            Self::Security => StatusCode::UNAUTHORIZED,
+            Self::FileNotFound => StatusCode::NOT_FOUND,
+            Self::Runtime | Self::UnknownOutcome => StatusCode::INTERNAL_SERVER_ERROR,
+            Self::AccessControl
+            | Self::FileAlreadyExists
+            | Self::Io
+            | Self::ParentNotDirectory
+            | Self::PathIsNotEmptyDirectory
+            | Self::Retriable
+            | Self::Standby => StatusCode::FORBIDDEN,
+        }
+    }
+}
+
+impl Error {
+    /// Puts the paths before the message, since Hadoop's shell prints nothing else.
+    pub(crate) fn about(self, head: &Head) -> Self {
+        let (path, reason) = (&head.path, &self.message);
+        let message = match head.text("destination") {
+            // Python's client and others recognize this text of HDFS.
+            _ if reason.is_empty() => format!("File does not exist: {path}"),
+            Some(target) => format!("{path} to {target}: {reason}"),
+            None => format!("{path}: {reason}"),
+        };
+        Self { message, ..self }
+    }
+
+    pub(crate) fn is_outcome_unknown(&self) -> bool {
+        matches!(self.exception, Exception::UnknownOutcome | Exception::Runtime)
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        let class = self.exception.class();
+        let name = class.rsplit('.').next();
+        json!({ "RemoteException": { "exception": name, "javaClassName": class, "message": self.message } })
+    }
+}
+
+impl From<FilesError> for Error {
+    fn from(error: FilesError) -> Self {
+        let exception = match error {
+            FilesError::Refused(refusal) => return refusal.into(),
+            FilesError::Denied(reason) => return denied(reason),
+            FilesError::Unavailable(_) => Exception::Standby,
+            FilesError::Busy => Exception::Retriable,
+            FilesError::Unknown => Exception::UnknownOutcome,
+            FilesError::OldCluster | FilesError::Full | FilesError::Lost => Exception::Io,
+            FilesError::Internal(_) => Exception::Runtime,
+        };
+        exception.because(error.to_string())
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        FilesError::from(failure).into()
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        let exception = match refusal {
+            Refusal::NoSuchBucket | Refusal::NoSuchKey => {
+                return Exception::FileNotFound.because("");
+            }
+            Refusal::NoSuchParent => Exception::FileNotFound,
+            Refusal::InvalidBucketName | Refusal::InvalidKey | Refusal::KeyTooLong => {
+                Exception::InvalidPath
+            }
+            Refusal::MetadataTooLarge => Exception::IllegalArgument,
+            Refusal::AlreadyExists | Refusal::IsDirectory => Exception::FileAlreadyExists,
+            Refusal::ParentIsFile => Exception::ParentNotDirectory,
+            Refusal::DirectoryNotEmpty => Exception::PathIsNotEmptyDirectory,
+            _ => Exception::Io,
+        };
+        exception.because(refusal.to_string())
+    }
+}
+
+fn denied(reason: Denied) -> Error {
+    match reason {
+        Denied::NoUser => Exception::Security.because(
+            "authentication is enabled, and user.name proves nothing: send the token of an access key as delegation=. A client certificate counts only on a node without --webhdfs-without-client-certs",
+        ),
+        Denied::UnknownKey | Denied::WrongSignature => Exception::Security
+            .because("the token's access key does not exist, or its secret is wrong: `synod user key create` creates one"),
+        Denied::NotPermitted => Exception::AccessControl.because("Permission denied: no role of the user has this right. If the top-level directory does not exist yet, creating it needs the right to the whole bucket"),
+        _ => Exception::AccessControl.because(reason.to_string()),
+    }
+}

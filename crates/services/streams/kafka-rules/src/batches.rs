@@ -1,0 +1,160 @@
+//! What a topic requires of a batch, and the search for a timestamp.
+
+use crate::Error;
+use crate::limits::DECOMPRESSED_BYTES_MAX;
+use crate::settings::Settings;
+use bytes::Bytes;
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::records::{self, BadBatch};
+use synod_mvcc::{Reader, StoredBatch};
+use synod_partitions::{Batch, InvalidBatch, PartitionId};
+
+/// The timestamp of a record that has none.
+const NO_TIMESTAMP: i64 = -1;
+
+/// How much a search for a timestamp reads at a time. Nearly always the first batch has it.
+const SEARCH_BYTES: usize = 64 << 10;
+
+/// Whether [`accept`] may have to decompress these bytes, which takes long.
+#[must_use]
+pub fn is_compressed(bytes: &Bytes) -> bool {
+    Batch::stored(bytes.clone()).is_ok_and(|batch| batch.is_compressed())
+}
+
+/// Checks a batch that has arrived at `now_ms`, and returns it as it is stored.
+///
+/// # Errors
+/// It is too large or damaged, or a timestamp is not allowed.
+pub fn accept(bytes: Bytes, settings: &Settings, now_ms: i64) -> Result<Batch, Error> {
+    let (length, bytes_max) = (bytes.len(), settings.batch_bytes_max());
+    if length as u64 > bytes_max {
+        let text = format!(
+            "the batch has {length} bytes, and the topic's max.message.bytes is {bytes_max}"
+        );
+        return Err(Error::new(ErrorCode::MESSAGE_TOO_LARGE, text));
+    }
+    let batch = Batch::verify(bytes).map_err(invalid)?;
+    let (oldest, newest) = check_records(&batch, settings)?;
+    if settings.has_append_time() {
+        return Ok(batch.with_max_timestamp(now_ms, true));
+    }
+    check_timestamps((oldest, newest), settings, now_ms)?;
+    // Some clients leave out the largest timestamp.
+    let is_right = batch.max_timestamp_ms() == newest && !batch.has_append_time();
+    Ok(if is_right { batch } else { batch.with_max_timestamp(newest, false) })
+}
+
+fn invalid(reason: InvalidBatch) -> Error {
+    let code = match reason {
+        InvalidBatch::Damaged => ErrorCode::CORRUPT_MESSAGE,
+        InvalidBatch::OldFormat => ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT,
+        InvalidBatch::Several | InvalidBatch::Inconsistent | InvalidBatch::Transactional => {
+            ErrorCode::INVALID_RECORD
+        }
+    };
+    Error::new(code, reason.to_string())
+}
+
+fn unreadable(reason: BadBatch) -> Error {
+    match reason {
+        BadBatch::TooLarge(_) => {
+            Error::new(ErrorCode::MESSAGE_TOO_LARGE, format!("{reason}: send smaller batches"))
+        }
+        _ => Error::new(
+            ErrorCode::INVALID_RECORD,
+            format!("the records of the batch cannot be read: {reason}"),
+        ),
+    }
+}
+
+/// Calls `visit` with the offset delta and the timestamp of each record. Returns the size of the largest one.
+fn scan(batch: &Batch, visit: impl FnMut(i32, i64)) -> Result<usize, Error> {
+    records::scan(batch.bytes(), DECOMPRESSED_BYTES_MAX, visit).map_err(unreadable)
+}
+
+/// Returns the smallest and the largest timestamp. A record that consumers cannot read would stop all of them.
+fn check_records(batch: &Batch, settings: &Settings) -> Result<(i64, i64), Error> {
+    let (mut oldest, mut newest) = (i64::MAX, NO_TIMESTAMP);
+    let (mut expected, mut is_consecutive) = (0, true);
+    let largest = scan(batch, |offset_delta, timestamp| {
+        is_consecutive &= offset_delta == expected;
+        expected += 1;
+        (oldest, newest) = (oldest.min(timestamp), newest.max(timestamp));
+    })?;
+    if !is_consecutive {
+        let text = "the offsets of the batch's records are not consecutive";
+        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
+    }
+    let bytes_max = settings.record_bytes_max();
+    if batch.is_compressed() && largest as u64 > bytes_max {
+        let text = format!(
+            "a record has {largest} bytes, and the topic's max.decompressed.message.bytes is {bytes_max}"
+        );
+        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
+    }
+    Ok((oldest, newest))
+}
+
+fn check_timestamps(
+    (oldest, newest): (i64, i64),
+    settings: &Settings,
+    now_ms: i64,
+) -> Result<(), Error> {
+    let (behind_ms, ahead_ms) = settings.timestamp_range_ms();
+    let (timestamp, side, limit_ms) = match () {
+        () if newest > now_ms.saturating_add_unsigned(ahead_ms) => (newest, "after", ahead_ms),
+        () if oldest != NO_TIMESTAMP && oldest < now_ms.saturating_sub_unsigned(behind_ms) => {
+            (oldest, "before", behind_ms)
+        }
+        () => return Ok(()),
+    };
+    let text = format!(
+        "the timestamp {timestamp} is more than {limit_ms} ms {side} the node's time, {now_ms}: check the producer's clock \
+         and unit, or raise message.timestamp.{side}.max.ms"
+    );
+    Err(Error::new(ErrorCode::INVALID_TIMESTAMP, text))
+}
+
+/// The offset and the timestamp of the first record whose timestamp is at least `time_ms`.
+///
+/// # Errors
+/// The state or a batch cannot be read.
+pub fn first_at(
+    state: &Reader,
+    id: PartitionId,
+    time_ms: i64,
+) -> Result<Option<(i64, i64)>, Error> {
+    let Some(place) = state.search_batches(id, &|place| place.max_timestamp_ms >= time_ms)? else {
+        return Ok(None);
+    };
+    // That timestamp may be of a record that was deleted since.
+    let mut next = place.first_offset().max(state.partition(id)?.start);
+    loop {
+        let batches = state.batches(id, next, SEARCH_BYTES)?;
+        let Some(last) = batches.last() else { return Ok(None) };
+        for stored in batches.iter().filter(|stored| stored.batch.max_timestamp_ms() >= time_ms) {
+            if let Some(found) = first_within(stored, next, time_ms)? {
+                return Ok(Some(found));
+            }
+        }
+        next = last.first_offset + i64::from(last.batch.records());
+    }
+}
+
+fn first_within(
+    stored: &StoredBatch,
+    from: i64,
+    time_ms: i64,
+) -> Result<Option<(i64, i64)>, Error> {
+    if stored.batch.has_append_time() {
+        return Ok(Some((stored.first_offset.max(from), stored.batch.max_timestamp_ms())));
+    }
+    let mut first = None;
+    scan(&stored.batch, |offset_delta, timestamp| {
+        let offset = stored.first_offset + i64::from(offset_delta);
+        if offset >= from && timestamp >= time_ms {
+            first.get_or_insert((offset, timestamp));
+        }
+    })?;
+    Ok(first)
+}

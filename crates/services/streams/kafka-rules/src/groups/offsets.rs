@@ -1,0 +1,170 @@
+//! Committed offsets: one key for each group and partition.
+
+use super::Record;
+use super::keys::{self, RECORD_VERSION, Unreadable};
+use super::limits::COMMAND_BYTES_MAX;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_codec::{DecodeError, Writer};
+use synod_mvcc::{Command, Compare, KeyRange, KeyValue, Reader, Revision, Txn, TxnOperation};
+use synod_partitions::TopicId;
+
+/// The length of what follows the group in a key: the topic's id and the partition.
+pub(super) const TOPIC_BYTES: usize = 16;
+pub(super) const PARTITION_BYTES: usize = 4;
+
+/// What a consumer has committed for a partition.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Committed {
+    /// The offset of the next message to read.
+    pub offset: i64,
+    /// The leader epoch that the consumer sent; −1 for none.
+    pub leader_epoch: i32,
+    /// The consumer's own text.
+    pub metadata: String,
+    /// When the coordinator received it, in milliseconds since 1970.
+    pub time_ms: i64,
+}
+
+/// The offset of one partition.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Offset {
+    /// The topic, which may have been deleted a moment ago.
+    pub topic: TopicId,
+    /// The partition.
+    pub partition: u32,
+    /// The offset.
+    pub committed: Committed,
+}
+
+/// The coordinator's permission to commit offsets. It lasts until the group or the coordinator changes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Permit {
+    pub(super) claim: Revision,
+    pub(super) header: Revision,
+}
+
+impl Permit {
+    /// The commands that write `offsets`; several only if they are very many. Of two for one partition, the later one counts.
+    #[must_use]
+    pub fn commit(&self, group: &str, offsets: &[Offset]) -> Vec<Command> {
+        let prefix = keys::offsets(group);
+        let values: BTreeMap<_, _> = offsets
+            .iter()
+            .map(|it| (key(&prefix, it.topic, it.partition), it.committed.encode()))
+            .collect();
+        let compares = [
+            keys::written_at(keys::CLAIM, self.claim),
+            keys::written_at(keys::header(group), self.header),
+        ];
+        let puts =
+            values.into_iter().map(|(key, value)| (key.len() + value.len(), keys::put(key, value)));
+        commands(&compares, puts.collect())
+    }
+}
+
+/// The commands that delete offsets, unless the group has changed since `record` was read.
+#[must_use]
+pub fn delete_offsets(group: &str, record: &Record, partitions: &[(TopicId, u32)]) -> Vec<Command> {
+    let prefix = keys::offsets(group);
+    let deletes = partitions.iter().map(|(topic, partition)| {
+        let key = key(&prefix, *topic, *partition);
+        (key.len(), keys::delete(KeyRange::single(key)))
+    });
+    commands(&[keys::written_at(keys::header(group), record.revision)], deletes.collect())
+}
+
+/// Divides operations, each with its size, among commands.
+pub(super) fn commands(
+    compares: &[Compare],
+    operations: Vec<(usize, TxnOperation)>,
+) -> Vec<Command> {
+    let (mut txns, mut bytes) = (Vec::<Txn>::new(), 0);
+    for (size, operation) in operations {
+        bytes += size;
+        match txns.last_mut() {
+            Some(txn) if bytes <= COMMAND_BYTES_MAX => txn.success.push(operation),
+            _ => {
+                let (compares, success) = (compares.to_vec(), vec![operation]);
+                txns.push(Txn { compares, success, failure: Vec::new() });
+                bytes = size;
+            }
+        }
+    }
+    txns.into_iter().map(Command::Txn).collect()
+}
+
+/// Reads a group's offset for one partition.
+///
+/// # Errors
+/// See [`Unreadable`].
+pub fn offset(
+    state: &Reader,
+    group: &str,
+    topic: TopicId,
+    partition: u32,
+) -> Result<Option<Committed>, Unreadable> {
+    let found = keys::get(state, key(&keys::offsets(group), topic, partition))?;
+    Ok(found.map(|it| Committed::decode(it.value)).transpose()?)
+}
+
+/// Reads all offsets of a group, ordered by topic id and partition.
+///
+/// # Errors
+/// See [`Unreadable`].
+pub fn offsets(state: &Reader, group: &str) -> Result<Vec<Offset>, Unreadable> {
+    let decode = |found: KeyValue| {
+        let (topic, partition) = partition_of(&found.key)?;
+        Ok(Offset { topic, partition, committed: Committed::decode(found.value)? })
+    };
+    keys::page(state, KeyRange::below(&keys::offsets(group)), 0)?.into_iter().map(decode).collect()
+}
+
+/// When each group that has offsets last committed one. Reads all offsets, a page at a time.
+///
+/// # Errors
+/// See [`Unreadable`].
+pub fn last_commits_ms(state: &Reader) -> Result<BTreeMap<String, i64>, Unreadable> {
+    const PAGE_MAX: u64 = 1024;
+    let (mut times, mut range) = (BTreeMap::new(), KeyRange::prefix(keys::OFFSETS));
+    loop {
+        let page = keys::page(state, range.clone(), PAGE_MAX)?;
+        let Some(last) = page.last() else { return Ok(times) };
+        range.start = keys::after(&last.key);
+        for found in page {
+            let end = found.key.len().saturating_sub(1 + TOPIC_BYTES + PARTITION_BYTES);
+            let newest = times.entry(keys::group_of(&found.key[..end])).or_default();
+            *newest = Committed::decode(found.value)?.time_ms.max(*newest);
+        }
+    }
+}
+
+pub(super) fn key(prefix: &[u8], topic: TopicId, partition: u32) -> Bytes {
+    [prefix, &topic.0, &partition.to_be_bytes()].concat().into()
+}
+
+pub(super) fn partition_of(key: &[u8]) -> Result<(TopicId, u32), DecodeError> {
+    let parts = key.split_last_chunk::<PARTITION_BYTES>().and_then(|(rest, partition)| {
+        Some((TopicId(*rest.last_chunk::<TOPIC_BYTES>()?), u32::from_be_bytes(*partition)))
+    });
+    parts.ok_or(DecodeError::Invalid("the key of an offset is too short"))
+}
+
+impl Committed {
+    pub(super) fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        out.u8(RECORD_VERSION).signed(self.offset).signed(self.leader_epoch.into());
+        out.string(&self.metadata).signed(self.time_ms);
+        out.into_bytes()
+    }
+
+    pub(super) fn decode(value: Bytes) -> Result<Self, DecodeError> {
+        let fields = &mut keys::fields(value)?;
+        Ok(Self {
+            offset: fields.signed()?,
+            leader_epoch: keys::int32(fields)?,
+            metadata: fields.string()?,
+            time_ms: fields.signed()?,
+        })
+    }
+}

@@ -1,0 +1,94 @@
+//! Decides what the leader of a data group removes.
+
+use crate::settings::Settings;
+use crate::topics::Topics;
+use std::collections::BTreeSet;
+use synod_mvcc::{Fatal, PartitionCommand, Reader};
+use synod_partitions::{Partition, PartitionId};
+
+/// How far a time of arrival may be ahead of the leader's. It covers the members' difference, and appends that overtake a rewind.
+const ARRIVAL_AHEAD_MS_MAX: i64 = 60_000;
+
+/// The commands that trim the partitions of `data` by their topics' settings, and drop those whose topic is gone.
+///
+/// `topics` must have every change that was acknowledged when `data` was taken: otherwise a new topic looks deleted.
+/// Without `now_ms`, the time is in doubt, and only sizes count.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn due(
+    data: &Reader,
+    topics: &Topics,
+    now_ms: Option<i64>,
+) -> Result<Vec<PartitionCommand>, Fatal> {
+    let (mut gone, mut starts) = (BTreeSet::new(), Vec::new());
+    for (id, partition) in data.partitions()? {
+        let Some(topic) = topics.by_id(id.topic) else {
+            gone.insert(id.topic);
+            continue;
+        };
+        if partition.is_empty() {
+            continue;
+        }
+        let by_time = start_by_time(data, (id, &partition), &topic.settings, now_ms)?;
+        let start = by_time.max(start_by_size(data, (id, &partition), &topic.settings)?);
+        starts.extend((start > partition.start).then_some((id, start)));
+    }
+    let trim = (!starts.is_empty()).then_some(PartitionCommand::Trim(starts));
+    Ok(gone.into_iter().map(PartitionCommand::DropTopic).chain(trim).collect())
+}
+
+/// The command for the partitions whose newest batch seems to arrive in the future. Otherwise later batches would inherit that
+/// time, and none would expire before it.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn rewind(data: &Reader, now_ms: i64) -> Result<Option<PartitionCommand>, Fatal> {
+    let latest_ms = now_ms.saturating_add(ARRIVAL_AHEAD_MS_MAX);
+    let ahead = data.partitions()?.into_iter().filter(|(_, it)| it.newest_arrival_ms > latest_ms);
+    let times: Vec<_> = ahead.map(|(id, _)| (id, latest_ms)).collect();
+    Ok((!times.is_empty()).then_some(PartitionCommand::RewindArrivals(times)))
+}
+
+/// A batch ages from its arrival, whatever its timestamps: imported old events are not deleted before anyone has read them.
+fn start_by_time(
+    data: &Reader,
+    (id, partition): (PartitionId, &Partition),
+    settings: &Settings,
+    now_ms: Option<i64>,
+) -> Result<i64, Fatal> {
+    let oldest_ms = settings
+        .retention_ms()
+        .zip(now_ms)
+        .map(|(kept_ms, now_ms)| now_ms.saturating_sub_unsigned(kept_ms));
+    let Some(oldest_ms) = oldest_ms else { return Ok(partition.start) };
+    if partition.newest_arrival_ms < oldest_ms {
+        return Ok(partition.end);
+    }
+    let is_rewound = partition.oldest_arrival_ms > partition.newest_arrival_ms;
+    if partition.oldest_arrival_ms >= oldest_ms && !is_rewound {
+        return Ok(partition.start);
+    }
+    // The first batches of a rewound partition have times in the future. They expire with the first batch behind them.
+    let latest_ms = if is_rewound { partition.newest_arrival_ms } else { i64::MAX };
+    let kept = data.search_batches(id, &|it| (oldest_ms..=latest_ms).contains(&it.arrival_ms))?;
+    let Some(kept) = kept.map(|place| place.first_offset()) else { return Ok(partition.start) };
+    let before = data.search_batches(id, &|place| place.last_offset + 1 >= kept)?;
+    Ok(if before.is_some_and(|it| it.arrival_ms < oldest_ms) { kept } else { partition.start })
+}
+
+/// Keeps at least the limit, as Kafka does.
+fn start_by_size(
+    data: &Reader,
+    (id, partition): (PartitionId, &Partition),
+    settings: &Settings,
+) -> Result<i64, Fatal> {
+    let Some(kept) = settings.retention_bytes().filter(|kept| partition.bytes > *kept) else {
+        return Ok(partition.start);
+    };
+    let position = partition.appended_bytes - kept;
+    let within = data.search_batches(id, &|place| place.position_bytes > position)?;
+    let within = within.map_or(partition.end, |place| place.first_offset());
+    let before = data.search_batches(id, &|place| place.last_offset + 1 >= within)?;
+    Ok(before.map_or(partition.start, |place| place.first_offset()))
+}

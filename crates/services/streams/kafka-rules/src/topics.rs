@@ -1,0 +1,324 @@
+//! The topics of a cluster, and the decisions on creating, changing and deleting them.
+
+use crate::Error;
+use crate::deletions::Deletion;
+use crate::limits::{PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
+use crate::service_keys::{RECORD_VERSION, counted, decode, delete, get, list, put, version};
+use crate::settings::Settings;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_codec::{DecodeError, Reader as Fields, Writer};
+use synod_consensus::GroupId;
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{Command, KeyValue, ReadError, Reader};
+use synod_partitions::{PartitionId, TopicId};
+
+const PREFIX: &str = "t/";
+
+/// Written with every change of a topic; its value is that topic's key.
+const COUNTER: Bytes = Bytes::from_static(b"v/topics");
+
+/// The topics in which Kafka keeps its own records. Here they stay empty.
+const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+
+/// The name of Kafka's log of metadata, which is no topic.
+const KAFKAS_LOG: &str = "__cluster_metadata";
+
+/// A topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Topic {
+    /// Its name.
+    pub name: String,
+    /// Its id.
+    pub id: TopicId,
+    /// The data group of each partition.
+    pub partitions: Vec<GroupId>,
+    /// Its settings.
+    pub settings: Settings,
+    /// When it was created, in milliseconds since 1970; `None` if that was before cluster version 4.
+    pub created_ms: Option<i64>,
+}
+
+impl Topic {
+    /// A partition, by the number that a client has sent, and its group.
+    #[must_use]
+    pub fn partition(&self, index: i32) -> Option<(PartitionId, GroupId)> {
+        let index = u32::try_from(index).ok()?;
+        Some((PartitionId { topic: self.id, index }, *self.partitions.get(index as usize)?))
+    }
+
+    fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        out.u8(RECORD_VERSION).raw(&self.id.0).varint(self.partitions.len() as u64);
+        self.partitions.iter().for_each(|group| _ = out.varint(group.0));
+        out.varint(self.settings.0.len() as u64);
+        self.settings.0.iter().for_each(|(name, value)| _ = out.string(name).string(value));
+        if let Some(created_ms) = self.created_ms {
+            out.signed(created_ms);
+        }
+        out.into_bytes()
+    }
+
+    fn decode(found: &KeyValue) -> Result<Self, ReadError> {
+        let name = String::from_utf8_lossy(&found.key[PREFIX.len()..]).into_owned();
+        decode(found, |input| Self::read(name, input))
+    }
+
+    fn read(name: String, input: &mut Fields) -> Result<Self, DecodeError> {
+        let id = TopicId(input.take(16)?.as_ref().try_into().expect("16 bytes were taken"));
+        let mut topic = Self {
+            name,
+            id,
+            partitions: Vec::new(),
+            settings: Settings::default(),
+            created_ms: None,
+        };
+        for _ in 0..input.count("partitions")? {
+            topic.partitions.push(GroupId(input.varint()?));
+        }
+        for _ in 0..input.count("settings")? {
+            topic.settings.0.insert(input.string()?, input.string()?);
+        }
+        topic.created_ms = (input.remaining() > 0).then(|| input.signed()).transpose()?;
+        Ok(topic)
+    }
+}
+
+/// All topics, as of one state of the service group.
+#[derive(Clone, Debug, Default)]
+pub struct Topics {
+    version: i64,
+    by_name: BTreeMap<Arc<str>, Arc<Topic>>,
+    by_id: BTreeMap<TopicId, Arc<Topic>>,
+}
+
+impl Topics {
+    /// The topics in a state of the service group.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn read(state: &Reader) -> Result<Self, ReadError> {
+        let mut topics =
+            Self { version: version(get(state, COUNTER)?.as_ref()), ..Self::default() };
+        list(state, PREFIX)?.iter().try_for_each(|found| topics.insert(found))?;
+        Ok(topics)
+    }
+
+    /// The same for a newer state; `None` if they are still these. After one change, it reads one record.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn changed(&self, state: &Reader) -> Result<Option<Self>, ReadError> {
+        let counter = get(state, COUNTER)?;
+        if version(counter.as_ref()) == self.version {
+            return Ok(None);
+        }
+        let Some(counter) = counter.filter(|it| it.version == self.version + 1) else {
+            return Self::read(state).map(Some);
+        };
+        let mut topics = Self { version: counter.version, ..self.clone() };
+        let name = String::from_utf8_lossy(counter.value.get(PREFIX.len()..).unwrap_or_default());
+        if let Some(before) = topics.by_name.remove(&*name) {
+            topics.by_id.remove(&before.id);
+        }
+        get(state, counter.value.clone())?.iter().try_for_each(|found| topics.insert(found))?;
+        Ok(Some(topics))
+    }
+
+    fn insert(&mut self, found: &KeyValue) -> Result<(), ReadError> {
+        let topic = Arc::new(Topic::decode(found)?);
+        self.by_name.insert(topic.name.as_str().into(), Arc::clone(&topic));
+        self.by_id.insert(topic.id, topic);
+        Ok(())
+    }
+
+    /// Rises with every change of a topic.
+    #[must_use]
+    pub fn version(&self) -> i64 {
+        self.version
+    }
+
+    /// The topic with this name.
+    #[must_use]
+    pub fn by_name(&self, name: &str) -> Option<&Arc<Topic>> {
+        self.by_name.get(name)
+    }
+
+    /// The topic with this id.
+    #[must_use]
+    pub fn by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
+        self.by_id.get(&id)
+    }
+
+    /// All of them, by name.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.by_name.values()
+    }
+
+    /// The topic with this name.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn existing(&self, name: &str) -> Result<&Arc<Topic>, Error> {
+        self.by_name(name).ok_or_else(|| unknown_topic(name))
+    }
+
+    /// Refuses a name that no new topic can have.
+    ///
+    /// # Errors
+    /// It is invalid, reserved or taken.
+    pub fn check_free(&self, name: &str) -> Result<(), Error> {
+        check_name(name)?;
+        if name == KAFKAS_LOG {
+            let text = format!("Creation of internal topic {name} is prohibited.");
+            return Err(Error::new(ErrorCode::INVALID_REQUEST, text));
+        }
+        if self.by_name(name).is_some() {
+            return Err(Error::new(
+                ErrorCode::TOPIC_ALREADY_EXISTS,
+                format!("Topic '{name}' already exists."),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Refuses a name that differs from a topic's only in `.` and `_`, as Kafka does: monitoring systems confuse the two.
+    ///
+    /// # Errors
+    /// The text names that topic.
+    pub fn check_distinct(&self, name: &str) -> Result<(), Error> {
+        let unified = |byte| if byte == b'.' { b'_' } else { byte };
+        let collides = |other: &str| other.bytes().map(unified).eq(name.bytes().map(unified));
+        let Some(other) = self.iter().find(|it| collides(&it.name)) else { return Ok(()) };
+        let text = format!("Topic '{name}' collides with existing topic: {}", other.name);
+        Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
+    }
+
+    /// A new topic, with its partitions in the data groups `groups`.
+    ///
+    /// # Errors
+    /// The name is invalid or taken, or the number of partitions is not allowed.
+    pub fn create(
+        &self,
+        (name, id): (&str, TopicId),
+        partitions: i32,
+        settings: Settings,
+        groups: &[GroupId],
+    ) -> Result<Topic, Error> {
+        self.check_free(name)?;
+        self.grow(
+            &Topic {
+                name: name.to_owned(),
+                id,
+                partitions: Vec::new(),
+                settings,
+                created_ms: None,
+            },
+            partitions,
+            groups,
+        )
+    }
+
+    /// The topic with `count` partitions. Each new one goes to the group that has the fewest of this topic, and among
+    /// those to the one with the fewest of all.
+    ///
+    /// # Errors
+    /// That is no increase, or too many.
+    pub fn grow(&self, topic: &Topic, count: i32, groups: &[GroupId]) -> Result<Topic, Error> {
+        let invalid = |text: String| Error::new(ErrorCode::INVALID_PARTITIONS, text);
+        let (name, has) = (&topic.name, topic.partitions.len());
+        let added = usize::try_from(count).unwrap_or(0).saturating_sub(has);
+        if added == 0 {
+            return Err(invalid(format!(
+                "'{name}' cannot have {count} partitions: it needs more than {has}"
+            )));
+        }
+        let all = || self.iter().flat_map(|topic| &topic.partitions);
+        if all().count() + added > PARTITIONS_MAX {
+            return Err(invalid(format!(
+                "all topics together can have at most {PARTITIONS_MAX} partitions"
+            )));
+        }
+        let load_of = |group: &GroupId| {
+            let own = topic.partitions.iter().filter(|it| *it == group).count();
+            (own, all().filter(|it| *it == group).count(), *group)
+        };
+        let (mut loads, mut grown): (Vec<_>, _) =
+            (groups.iter().map(load_of).collect(), topic.clone());
+        for _ in 0..added {
+            let no_group = || {
+                Error::new(ErrorCode::LEADER_NOT_AVAILABLE, "there is no data group yet: try again")
+            };
+            let (own, total, group) = loads.iter_mut().min().ok_or_else(no_group)?;
+            (*own, *total) = (*own + 1, *total + 1);
+            grown.partitions.push(*group);
+        }
+        Ok(grown)
+    }
+
+    /// The command that stores a topic, unless any topic has changed since this state.
+    #[must_use]
+    pub fn store(&self, topic: &Topic) -> Command {
+        counted(COUNTER, self.version, key(topic), [put(key(topic), topic.encode())])
+    }
+
+    /// The same for deleting it. Its [`Deletion`]s begin.
+    #[must_use]
+    pub fn delete(&self, topic: &Topic) -> Command {
+        let changes = [delete(key(topic))].into_iter().chain(Deletion::begin(topic));
+        counted(COUNTER, self.version, key(topic), changes)
+    }
+}
+
+fn key(topic: &Topic) -> Bytes {
+    format!("{PREFIX}{}", topic.name).into()
+}
+
+/// The error for a topic that does not exist.
+#[must_use]
+pub fn unknown_topic(name: &str) -> Error {
+    Error::new(
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        format!("The topic '{name:.249}' does not exist."),
+    )
+}
+
+/// Whether Kafka has a topic of this name for itself. Subscriptions by pattern and lists leave those out.
+#[must_use]
+pub fn is_internal(name: &str) -> bool {
+    INTERNAL.contains(&name)
+}
+
+/// Refuses to append to an internal topic, or to delete its messages.
+///
+/// # Errors
+/// It is one.
+pub fn check_writable(name: &str) -> Result<(), Error> {
+    if is_internal(name) {
+        let text = format!(
+            "'{name}' is the name of an internal topic of Kafka's: clients cannot change its messages"
+        );
+        return Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text));
+    }
+    Ok(())
+}
+
+/// Refuses a name that Kafka would refuse.
+///
+/// # Errors
+/// The text says what is allowed.
+pub fn check_name(name: &str) -> Result<(), Error> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.len() <= TOPIC_NAME_BYTES_MAX
+        && name.bytes().all(is_allowed)
+        && !["", ".", ".."].contains(&name)
+    {
+        return Ok(());
+    }
+    let text = format!(
+        "'{name:.64}' cannot be the name of a topic: use 1 to {TOPIC_NAME_BYTES_MAX} ASCII letters, digits, '.', '_' and '-', \
+         but not '.' or '..'"
+    );
+    Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
+}

@@ -1,0 +1,151 @@
+//! `CreateTopics`, `DeleteTopics` and `CreatePartitions`.
+
+use super::configs::source;
+use crate::Call;
+use crate::errors::{fields, of_topics};
+use crate::metadata::PARTITIONS_DEFAULT;
+use std::collections::BTreeMap;
+use synod_auth::TopicUse;
+use synod_catalog::REPLICAS;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::settings::Settings;
+use synod_kafka_rules::topics::Topic;
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::create_partitions::{
+    CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopicResult,
+};
+use synod_kafka_wire::create_topics::{
+    CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest,
+    CreateTopicsResponse,
+};
+use synod_kafka_wire::delete_topics::{
+    DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
+};
+use synod_partitions::TopicId;
+
+/// Asks for the default number of partitions or replicas.
+const DEFAULT: i16 = -1;
+
+pub(crate) async fn create_topics(
+    call: &Call,
+    request: CreateTopicsRequest,
+) -> CreateTopicsResponse {
+    let mut response = CreateTopicsResponse::default();
+    let mut counts = BTreeMap::<String, usize>::new();
+    for asked in &request.topics {
+        *counts.entry(asked.name.clone()).or_default() += 1;
+    }
+    for asked in request.topics {
+        let created = match counts.remove(&asked.name) {
+            Some(1) => {
+                let name = (&*asked.name, TopicUse::Manage);
+                call.streams.create(&call.access, name, parse(&asked), request.validate_only).await
+            }
+            Some(_) => Err(Error::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")),
+            None => continue,
+        };
+        let (error_code, error_message) = fields(&created);
+        let mut result = CreatableTopicResult {
+            name: asked.name,
+            error_code,
+            error_message,
+            ..CreatableTopicResult::default()
+        };
+        if let Ok(topic) = created {
+            result.topic_id = topic.id.0;
+            result.num_partitions = topic.partitions.len().try_into().unwrap_or(i32::MAX);
+            result.replication_factor =
+                call.access.members().len().min(REPLICAS).try_into().unwrap_or(DEFAULT);
+            let configs =
+                topic.settings.iter().map(|(setting, value, is_default)| CreatableTopicConfigs {
+                    name: setting.name.to_owned(),
+                    value: Some(value.to_owned()),
+                    config_source: source(is_default),
+                    ..CreatableTopicConfigs::default()
+                });
+            result.configs = Some(configs.collect());
+        }
+        response.topics.push(result);
+    }
+    response
+}
+
+/// Every topic has the replicas of its groups, whatever smaller number or places a program asks for.
+fn parse(asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
+    if let Some(it) = asked.configs.iter().find(|it| it.value.is_none()) {
+        let text = format!("Null value not supported for topic configs: {:.64}", it.name);
+        return Err(Error::new(ErrorCode::INVALID_CONFIG, text));
+    }
+    let settings = Settings::parse(
+        asked.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap_or_default())),
+    )?;
+    let replicas = asked.replication_factor;
+    if replicas != DEFAULT
+        && !usize::try_from(replicas).is_ok_and(|it| (1..=REPLICAS).contains(&it))
+    {
+        let text = format!(
+            "a replication factor of {replicas} is not possible: every partition has up to {REPLICAS} replicas"
+        );
+        return Err(Error::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
+    }
+    let partitions = match asked.num_partitions {
+        count if count != i32::from(DEFAULT) => count,
+        _ if asked.assignments.is_empty() => PARTITIONS_DEFAULT,
+        _ => asked.assignments.len().try_into().unwrap_or(i32::MAX),
+    };
+    Ok((partitions, settings))
+}
+
+pub(crate) async fn delete_topics(
+    call: &Call,
+    request: DeleteTopicsRequest,
+) -> DeleteTopicsResponse {
+    let by_name = request
+        .topic_names
+        .into_iter()
+        .map(|name| DeleteTopicState { name: Some(name), topic_id: [0; 16] });
+    let mut response = DeleteTopicsResponse::default();
+    for asked in request.topics.into_iter().chain(by_name) {
+        let deleted = delete(call, &asked).await;
+        let (error_code, error_message) = fields(&deleted);
+        let (name, topic_id) =
+            deleted.map_or((asked.name, asked.topic_id), |topic| (Some(topic.name), topic.id.0));
+        response.responses.push(DeletableTopicResult { name, topic_id, error_code, error_message });
+    }
+    response
+}
+
+async fn delete(call: &Call, asked: &DeleteTopicState) -> Result<Topic, Error> {
+    if let Some(name) = &asked.name {
+        return call.streams.delete_topic(&call.access, name, None).await;
+    }
+    let topics = call.streams.current_topics().await.map_err(|failure| of_topics(&failure))?;
+    let topic = topics.by_id(TopicId(asked.topic_id));
+    let topic =
+        topic.ok_or_else(|| Error::new(ErrorCode::UNKNOWN_TOPIC_ID, "no topic has this id"))?;
+    call.streams.delete_topic(&call.access, &topic.name, Some(topic.id)).await
+}
+
+pub(crate) async fn create_partitions(
+    call: &Call,
+    request: CreatePartitionsRequest,
+) -> CreatePartitionsResponse {
+    let mut response = CreatePartitionsResponse::default();
+    for asked in request.topics {
+        let grown = call
+            .streams
+            .change_topic(&call.access, (&asked.name, TopicUse::Manage), &|topics, groups| {
+                let topic = topics.grow(topics.existing(&asked.name)?, asked.count, groups)?;
+                let command = (!request.validate_only).then(|| topics.store(&topic));
+                Ok((topic, command))
+            })
+            .await;
+        let (error_code, error_message) = fields(&grown);
+        response.results.push(CreatePartitionsTopicResult {
+            name: asked.name,
+            error_code,
+            error_message,
+        });
+    }
+    response
+}

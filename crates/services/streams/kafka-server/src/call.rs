@@ -1,0 +1,81 @@
+//! One request, as its handler sees it.
+
+use crate::Streams;
+use crate::errors::{not_leader, of_partition};
+use std::sync::Arc;
+use synod_access::Access;
+use synod_auth::{Need, TopicUse};
+use synod_consensus::GroupId;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::brokers::Broker;
+use synod_kafka_rules::topics::{Topic, unknown_topic};
+use synod_kafka_wire::{ErrorCode, RequestHeader};
+use synod_partitions::PartitionId;
+
+/// Who asks, and in which version.
+#[derive(Clone)]
+pub(crate) struct Call {
+    pub(crate) streams: Streams,
+    /// The client's access to the service group.
+    pub(crate) access: Access,
+    pub(crate) header: RequestHeader,
+    /// Whether the connection has TLS. The client is sent only to ports of the same kind.
+    pub(crate) is_encrypted: bool,
+}
+
+impl Call {
+    /// The coordinator of consumer groups, if there is one now.
+    pub(crate) async fn coordinator(&self) -> Option<Broker> {
+        self.streams.coordinator(self.is_encrypted).await
+    }
+
+    /// Refuses a user who may not use a topic so, by rights that are as new as the local state of `access`'s group.
+    pub(crate) async fn require(
+        access: &Access,
+        name: &str,
+        needed: TopicUse,
+    ) -> Result<(), Error> {
+        let access = access.about(format!("topic={name:.249}"));
+        access
+            .require_all(&[Need::topic(name, needed)])
+            .await
+            .map_err(|failure| of_partition(&failure))
+    }
+
+    /// A topic that the user may use so. A user without the right cannot tell whether it exists. This only preselects, by
+    /// the rights that the node knows: the partition's group decides.
+    pub(crate) async fn topic(
+        &self,
+        name: &str,
+        needed: TopicUse,
+        is_current: &mut bool,
+    ) -> Result<Arc<Topic>, Error> {
+        if !self.access.allows(&Need::topic(name, needed)) {
+            Self::require(&self.access, name, needed).await?;
+        }
+        let known = self.streams.topics().map_err(|_| not_leader())?;
+        if let Some(topic) = known.by_name(name) {
+            return Ok(Arc::clone(topic));
+        }
+        if std::mem::replace(is_current, true) {
+            return Err(unknown_topic(name));
+        }
+        let current = self.streams.current_topics().await;
+        *is_current = current.is_ok();
+        current.map_err(|_| not_leader())?.existing(name).cloned()
+    }
+
+    /// A partition that this node serves, and its group.
+    pub(crate) fn partition(
+        &self,
+        topic: &Result<Arc<Topic>, Error>,
+        index: i32,
+    ) -> Result<(PartitionId, GroupId), Error> {
+        let topic = topic.as_ref().map_err(Error::clone)?;
+        let (id, group) = topic.partition(index).ok_or_else(|| {
+            let text = format!("the topic '{}' has no partition {index}", topic.name);
+            Error::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text)
+        })?;
+        if self.streams.serves(group) { Ok((id, group)) } else { Err(not_leader()) }
+    }
+}

@@ -1,0 +1,36 @@
+//! What the cluster's version and origin mean for streams.
+
+use crate::Streams;
+use synod_access::ClusterKind;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::groups::OffsetRetention;
+use synod_kafka_wire::ErrorCode;
+
+impl Streams {
+    pub(crate) fn has_version_4(&self) -> bool {
+        self.0.meta.status().cluster_version >= 4
+    }
+
+    /// Refuses a setting that members of an older release would not follow.
+    pub(crate) fn require_version_4(&self, setting: &str) -> Result<(), Error> {
+        if self.has_version_4() {
+            return Ok(());
+        }
+        let text = format!("{setting} needs cluster version 4: run `synod cluster upgrade`");
+        Err(Error::new(ErrorCode::INVALID_CONFIG, text))
+    }
+
+    /// Whether clients may rely on what older releases kept and accepted.
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.0.meta.environment().kind == ClusterKind::Upgraded
+    }
+
+    pub(crate) fn default_offset_retention(&self) -> OffsetRetention {
+        if self.is_upgraded() { OffsetRetention::UNLIMITED } else { OffsetRetention::WEEK }
+    }
+
+    /// The cluster time to stamp with, in milliseconds since 1970.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.clock().now_ms().cast_signed()
+    }
+}

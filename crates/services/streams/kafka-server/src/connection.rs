@@ -1,0 +1,271 @@
+//! One client: reads its requests, and writes their responses in the same order.
+//!
+//! The batches of a Produce request are queued when it is read, so that several requests share a commit. Every other
+//! request runs once those before it have their responses.
+
+use crate::append_queue::AppendQueues;
+use crate::dispatch::dispatch;
+use crate::errors::of_topics;
+use crate::frames::{FrameMemory, Frames, Reservation, invalid};
+use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, FRAME_TIMEOUT, REQUESTS_IN_FLIGHT_MAX};
+use crate::login::Login;
+use crate::{Call, Streams, audit, produce};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_access::AuditedRequest;
+use synod_frontend::{Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId};
+use synod_kafka_wire::api_versions::ApiVersionsResponse;
+use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
+use synod_tls::Stream;
+use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+/// What the connections of a node share.
+pub(crate) struct Port {
+    pub(crate) frontend: Frontend,
+    pub(crate) streams: Streams,
+    pub(crate) counters: Arc<ProtocolCounters>,
+    pub(crate) memory: FrameMemory,
+}
+
+/// Yields the parts of a response; none if the client expects none. An error closes the connection.
+type Pending = BoxFuture<'static, io::Result<Vec<Bytes>>>;
+
+struct Connection {
+    port: Arc<Port>,
+    peer: Peer,
+    login: Login,
+    appends: AppendQueues,
+    /// What the client called itself last.
+    client_id: Option<String>,
+}
+
+/// How long a request that waits on purpose may go on once the node stops: what a fetch waits by default, and a margin.
+const LONG_POLL_GRACE: Duration = Duration::from_millis(600);
+
+/// How long a node that stops discards requests after its last response. Closing a socket with unread bytes resets it, and the
+/// client could lose responses.
+const LINGER_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Serves a client until it leaves, or the node stops or is cut off.
+///
+/// Clients keep asking a broker for metadata as long as it responds, even if it never names a leader. So a node that is cut off
+/// acts like a broker that has failed.
+pub(crate) async fn serve(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
+    let streams = port.streams.clone();
+    tokio::select! {
+        biased;
+        () = streams.until_cut_off() => Err(io::Error::other("this node reaches no majority")),
+        served = serve_requests(port, accepted) => served,
+    }
+}
+
+async fn serve_requests(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
+    let _counted = port.counters.connect();
+    let (peer, address) = (accepted.peer(), accepted.stream.socket().peer_addr()?);
+    let (input, output) = tokio::io::split(accepted.stream);
+    let (mut frames, closing) =
+        (Frames::new(input, port.memory.clone()), port.frontend.closing.clone());
+    let login = Login::new(&port.frontend, &peer);
+    let mut connection =
+        Connection { port, peer, login, appends: AppendQueues::default(), client_id: None };
+    let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT_MAX);
+    let mut writing = std::pin::pin!(write_responses(output, receiver));
+    let (result, is_writing) = tokio::select! {
+        read = connection.read_requests(&mut frames, sender) => (read, true),
+        written = &mut writing => (written, false),
+    };
+    connection.report(address, &result);
+    if is_writing {
+        // A client may close right after its last commit.
+        _ = timeout(CLOSED_GRACE, writing).await;
+    }
+    if closing.is_given() {
+        _ = timeout(LINGER_TIMEOUT, frames.discard()).await;
+    }
+    result
+}
+
+impl Connection {
+    fn report(&self, address: SocketAddr, result: &io::Result<()>) {
+        if let Some(error) =
+            result.as_ref().err().filter(|error| error.kind() == ErrorKind::InvalidData)
+        {
+            let client_id = format!("{:.128}", self.client_id.as_deref().unwrap_or_default());
+            warn!(client = %address, ?client_id, "closing the connection of a Kafka client: {error}");
+        }
+    }
+
+    async fn read_requests(
+        &mut self,
+        frames: &mut Frames,
+        responses: mpsc::Sender<(Pending, Reservation)>,
+    ) -> io::Result<()> {
+        let mut closed = std::pin::pin!(self.port.frontend.closing.clone().signal());
+        loop {
+            let bytes_max = self.login.frame_bytes_max();
+            let next = tokio::select! {
+                biased;
+                () = &mut closed => None,
+                next = frames.next(bytes_max) => next?,
+            };
+            let Some((frame, reservation)) = next else { return Ok(()) };
+            let pending = self.begin(frame).await?;
+            if responses.send((pending, reservation)).await.is_err() || self.login.has_failed() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn begin(&mut self, frame: Bytes) -> io::Result<Pending> {
+        if self.login.expects_bare_message() {
+            let response = self.login.bare_message(&frame).await.map_err(invalid)?;
+            return Ok(ready(Ok(vec![response])).boxed());
+        }
+        let (header, request) = match decode_request(frame) {
+            Ok(decoded) => decoded,
+            Err(bad) => {
+                self.client_id = bad.client_id.clone().or(self.client_id.take());
+                let response = bad.response().ok_or_else(|| invalid(bad.to_string()))?;
+                return Ok(ready(Ok(response)).boxed());
+            }
+        };
+        self.client_id.clone_from(&header.client_id);
+        if let Some(response) = self.before_login(&header, &request).await? {
+            return Ok(ready(Ok(encode_response(&header, &response))).boxed());
+        }
+        let mut running =
+            self.port.counters.begin(header.api.name()).named(RequestId::None, self.peer.address);
+        let call = self.call(header).await?;
+        if let Request::Produce(request) = request {
+            let (is_answered, appended) =
+                (request.acks != 0, produce::begin(&call, request, &mut self.appends).await);
+            return Ok(Box::pin(async move {
+                let response = appended.await;
+                running.end(produce::outcome(&response));
+                match produce::first_error(&response) {
+                    _ if is_answered => Ok(encode_response(&call.header, &response.into())),
+                    None => Ok(Vec::new()),
+                    // Only so does such a producer learn that it must look for another leader.
+                    Some(code) => Err(io::Error::other(format!(
+                        "a batch with acks=0 failed: {}",
+                        code.name()
+                    ))),
+                }
+            }));
+        }
+        let closing = self.port.frontend.closing.clone();
+        Ok(Box::pin(async move {
+            // These wait on purpose, which says nothing about the cluster's speed.
+            let is_long_poll = matches!(
+                request,
+                Request::Fetch(_) | Request::JoinGroup(_) | Request::SyncGroup(_)
+            );
+            if is_long_poll {
+                running.measure(ready(())).await;
+            }
+            let (is_change, group) = (audit::is_change(&request), audit::group_of(&request));
+            let response = tokio::select! {
+                biased;
+                response = dispatch(&call, request) => response?,
+                () = closing.signal().then(|()| sleep(LONG_POLL_GRACE)), if is_long_poll => {
+                    return Err(io::Error::other("the node stops"));
+                }
+            };
+            if is_change {
+                audit::log(&call, &group, &response).await;
+            }
+            running.end(Outcome::Done);
+            Ok(encode_response(&call.header, &response))
+        }))
+    }
+
+    /// Responds to the calls that need no login; `None` for the others.
+    async fn before_login(
+        &mut self,
+        header: &RequestHeader,
+        request: &Request,
+    ) -> io::Result<Option<Response>> {
+        Ok(Some(match request {
+            Request::ApiVersions(_) => ApiVersionsResponse::offered().into(),
+            Request::SaslHandshake(request) => {
+                self.login.handshake(header.version, &request.mechanism).into()
+            }
+            Request::SaslAuthenticate(request) => {
+                self.login.authenticate(&request.auth_bytes).await.map_err(invalid)?.into()
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    async fn call(&self, header: RequestHeader) -> io::Result<Call> {
+        self.login.admit(header.api).await.map_err(invalid)?;
+        let (access, streams) = (self.login.access(), self.port.streams.clone());
+        let service = streams.begin().await;
+        let service = service.map_err(|failure| {
+            invalid(format!("streams are not available: {}", of_topics(&failure)))
+        })?;
+        let audited = AuditedRequest::new(
+            self.peer.address,
+            format!("kafka/{}", header.api.name()),
+            String::new(),
+        );
+        let access = access.in_group(service).for_request(audited);
+        Ok(Call { streams, access, header, is_encrypted: self.peer.is_encrypted })
+    }
+}
+
+async fn write_responses(
+    output: WriteHalf<Stream>,
+    mut responses: mpsc::Receiver<(Pending, Reservation)>,
+) -> io::Result<()> {
+    let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
+    // A client that has gone must not cancel its remaining requests.
+    let mut written = Ok(());
+    while let Some((mut pending, reservation)) =
+        flushed(&mut output, &mut written, responses.recv()).await?
+    {
+        let parts = flushed(&mut output, &mut written, &mut pending).await?;
+        drop(reservation);
+        if parts.is_err() {
+            in_time(output.flush()).await??;
+        }
+        for mut part in parts? {
+            // Each write has its own timeout, so a slow client that keeps reading stays.
+            while written.is_ok() && !part.is_empty() {
+                written = in_time(output.write_buf(&mut part)).await?.map(drop);
+            }
+        }
+    }
+    written?;
+    output.shutdown().await
+}
+
+/// A client that reads nothing would keep the memory of its further requests from all others.
+async fn in_time<T>(write: impl Future<Output = T>) -> io::Result<T> {
+    let late = |_| invalid(format!("it has not read a response in {FRAME_TIMEOUT:?}"));
+    timeout(FRAME_TIMEOUT, write).await.map_err(late)
+}
+
+/// Awaits `next`, and sends what is buffered unless it is ready at once: responses that are ready together share a write.
+async fn flushed<T>(
+    output: &mut BufWriter<WriteHalf<Stream>>,
+    written: &mut io::Result<()>,
+    next: impl Future<Output = T>,
+) -> io::Result<T> {
+    let mut next = std::pin::pin!(next);
+    if let Some(result) = (&mut next).now_or_never() {
+        return Ok(result);
+    }
+    if written.is_ok() {
+        *written = in_time(output.flush()).await?;
+    }
+    Ok(next.await)
+}

@@ -1,0 +1,60 @@
+//! Gives the failures of the cluster the codes to which Kafka's clients react in the right way.
+
+use synod_access::{Failure, Refused};
+use synod_kafka_rules::Error;
+use synod_kafka_wire::ErrorCode;
+
+/// For a request to a partition's group. All codes but those of rights and room make a client retry.
+pub(crate) fn of_partition(failure: &Failure) -> Error {
+    match failure {
+        Failure::Refused(Refused::Denied(_)) => denied(),
+        Failure::Refused(Refused::DiskFull) => no_room(),
+        Failure::Refused(Refused::TooManyRequests) => Error::new(
+            ErrorCode::NOT_ENOUGH_REPLICAS,
+            "the node is overloaded; nothing was written",
+        ),
+        Failure::Refused(_) => not_leader(),
+        Failure::Unknown(_) | Failure::Fatal(_) => unknown(failure),
+    }
+}
+
+/// For a request about topics.
+pub(crate) fn of_topics(failure: &Failure) -> Error {
+    match failure {
+        Failure::Refused(Refused::Denied(_)) => denied(),
+        Failure::Refused(Refused::KeySpaces(reason)) => {
+            Error::new(ErrorCode::LEADER_NOT_AVAILABLE, reason.to_string())
+        }
+        Failure::Refused(_) => {
+            let text = format!("the cluster cannot serve this now ({failure}): try again");
+            Error::new(ErrorCode::LEADER_NOT_AVAILABLE, text)
+        }
+        Failure::Unknown(_) | Failure::Fatal(_) => unknown(failure),
+    }
+}
+
+fn unknown(failure: &Failure) -> Error {
+    Error::new(ErrorCode::REQUEST_TIMED_OUT, format!("it may have been carried out: {failure}"))
+}
+
+fn denied() -> Error {
+    let text = "the user lacks the right to this topic: consumers need `read`, producers `write`, and changes \
+                of the topic `manage`";
+    Error::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, text)
+}
+
+pub(crate) fn not_leader() -> Error {
+    Error::new(ErrorCode::NOT_LEADER_OR_FOLLOWER, "this node does not lead the partition")
+}
+
+pub(crate) fn no_room() -> Error {
+    let text = "the quota of streams is used up, or a disk is nearly full: shorten the retention, or add space";
+    Error::new(ErrorCode::POLICY_VIOLATION, text)
+}
+
+/// The code and the text of a response.
+pub(crate) fn fields<T>(result: &Result<T, Error>) -> (ErrorCode, Option<String>) {
+    result
+        .as_ref()
+        .map_or_else(|error| (error.code, Some(error.text.clone())), |_| (ErrorCode::NONE, None))
+}

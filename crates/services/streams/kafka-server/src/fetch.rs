@@ -1,0 +1,255 @@
+//! Fetch: returns committed batches from the local replica, and waits if there are none.
+
+use crate::Call;
+use crate::limits::{FETCH_BYTES_MAX, FETCH_WAIT_MAX};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use synod_auth::TopicUse;
+use synod_consensus::GroupId;
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
+use synod_mvcc::{Fatal, Reader};
+use synod_partitions::PartitionId;
+use tokio::time::{Instant, timeout_at};
+use tracing::{error, info};
+
+/// The first version whose clients can read zstd.
+const ZSTD_FROM: i16 = 10;
+
+/// What a request wants of one partition.
+#[derive(Clone, Copy)]
+struct Wanted {
+    /// The position of its topic in the request.
+    topic: usize,
+    index: i32,
+    offset: i64,
+    bytes_max: usize,
+    place: Result<(PartitionId, GroupId), ErrorCode>,
+}
+
+/// One attempt to fill a response.
+struct Attempt {
+    wanted: Arc<[Wanted]>,
+    /// The states of the groups that this node serves.
+    states: BTreeMap<GroupId, Reader>,
+    bytes_max: usize,
+    reads_zstd: bool,
+}
+
+pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
+    // Sessions are declined with the id 0, so clients name all partitions each time.
+    if request.session_id != 0 && request.session_epoch > 0 {
+        return FetchResponse {
+            error_code: ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
+            ..FetchResponse::default()
+        };
+    }
+    let wait =
+        Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0)).min(FETCH_WAIT_MAX);
+    let (deadline, wanted) = (Instant::now() + wait, resolve(call, &request).await);
+    let bytes_max = size(request.max_bytes).min(FETCH_BYTES_MAX);
+    let places = wanted.iter().filter_map(|wanted| wanted.place.ok());
+    let waiter = call.streams.0.wakeups.waiter(&call.streams.0.meta, places);
+    let mut is_woken = false;
+    let partitions = loop {
+        let (partitions, is_full) = read_confirmed(call, &wanted, bytes_max, is_woken).await;
+        let bytes: usize =
+            partitions.iter().filter_map(|it| it.records.as_ref()).map(bytes::Bytes::len).sum();
+        let has_error = partitions.iter().any(|it| !it.error_code.is_ok());
+        let is_enough =
+            is_full || bytes >= size(request.min_bytes) || has_error || wanted.is_empty();
+        if is_enough || timeout_at(deadline, waiter.changed()).await.is_err() {
+            break partitions;
+        }
+        is_woken = bytes == 0;
+    };
+    respond(call, request, &wanted, partitions).await
+}
+
+fn size(bytes: i32) -> usize {
+    bytes.try_into().unwrap_or(0)
+}
+
+async fn resolve(call: &Call, request: &FetchRequest) -> Arc<[Wanted]> {
+    let (mut wanted, mut is_current) = (Vec::new(), false);
+    for (at, asked) in request.topics.iter().enumerate() {
+        let topic = call.topic(&asked.topic, TopicUse::Read, &mut is_current).await;
+        wanted.extend(asked.partitions.iter().map(|partition| Wanted {
+            topic: at,
+            index: partition.partition,
+            offset: partition.fetch_offset,
+            bytes_max: size(partition.partition_max_bytes),
+            place:
+                call.partition(&topic, partition.partition).map_err(|error| retriable(error.code)),
+        }));
+    }
+    wanted.into()
+}
+
+/// Java's consumer ends at any code that it does not expect in a partition.
+fn retriable(code: ErrorCode) -> ErrorCode {
+    match code {
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => code,
+        _ => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+    }
+}
+
+/// "Out of range" makes a consumer jump, so a replica says it only if it is known not to lag.
+async fn read_confirmed(
+    call: &Call,
+    wanted: &Arc<[Wanted]>,
+    bytes_max: usize,
+    is_woken: bool,
+) -> (Vec<PartitionData>, bool) {
+    let groups: BTreeSet<GroupId> = wanted.iter().filter_map(|it| Some(it.place.ok()?.1)).collect();
+    let (first, is_full) = read(call, wanted, &groups, bytes_max, is_woken).await;
+    if first.iter().all(|it| it.error_code != ErrorCode::OFFSET_OUT_OF_RANGE) {
+        return (first, is_full);
+    }
+    let mut confirmed = BTreeSet::new();
+    for group in groups {
+        confirmed.extend(call.access.in_group(group).linearize().await.ok().map(|()| group));
+    }
+    read(call, wanted, &confirmed, bytes_max, false).await
+}
+
+/// `is_woken` says that the batches have just been appended, and are in memory.
+async fn read(
+    call: &Call,
+    wanted: &Arc<[Wanted]>,
+    groups: &BTreeSet<GroupId>,
+    bytes_max: usize,
+    is_woken: bool,
+) -> (Vec<PartitionData>, bool) {
+    let state =
+        |group: &GroupId| Some((*group, call.streams.0.meta.in_group(*group).reader_now().ok()?));
+    let states =
+        groups.iter().filter(|group| call.streams.serves(**group)).filter_map(state).collect();
+    let attempt = Attempt {
+        wanted: Arc::clone(wanted),
+        states,
+        bytes_max,
+        reads_zstd: call.header.version >= ZSTD_FROM,
+    };
+    if is_woken || !attempt.has_batches() {
+        attempt.run()
+    } else {
+        call.streams.on_disk(move || attempt.run()).await
+    }
+}
+
+impl Attempt {
+    fn has_batches(&self) -> bool {
+        let is_behind = |wanted: &Wanted| {
+            let (id, group) = wanted.place.ok()?;
+            Some(self.states.get(&group)?.partition(id).ok()?.end > wanted.offset)
+        };
+        self.wanted.iter().any(|wanted| is_behind(wanted) == Some(true))
+    }
+
+    /// Returns the partitions, and whether a limit has left batches out.
+    fn run(&self) -> (Vec<PartitionData>, bool) {
+        let (mut bytes, mut is_full) = (0, false);
+        let mut read = |wanted: &Wanted| {
+            let (id, group) = wanted.place?;
+            let state = self.states.get(&group).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+            self.read(state, id, wanted, (&mut bytes, &mut is_full)).map_err(|fatal| {
+                error!(%group, "cannot read a partition: {fatal}");
+                ErrorCode::KAFKA_STORAGE_ERROR
+            })
+        };
+        let partitions =
+            self.wanted.iter().map(|it| read(it).unwrap_or_else(|code| failed(it, code))).collect();
+        (partitions, is_full)
+    }
+
+    fn read(
+        &self,
+        state: &Reader,
+        id: PartitionId,
+        wanted: &Wanted,
+        (bytes, is_full): (&mut usize, &mut bool),
+    ) -> Result<PartitionData, Fatal> {
+        let partition = state.partition(id)?;
+        if !(partition.start..=partition.end).contains(&wanted.offset) {
+            return Ok(failed(wanted, ErrorCode::OFFSET_OUT_OF_RANGE));
+        }
+        let room = wanted.bytes_max.min(self.bytes_max.saturating_sub(*bytes));
+        let may_read = wanted.offset < partition.end && (*bytes == 0 || room > 0);
+        let mut batches =
+            if may_read { state.batches(id, wanted.offset, room)? } else { Vec::new() };
+        let mut length = batches.iter().map(|stored| stored.batch.bytes().len()).sum();
+        // Only the first batch of a response may exceed the limits: without it the consumer would never advance.
+        if *bytes > 0 && length > room {
+            (batches, length) = (Vec::new(), 0);
+        }
+        if !self.reads_zstd && batches.iter().any(|stored| stored.batch.is_zstd()) {
+            return Ok(failed(wanted, ErrorCode::UNSUPPORTED_COMPRESSION_TYPE));
+        }
+        let mut records = Vec::with_capacity(length);
+        batches.iter().for_each(|stored| stored.batch.write_at(stored.first_offset, &mut records));
+        let next = batches
+            .last()
+            .map_or(wanted.offset, |it| it.first_offset + i64::from(it.batch.records()));
+        (*bytes, *is_full) = (*bytes + length, *is_full || next < partition.end);
+        Ok(PartitionData {
+            partition_index: wanted.index,
+            high_watermark: partition.end,
+            last_stable_offset: partition.end,
+            log_start_offset: partition.start,
+            records: Some(records.into()),
+            ..PartitionData::default()
+        })
+    }
+}
+
+fn failed(wanted: &Wanted, error_code: ErrorCode) -> PartitionData {
+    PartitionData {
+        partition_index: wanted.index,
+        error_code,
+        high_watermark: -1,
+        ..PartitionData::default()
+    }
+}
+
+/// Checks the rights after reading: a right that was withdrawn before a batch was appended does not show it.
+async fn respond(
+    call: &Call,
+    request: FetchRequest,
+    wanted: &[Wanted],
+    partitions: Vec<PartitionData>,
+) -> FetchResponse {
+    let topics = request
+        .topics
+        .into_iter()
+        .map(|it| FetchableTopicResponse { topic: it.topic, partitions: Vec::new() });
+    let (mut responses, mut checked): (Vec<_>, _) = (topics.collect(), BTreeMap::new());
+    for (wanted, mut partition) in wanted.iter().zip(partitions) {
+        let response = &mut responses[wanted.topic];
+        if let (Ok((_, group)), true) = (wanted.place, partition.error_code.is_ok()) {
+            let allowed = match checked.get(&(wanted.topic, group)) {
+                Some(allowed) => *allowed,
+                None => {
+                    Call::require(&call.access.in_group(group), &response.topic, TopicUse::Read)
+                        .await
+                        .map_err(|it| it.code)
+                }
+            };
+            checked.insert((wanted.topic, group), allowed);
+            partition = allowed.map_or_else(|code| failed(wanted, retriable(code)), |()| partition);
+        }
+        if partition.error_code == ErrorCode::OFFSET_OUT_OF_RANGE {
+            let (topic, client_id) = (&response.topic, &call.header.client_id);
+            info!(
+                topic,
+                partition = wanted.index,
+                offset = wanted.offset,
+                ?client_id,
+                "a consumer's offset is out of range"
+            );
+        }
+        response.partitions.push(partition);
+    }
+    FetchResponse { responses, ..FetchResponse::default() }
+}

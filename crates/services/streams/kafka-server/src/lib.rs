@@ -1,0 +1,54 @@
+//! Serves [Kafka's protocol](https://kafka.apache.org/protocol) on ports of `synod-frontend`.
+//!
+//! [`Streams`] is what a node knows of topics and brokers, with or without such a port, and [`Kafka`] serves the ports.
+//! `connection.rs` reads requests and writes responses, and `dispatch.rs` passes each to its handler.
+//!
+//! # Invariants
+//! - A connection gets its responses in the order of its requests, and its batches are appended in that order.
+//! - No append is proposed twice: the client retries, and the partition checks its sequence.
+//! - "Unknown topic" and "offset out of range" are decided from a state that is at least as new as the request.
+//!
+//! # Tests
+//! `crates/app/synod/tests/suite/streams.rs` runs real nodes, and `clients/streams.py` real clients.
+
+mod admin;
+mod append_queue;
+mod audit;
+mod blocking;
+mod call;
+mod cluster;
+mod connection;
+mod deletions;
+mod dispatch;
+mod errors;
+mod fetch;
+mod frames;
+mod groups;
+mod housekeeping;
+mod limits;
+mod list_offsets;
+mod login;
+mod marks;
+mod metadata;
+mod produce;
+mod producers;
+mod refusals;
+mod server;
+mod streams;
+mod topic_changes;
+mod wakeups;
+
+pub use metadata::PARTITIONS_DEFAULT;
+pub use server::Kafka;
+pub use streams::Streams;
+
+use call::Call;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+fn random<const N: usize>() -> [u8; N] {
+    synod_access::draw().expect("the node has drawn random numbers since its start")
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,80 @@
+//! Removes the old marks of deleted topics from the data groups.
+//!
+//! A mark refuses the batches of a node that does not know of the deletion. Without it, such a node would acknowledge messages
+//! for a topic that is gone. So a node that may have missed a deletion for that long asks the service group first.
+
+use crate::Streams;
+use crate::errors::not_leader;
+use crate::limits::{AGED_MARKS_MAX, MARK_KEPT_MS, MARK_SWEEP_INTERVAL, TOPICS_TRUSTED_MS};
+use crate::streams::unreadable;
+use std::sync::atomic::Ordering;
+use synod_access::Failure;
+use synod_consensus::GroupId;
+use synod_kafka_rules::Error;
+use synod_mvcc::PartitionCommand;
+use synod_partitions::PartitionId;
+use tracing::debug;
+
+impl Streams {
+    /// Ages the marks in the groups that this node leads, until it stops.
+    pub(crate) async fn sweep_marks(&self) {
+        loop {
+            let groups = self.stream_groups().unwrap_or_default();
+            for group in groups.data.iter().copied().filter(|group| self.leads(*group)) {
+                if let Err(failure) = self.age_marks(group).await {
+                    debug!(%group, "cannot remove the marks of deleted topics now: {failure}");
+                }
+            }
+            // Spares producers the check of `require_existing`.
+            _ = self.confirm_topics().await;
+            self.clock().sleep(MARK_SWEEP_INTERVAL).await;
+        }
+    }
+
+    async fn age_marks(&self, group: GroupId) -> Result<(), Failure> {
+        let node = self.0.meta.in_group(group);
+        let confirmed_ms = node.environment().clock.confirmed_ms().map(u64::cast_signed);
+        let Some(now_ms) = confirmed_ms.filter(|_| self.has_version_4()) else { return Ok(()) };
+        let oldest_ms = now_ms - MARK_KEPT_MS;
+        loop {
+            let state = node.reader_now()?;
+            let topics = self.on_disk(move || state.marks_to_age(oldest_ms, AGED_MARKS_MAX)).await;
+            let topics = topics.map_err(unreadable)?;
+            if topics.is_empty() {
+                return Ok(());
+            }
+            let age = PartitionCommand::AgeMarks { now_ms, oldest_ms, topics };
+            if node.propose(&age.into()).await?.result.is_err() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn confirm_topics(&self) -> Result<(), Failure> {
+        let began_ms = self.now_ms();
+        self.current_topics().await?;
+        self.0.topics_confirmed_ms.store(began_ms, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Refuses a partition whose topic may have been deleted so long ago that its mark is gone.
+    pub(crate) async fn require_existing(
+        &self,
+        id: PartitionId,
+        group: GroupId,
+    ) -> Result<(), Error> {
+        let confirmed_ms = self.0.topics_confirmed_ms.load(Ordering::Relaxed);
+        if self.now_ms().abs_diff(confirmed_ms) > TOPICS_TRUSTED_MS {
+            // A partition with messages was not dropped, and works without the service group.
+            let state = self.0.meta.in_group(group).reader_now().map_err(|_| not_leader())?;
+            if state.partition(id)?.end > 0 {
+                return Ok(());
+            }
+            drop(state);
+            self.confirm_topics().await.map_err(|_| not_leader())?;
+        }
+        // The caller may have found the topic before the confirmation.
+        let exists = self.topics().is_ok_and(|topics| topics.by_id(id.topic).is_some());
+        if exists { Ok(()) } else { Err(not_leader()) }
+    }
+}

@@ -1,0 +1,161 @@
+//! Produce and `InitProducerId`.
+
+use crate::append_queue::{AppendQueues, Appended, Queued};
+use crate::errors::{fields, no_room};
+use crate::{Call, refusals};
+use bytes::Bytes;
+use std::sync::Arc;
+use synod_auth::TopicUse;
+use synod_frontend::Outcome;
+use synod_kafka_rules::topics::{Topic, check_writable};
+use synod_kafka_rules::{Error, batches};
+use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use synod_kafka_wire::produce::{
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    TopicProduceResponse,
+};
+use synod_partitions::Batch;
+use tokio::sync::oneshot;
+
+/// The first version whose clients may use zstd.
+const ZSTD_FROM: i16 = 7;
+
+/// A batch in its queue, and its time of arrival if that replaces its timestamps.
+type Begun = Result<(oneshot::Receiver<Appended>, Option<i64>), Error>;
+
+/// Checks and queues the batches of a request. The future yields the response.
+pub(crate) async fn begin(
+    call: &Call,
+    request: ProduceRequest,
+    queues: &mut AppendQueues,
+) -> impl Future<Output = ProduceResponse> + use<> {
+    let (mut topics, mut is_current) = (Vec::new(), false);
+    for data in request.topic_data {
+        let topic = match request.acks {
+            -1..=1 => call.topic(&data.name, TopicUse::Write, &mut is_current).await,
+            _ => Err(Error::new(ErrorCode::INVALID_REQUIRED_ACKS, "acks must be 0, 1 or all")),
+        };
+        let mut begun = Vec::new();
+        for partition in data.partition_data {
+            let index = partition.index;
+            let id = topic.as_ref().ok().and_then(|it| Some(it.partition(index)?.0));
+            let sequence =
+                partition.records.clone().and_then(|it| Batch::stored(it).ok()?.sequence());
+            let resumes = id.zip(sequence).is_some_and(|(id, it)| call.streams.may_resume(id, it));
+            let queued = queue(call, &topic, partition, resumes, queues).await;
+            if let (Err(_), Some(id)) = (&queued, id) {
+                queues.refused.add(id, sequence);
+            }
+            begun.push((index, queued));
+        }
+        topics.push((data.name, begun));
+    }
+    let call = call.clone();
+    async move {
+        let mut response = ProduceResponse::default();
+        for (name, begun) in topics {
+            let mut partition_responses = Vec::new();
+            for (index, begun) in begun {
+                partition_responses.push(finish(index, begun).await);
+            }
+            response.responses.push(TopicProduceResponse { name, partition_responses });
+        }
+        refusals::log_produce(&call, &response);
+        response
+    }
+}
+
+async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Error> {
+    let now_ms = call.streams.clock().stamp_ms().await.cast_signed();
+    if !batches::is_compressed(&bytes) {
+        return batches::accept(bytes, &topic.settings, now_ms);
+    }
+    let topic = Arc::clone(topic);
+    let job = move || batches::accept(bytes, &topic.settings, now_ms);
+    call.streams.0.decompressions.run(job).await
+}
+
+async fn queue(
+    call: &Call,
+    topic: &Result<Arc<Topic>, Error>,
+    data: PartitionProduceData,
+    resumes: bool,
+    queues: &mut AppendQueues,
+) -> Begun {
+    topic.iter().try_for_each(|topic| check_writable(&topic.name))?;
+    let (partition, group) = call.partition(topic, data.index)?;
+    let topic = topic.clone()?;
+    call.streams.require_existing(partition, group).await?;
+    let batch = accept(call, &topic, data.records.unwrap_or_default()).await?;
+    if batch.is_zstd() && call.header.version < ZSTD_FROM {
+        return Err(Error::new(
+            ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
+            "zstd needs version 7 of Produce",
+        ));
+    }
+    if !call.access.has_room_for_appends(group) {
+        return Err(no_room());
+    }
+    if topic.settings.retention_bytes().is_some() {
+        call.streams.0.growth.add(batch.bytes().len());
+    }
+    let append_time_ms = batch.has_append_time().then(|| batch.max_timestamp_ms());
+    let resumes = resumes && !queues.refused.has_earlier(partition, &batch);
+    let (access, follows_failure) = (call.access.in_group(group), queues.refused.take(partition));
+    let streams = call.streams.clone();
+    let queued = Queued { streams, access, topic, partition, batch, follows_failure, resumes };
+    Ok((queues.push(group, queued), append_time_ms))
+}
+
+async fn finish(index: i32, begun: Begun) -> PartitionProduceResponse {
+    let ((result, start), append_time_ms) = match begun {
+        Ok((appended, append_time_ms)) => {
+            let lost =
+                |_| (Err(Error::new(ErrorCode::REQUEST_TIMED_OUT, "the node is stopping")), None);
+            (appended.await.unwrap_or_else(lost), append_time_ms)
+        }
+        Err(error) => ((Err(error), None), None),
+    };
+    let (error_code, error_message) = fields(&result);
+    PartitionProduceResponse {
+        index,
+        error_code,
+        base_offset: result.unwrap_or(-1),
+        log_append_time_ms: append_time_ms.unwrap_or(-1),
+        log_start_offset: start.unwrap_or(-1),
+        record_errors: Vec::new(),
+        error_message,
+    }
+}
+
+pub(crate) fn first_error(response: &ProduceResponse) -> Option<ErrorCode> {
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    partitions.map(|partition| partition.error_code).find(|code| !code.is_ok())
+}
+
+/// How the request counts in the metrics.
+pub(crate) fn outcome(response: &ProduceResponse) -> Outcome {
+    match first_error(response) {
+        None => Outcome::Done,
+        Some(ErrorCode::REQUEST_TIMED_OUT) => Outcome::Unknown,
+        Some(ErrorCode::POLICY_VIOLATION | ErrorCode::NOT_ENOUGH_REPLICAS) => Outcome::Failed,
+        Some(_) => Outcome::Refused,
+    }
+}
+
+pub(crate) fn init_producer_id(
+    call: &Call,
+    request: &InitProducerIdRequest,
+) -> InitProducerIdResponse {
+    if request.transactional_id.as_ref().is_some_and(|id| !id.is_empty()) {
+        let error_code = ErrorCode::UNSUPPORTED_VERSION;
+        return InitProducerIdResponse {
+            error_code,
+            producer_epoch: -1,
+            ..InitProducerIdResponse::default()
+        };
+    }
+    let producer_id = call.streams.issue_producer_id().0;
+    InitProducerIdResponse { producer_id, ..InitProducerIdResponse::default() }
+}

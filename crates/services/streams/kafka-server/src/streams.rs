@@ -1,0 +1,298 @@
+//! What a node knows of streams: their groups, topics and brokers, and which node serves a group.
+
+use crate::blocking::BlockingWork;
+use crate::groups::Mailbox;
+use crate::housekeeping::Growth;
+use crate::limits::{
+    DECOMPRESSIONS_MAX, DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT,
+    FORMER_COORDINATOR_LISTED, PUBLISH_WAIT,
+};
+use crate::lock;
+use crate::wakeups::Wakeups;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
+use synod_access::{Access, AccessControl, Context, Failure, GroupRoute, Refused};
+use synod_catalog::StreamGroups;
+use synod_consensus::{GroupId, StoreId};
+use synod_kafka_rules::brokers::{Address, Broker, Brokers};
+use synod_kafka_rules::topics::Topics;
+use synod_mvcc::{ReadError, Reader, Revision};
+use tokio::time::{Instant, sleep};
+
+/// A node's part in streams. Clones share everything.
+#[derive(Clone)]
+pub struct Streams(pub(crate) Arc<Shared>);
+
+pub(crate) struct Shared {
+    /// The node's own access to group 0.
+    pub(crate) meta: Access,
+    pub(crate) store: StoreId,
+    pub(crate) addresses: Vec<Address>,
+    /// As of a revision of group 0.
+    stream_groups: Mutex<(Revision, Arc<StreamGroups>)>,
+    records: Mutex<Records>,
+    /// Since when each group has had no leader that can be reached.
+    leaderless: Mutex<HashMap<GroupId, Instant>>,
+    /// Who coordinates while the leader of the service group has no port.
+    substitute: Mutex<Option<StoreId>>,
+    /// When each recent coordinator was last seen in that role.
+    coordinators: Mutex<HashMap<StoreId, Instant>>,
+    /// Changes of topics conflict with each other, so those of one node take turns.
+    pub(crate) changing: tokio::sync::Mutex<()>,
+    pub(crate) groups: Mailbox,
+    pub(crate) wakeups: Wakeups,
+    pub(crate) growth: Growth,
+    pub(crate) producers: crate::producers::Producers,
+    pub(crate) refusals: Mutex<crate::refusals::Logged>,
+    /// The cluster time as of which this node certainly knows every change of a topic.
+    pub(crate) topics_confirmed_ms: std::sync::atomic::AtomicI64,
+    disk_reads: BlockingWork,
+    pub(crate) decompressions: BlockingWork,
+}
+
+/// What was read from the service group.
+#[derive(Clone, Default)]
+struct Records {
+    as_of: Option<(GroupId, Revision)>,
+    topics: Arc<Topics>,
+    brokers: Arc<Brokers>,
+}
+
+impl std::fmt::Debug for Streams {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Streams({:?})", self.0.addresses)
+    }
+}
+
+impl Streams {
+    /// `addresses` are where clients reach this node; none if it has no port for them. Call [`Streams::run`].
+    #[must_use]
+    pub fn new(access_control: &AccessControl, addresses: Vec<Address>) -> Self {
+        let meta = access_control.as_node(Context::new(GroupId::META));
+        Self(Arc::new(Shared {
+            store: StoreId(meta.identity().member_id),
+            producers: crate::producers::Producers::new(meta.environment().clock.now_ms()),
+            refusals: Mutex::default(),
+            meta,
+            addresses,
+            stream_groups: Mutex::default(),
+            records: Mutex::default(),
+            leaderless: Mutex::default(),
+            substitute: Mutex::default(),
+            coordinators: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+            groups: Mailbox::default(),
+            wakeups: Wakeups::default(),
+            growth: Growth::default(),
+            topics_confirmed_ms: 0.into(),
+            disk_reads: BlockingWork::new(DISK_READS_MAX),
+            decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
+        }))
+    }
+
+    /// The groups that run, as far as this node knows.
+    ///
+    /// # Errors
+    /// Group 0 cannot be read.
+    pub fn stream_groups(&self) -> Result<Arc<StreamGroups>, Failure> {
+        let meta = self.0.meta.reader_now()?;
+        let mut known = lock(&self.0.stream_groups);
+        if known.0 < meta.revision() {
+            *known = (meta.revision(), Arc::new(StreamGroups::read(&meta).map_err(unreadable)?));
+        }
+        Ok(Arc::clone(&known.1))
+    }
+
+    /// The node's own access to the service group, if that runs.
+    #[must_use]
+    pub fn service(&self) -> Option<Access> {
+        Some(self.0.meta.in_group(self.stream_groups().ok()?.service?))
+    }
+
+    /// The service group, once streams can be used. The first call in a cluster creates their groups.
+    pub(crate) async fn begin(&self) -> Result<GroupId, Failure> {
+        let known = self.stream_groups()?;
+        let is_published = self.brokers().is_ok_and(|it| it.records.contains_key(&self.0.store));
+        if let Some(service) = known.service.filter(|_| known.is_usable() && is_published) {
+            return Ok(service);
+        }
+        self.0.meta.create_stream_groups().await?;
+        let service =
+            self.stream_groups()?.service.ok_or(Failure::Refused(Refused::UnknownGroup))?;
+        let (members, deadline) =
+            (self.0.meta.route(service).await?.reachable, Instant::now() + PUBLISH_WAIT);
+        let have_published =
+            |brokers: Arc<Brokers>| members.iter().all(|it| brokers.records.contains_key(it));
+        while !self.brokers().is_ok_and(have_published) && Instant::now() < deadline {
+            sleep(ELECTION_POLL_INTERVAL).await;
+        }
+        Ok(service)
+    }
+
+    fn records(&self) -> Result<Records, Failure> {
+        let Some(group) = self.stream_groups()?.service else { return Ok(Records::default()) };
+        let state = self.0.meta.in_group(group).reader_now()?;
+        let mut records = lock(&self.0.records);
+        if records.as_of.is_some_and(|(known, _)| known != group) {
+            *records = Records::default();
+        }
+        if records.as_of < Some((group, state.revision())) {
+            records.update(&state).map_err(unreadable)?;
+            records.as_of = Some((group, state.revision()));
+        }
+        Ok(records.clone())
+    }
+
+    /// The topics, as far as this node knows.
+    ///
+    /// # Errors
+    /// The service group cannot be read.
+    pub fn topics(&self) -> Result<Arc<Topics>, Failure> {
+        Ok(self.records()?.topics)
+    }
+
+    /// The topics, with every change that was acknowledged before this call.
+    ///
+    /// # Errors
+    /// The service group has no quorum, or cannot be read.
+    pub async fn current_topics(&self) -> Result<Arc<Topics>, Failure> {
+        if self.service().is_none() {
+            self.0.meta.linearize().await?;
+        }
+        if let Some(service) = self.service() {
+            service.linearize().await?;
+        }
+        self.topics()
+    }
+
+    /// What the members have published, as far as this node knows.
+    ///
+    /// # Errors
+    /// The service group cannot be read.
+    pub fn brokers(&self) -> Result<Arc<Brokers>, Failure> {
+        Ok(self.records()?.brokers)
+    }
+
+    fn leader(&self, group: GroupId) -> Option<StoreId> {
+        self.0.meta.in_group(group).leadership().leader.map(StoreId)
+    }
+
+    pub(crate) fn leads(&self, group: GroupId) -> bool {
+        self.leader(group) == Some(self.0.store)
+    }
+
+    /// Whether a group has a leader to which clients cannot connect. Any other replica then serves them.
+    pub(crate) fn needs_substitute(&self, group: GroupId) -> bool {
+        self.leader(group).is_some_and(|leader| self.brokers().is_ok_and(|it| !it.listens(leader)))
+    }
+
+    /// Whether this node serves the partitions of a group.
+    #[must_use]
+    pub fn serves(&self, group: GroupId) -> bool {
+        self.leads(group) || self.needs_substitute(group)
+    }
+
+    /// Waits until this node is cut off and serves no partition. A data group can have its majority among a minority of the members.
+    pub(crate) async fn until_cut_off(&self) {
+        loop {
+            self.0.meta.environment().availability.until_cut_off().await;
+            let topics = self.topics().unwrap_or_default();
+            let groups: BTreeSet<_> = topics.iter().flat_map(|it| &it.partitions).collect();
+            if !groups.into_iter().any(|group| self.serves(*group)) {
+                return;
+            }
+            sleep(ELECTION_WAIT).await;
+        }
+    }
+
+    /// Whether this node coordinates the consumer groups.
+    #[must_use]
+    pub fn coordinates(&self) -> bool {
+        let Some(service) = self.stream_groups().ok().and_then(|it| it.service) else {
+            return false;
+        };
+        if self.needs_substitute(service) {
+            return *lock(&self.0.substitute) == Some(self.0.store);
+        }
+        self.leads(service)
+    }
+
+    /// Where a group is. Waits for the next leader if the last one has just failed.
+    ///
+    /// # Errors
+    /// The group does not run.
+    pub async fn route(&self, group: GroupId) -> Result<GroupRoute, Failure> {
+        loop {
+            let route = self.0.meta.route(group).await?;
+            if route.leader.is_some_and(|leader| route.reachable.contains(&leader)) {
+                lock(&self.0.leaderless).remove(&group);
+                return Ok(route);
+            }
+            let since = *lock(&self.0.leaderless).entry(group).or_insert_with(Instant::now);
+            if since.elapsed() >= ELECTION_WAIT {
+                return Ok(GroupRoute { leader: None, ..route });
+            }
+            sleep(ELECTION_POLL_INTERVAL).await;
+        }
+    }
+
+    /// The member that serves a group: its leader, or another host if the leader has no port.
+    #[must_use]
+    pub fn server(route: &GroupRoute, brokers: &Brokers) -> Option<StoreId> {
+        let leader = route.leader?;
+        let others = route.reachable.iter().copied().filter(|host| brokers.listens(*host));
+        Some(leader).filter(|leader| brokers.listens(*leader)).or_else(|| others.min())
+    }
+
+    /// The coordinator of consumer groups, for a client that uses TLS or does not.
+    pub(crate) async fn coordinator(&self, is_encrypted: bool) -> Option<Broker> {
+        let route = self.route(self.stream_groups().ok()?.service?).await.ok()?;
+        let brokers = self.brokers().ok()?;
+        let server = Self::server(&route, &brokers);
+        *lock(&self.0.substitute) = server;
+        brokers.broker(server?, is_encrypted)
+    }
+
+    /// Notes who coordinates, and returns the members that can be reached or have coordinated a moment ago. A node that
+    /// reaches no majority returns all: clients forget brokers that are not listed, and would not find the others.
+    pub(crate) async fn members_to_list(&self) -> Vec<StoreId> {
+        let Some(service) = self.stream_groups().ok().and_then(|it| it.service) else {
+            return Vec::new();
+        };
+        let route = self.0.meta.route(service).await.unwrap_or_default();
+        if 2 * route.reachable.len() <= route.hosts.len() {
+            return route.hosts;
+        }
+        let server = self.brokers().ok().and_then(|brokers| Self::server(&route, &brokers));
+        let mut recent = lock(&self.0.coordinators);
+        recent.retain(|_, seen| seen.elapsed() < FORMER_COORDINATOR_LISTED);
+        if let Some(server) = server.filter(|it| route.reachable.contains(it)) {
+            recent.insert(server, Instant::now());
+        }
+        route.reachable.iter().chain(recent.keys()).copied().collect()
+    }
+
+    /// Runs a read that may wait for the disk.
+    pub(crate) async fn on_disk<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
+        self.0.disk_reads.run(read).await
+    }
+}
+
+impl Records {
+    fn update(&mut self, state: &Reader) -> Result<(), ReadError> {
+        if let Some(topics) = self.topics.changed(state)? {
+            self.topics = Arc::new(topics);
+        }
+        if let Some(brokers) = self.brokers.changed(state)? {
+            self.brokers = Arc::new(brokers);
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn unreadable(error: impl std::fmt::Display) -> Failure {
+    Failure::Fatal(error.to_string())
+}

@@ -1,0 +1,135 @@
+//! Creates, changes and deletes topics, for any protocol.
+
+use crate::errors::of_topics;
+use crate::{Streams, random};
+use futures::future::join_all;
+use std::sync::Arc;
+use synod_access::{Access, Failure, GroupRoute};
+use synod_auth::{Need, TopicUse};
+use synod_consensus::GroupId;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::settings::Settings;
+use synod_kafka_rules::topics::{Topic, Topics, check_name};
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{Command, Reply};
+use synod_partitions::TopicId;
+use tracing::warn;
+
+/// A topic after a change, and the command that makes the change; none if it is only checked.
+pub(crate) type Decision = Result<(Topic, Option<Command>), Error>;
+
+impl Streams {
+    /// Creates a topic for a user who may manage it. Invalid `settings` count only if the name is free.
+    ///
+    /// # Errors
+    /// The name is invalid or taken, the user lacks the right, or the cluster cannot do it now.
+    pub async fn create_topic(
+        &self,
+        user: &Access,
+        name: &str,
+        partitions: i32,
+        settings: Result<Settings, Error>,
+    ) -> Result<Topic, Error> {
+        self.create(user, (name, TopicUse::Manage), settings.map(|it| (partitions, it)), false)
+            .await
+    }
+
+    /// `asked` has the partitions and the settings, or what is wrong with them. As in Kafka, that matters only if the name is
+    /// free: programs create their topics at each start, and go on if they exist.
+    pub(crate) async fn create(
+        &self,
+        user: &Access,
+        (name, needed): (&str, TopicUse),
+        asked: Result<(i32, Settings), Error>,
+        only_checks: bool,
+    ) -> Result<Topic, Error> {
+        check_name(name)?;
+        let id = TopicId(random());
+        self.change_topic(user, (name, needed), &|topics, groups| {
+            topics.check_free(name)?;
+            if !self.is_upgraded() {
+                topics.check_distinct(name)?;
+            }
+            let (partitions, settings) = asked.clone()?;
+            let mut topic = topics.create((name, id), partitions, settings, groups)?;
+            topic.created_ms = self.has_version_4().then(|| self.now_ms());
+            // The state is at least as new as `topics`, and a later deletion makes the command fail.
+            if self.is_being_deleted(name).map_err(|failure| of_topics(&failure))? {
+                let text = format!(
+                    "the deletion of the last topic '{name}' waits for a data group: try again, and see \
+                     `synod cluster health`"
+                );
+                return Err(Error::new(ErrorCode::LEADER_NOT_AVAILABLE, text));
+            }
+            let command = (!only_checks).then(|| topics.store(&topic));
+            Ok((topic, command))
+        })
+        .await
+    }
+
+    /// Deletes a topic with its messages and offsets. With an `id`, only if it still is that topic.
+    ///
+    /// # Errors
+    /// There is no such topic, the user lacks the right, or the cluster cannot do it now.
+    pub async fn delete_topic(
+        &self,
+        user: &Access,
+        name: &str,
+        id: Option<TopicId>,
+    ) -> Result<Topic, Error> {
+        let delete = |topics: &Topics, _: &[GroupId]| {
+            let topic = topics.by_name(name).filter(|topic| id.is_none_or(|id| id == topic.id));
+            let topic = topic.ok_or_else(|| synod_kafka_rules::topics::unknown_topic(name))?;
+            Ok((Topic::clone(topic), Some(topics.delete(topic))))
+        };
+        let topic = self.change_topic(user, (name, TopicUse::Manage), &delete).await?;
+        self.await_deletion(name).await;
+        Ok(topic)
+    }
+
+    /// The data groups for new partitions: those with a majority that can be reached, or else all.
+    async fn available_groups(&self) -> Result<Vec<GroupId>, Failure> {
+        let all = self.stream_groups()?.data.clone();
+        let routes = join_all(all.iter().map(|group| self.0.meta.route(*group))).await;
+        let has_majority = |route: &GroupRoute| 2 * route.reachable.len() > route.hosts.len();
+        let available =
+            all.iter().zip(routes).filter(|(_, it)| it.as_ref().is_ok_and(has_majority));
+        let available: Vec<GroupId> = available.map(|(group, _)| *group).collect();
+        Ok(if available.is_empty() { all } else { available })
+    }
+
+    /// Decides from the current topics and data groups, and again if another change came first.
+    pub(crate) async fn change_topic(
+        &self,
+        user: &Access,
+        (name, needed): (&str, TopicUse),
+        decide: &(dyn Fn(&Topics, &[GroupId]) -> Decision + Sync),
+    ) -> Result<Topic, Error> {
+        let failed = |failure| of_topics(&failure);
+        let (user, needs) = (user.about(format!("topic={name:.249}")), [Need::topic(name, needed)]);
+        user.require_all(&needs).await.map_err(failed)?;
+        let user = user.in_group(self.begin().await.map_err(failed)?);
+        // Members that were added get data groups of their own.
+        self.0.meta.create_stream_groups().await.map_err(failed)?;
+        let groups = self.available_groups().await.map_err(failed)?;
+        let _turn = self.0.changing.lock().await;
+        loop {
+            let topics: Arc<Topics> = self.current_topics().await.map_err(failed)?;
+            let (topic, command) = decide(&topics, &groups)?;
+            topic.settings.of_version_4().try_for_each(|it| self.require_version_4(it))?;
+            let Some(command) = command else { return Ok(topic) };
+            let applied = user.propose_needing(&needs, &command).await.map_err(failed)?;
+            if matches!(applied.result, Ok(Reply::Txn(reply)) if reply.succeeded) {
+                warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic);
+                return Ok(topic);
+            }
+        }
+    }
+}
+
+fn warn_of_new_shortfalls(before: Option<&Settings>, topic: &Topic) {
+    let known: Vec<_> = before.into_iter().flat_map(Settings::shortfalls).collect();
+    for text in topic.settings.shortfalls().filter(|it| !known.contains(it)) {
+        warn!(topic = topic.name, "a setting of a topic has no effect: {text}");
+    }
+}
