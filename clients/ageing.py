@@ -44,8 +44,6 @@ EXPIRIES = {
 # records and threads last for seconds of real time, so their number depends on the machine's speed.
 NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1),
          "restart MiB read": (1.25, 1.0)}
-# A deleted key space leaves the record of its group: see docs/guides/key-spaces.md.
-LEFT_BY_KEY_SPACES = "records of members and users, kind 0x20 g"
 # The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
 CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
 
@@ -145,7 +143,7 @@ def note(week: Figures, node: str, figures: dict[str, float]) -> None:
         week[f"{node}: {name}"].append(value)
 
 
-def growth(middle: Figures, end: Figures, weeks: int) -> list[str]:
+def growth(middle: Figures, end: Figures) -> list[str]:
     """Figures rise and fall within a week, so one has grown if its last low is above its earlier peak."""
     grown = []
     for name, values in sorted(end.items()):
@@ -154,11 +152,10 @@ def growth(middle: Figures, end: Figures, weeks: int) -> list[str]:
         peak = max(middle.get(name, [0]))
         figure = name.split(": ")[1]
         factor, addend = NOISE.get(figure.split(" of ")[0], (1, 0))
-        addend += weeks if figure == LEFT_BY_KEY_SPACES else 0
         line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
         if low > peak * factor + addend:
             grown.append(line)
-        elif (figure == LEFT_BY_KEY_SPACES or "records" not in name) and name.startswith((HOME, RESTARTED)):
+        elif "records" not in name and name.startswith((HOME, RESTARTED)):
             print(f"  {line}")
     return grown
 
@@ -181,7 +178,7 @@ def main() -> None:
         try:
             flags = [*FLAGS, *(EXPIRIES[it][0] for it in arguments.without)]
             middle = min(180, arguments.days // 2)
-            grown = growth(*Ageing(cluster, flags).live(middle, arguments.days), (arguments.days - middle) // WEEK)
+            grown = growth(*Ageing(cluster, flags).live(middle, arguments.days))
         except (Failed, SystemExit) as failure:
             cluster.print_logs()
             raise SystemExit(f"failed: {failure}") from failure

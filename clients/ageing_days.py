@@ -96,6 +96,7 @@ class KeySpaces(Kind):
         if day.number % WEEK == 0:
             run("keyspace", "create", day.name, "--port=24002")
             eventually(lambda: self.cluster.run("put", "a", "b", at=day.node, port=24002, user=None))
+            self.cluster.run("role", "add", day.name, at=day.node, port=24002, user=None)
             run("keyspace", "delete", day.name)
 
 

@@ -1,5 +1,7 @@
 //! The records of all groups as of one state of group 0, and the commands that change them.
 
+mod forget;
+
 use crate::place::{REPLICAS, better_hosts};
 use crate::{GroupRecord, GroupState, NoPlan, Places};
 use bytes::Bytes;
@@ -58,8 +60,10 @@ pub struct NewGroup {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PutIfUnchanged {
     seen: Vec<(KeyRange, Revision)>,
+    /// Keys that must have exactly this revision: a key that was deleted since counts as changed.
+    kept: Vec<(Bytes, Revision)>,
     puts: Vec<(Bytes, Bytes)>,
-    deletes: Vec<Bytes>,
+    deletes: Vec<KeyRange>,
 }
 
 impl PutIfUnchanged {
@@ -79,8 +83,14 @@ impl PutIfUnchanged {
 
     /// Deletes this record, too.
     #[must_use]
-    pub fn and_delete(mut self, key: Bytes) -> Self {
-        self.deletes.push(key);
+    pub fn and_delete(self, key: Bytes) -> Self {
+        self.and_delete_all(KeyRange::single(key))
+    }
+
+    /// Deletes the records in a range, too.
+    #[must_use]
+    pub fn and_delete_all(mut self, range: KeyRange) -> Self {
+        self.deletes.push(range);
         self
     }
 
@@ -93,10 +103,15 @@ impl PutIfUnchanged {
             target: CompareTarget::Mod(seen.next()),
         };
         let put = |(key, value)| TxnOperation::Put(Put { key, value, ..Put::default() });
-        let delete = |key| Delete { range: KeyRange::single(key), want_previous: false };
-        let deletes = self.deletes.into_iter().map(|key| TxnOperation::Delete(delete(key)));
+        let kept = |(key, written)| Compare {
+            range: KeyRange::single(key),
+            operator: CompareOperator::Equal,
+            target: CompareTarget::Mod(written),
+        };
+        let delete = |range| TxnOperation::Delete(Delete { range, want_previous: false });
+        let (kept, deletes) = (self.kept.into_iter().map(kept), self.deletes.into_iter().map(delete));
         Command::Txn(Txn {
-            compares: self.seen.into_iter().map(unchanged).collect(),
+            compares: self.seen.into_iter().map(unchanged).chain(kept).collect(),
             success: self.puts.into_iter().map(put).chain(deletes).collect(),
             failure: Vec::new(),
         })
@@ -107,6 +122,8 @@ impl PutIfUnchanged {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct GroupRecords {
     groups: BTreeMap<GroupId, (GroupRecord, Revision)>,
+    /// Groups with lower ids that have no record were deleted.
+    forgotten_below: GroupId,
     places: Places,
 }
 
@@ -123,7 +140,7 @@ impl GroupRecords {
             Ok((group, (decode(&found)?, found.mod_revision)))
         };
         let groups = found.into_iter().map(read).collect::<Result<_, ReadError>>()?;
-        Ok(Self { groups, places: Places::read(meta)? })
+        Ok(Self { groups, forgotten_below: forget::read_bound(meta)?, places: Places::read(meta)? })
     }
 
     /// What is known of the members.
@@ -247,8 +264,7 @@ impl GroupRecords {
     pub(crate) fn replacement(&self, group: GroupId, record: &GroupRecord) -> PutIfUnchanged {
         let (_, written) = self.groups[&group];
         let key = GroupRecord::key(group);
-        let change =
-            PutIfUnchanged::default().only_if_unchanged(KeyRange::single(key.clone()), written);
+        let change = PutIfUnchanged { kept: vec![(key.clone(), written)], ..Default::default() };
         change.and_put(key, record.encode())
     }
 

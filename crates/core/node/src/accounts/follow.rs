@@ -100,7 +100,17 @@ impl AccountsCopy {
         KeyRange::prefix(self.realm.key(ACCOUNTS_PREFIX.as_bytes()))
     }
 
+    /// Whether `meta` lacks the realm because its key space is gone. The copy then stays as it is: without its records,
+    /// authentication would be off until this node has left the group.
+    fn is_forgotten(&self, meta: &Reader) -> Result<bool, Unreadable> {
+        let Realm::KeySpace(group) = self.realm else { return Ok(false) };
+        GroupRecord::is_forgotten(meta, group).map_err(|error| error.to_string())
+    }
+
     fn reload(&self, meta: &Reader) -> Result<(), Unreadable> {
+        if self.is_forgotten(meta)? {
+            return self.complete(meta);
+        }
         let found = meta.range(&Range::of(self.records())).map_err(|error| error.to_string())?;
         let mut accounts = Accounts::default();
         for found in found.keys {
@@ -129,6 +139,9 @@ impl AccountsCopy {
 
     /// Applies what is new in `meta`. Returns `false` if that is no longer in its history.
     fn advance(&self, stream: &mut WatchStream, meta: &Reader) -> Result<bool, Unreadable> {
+        if self.is_forgotten(meta)? {
+            return self.complete(meta).map(|()| true);
+        }
         loop {
             match stream.poll(meta).map_err(|fatal| fatal.to_string())? {
                 WatchPoll::Message(WatchMessage::Events { events, .. }) => {

@@ -19,7 +19,7 @@ use synod_auth::Realm;
 use synod_catalog::{Duty, GroupRecords, GroupState, Service, StreamGroups};
 use synod_consensus::{GroupId, Instant};
 use synod_group_host::{StopReason, compact_automatically};
-use synod_mvcc::Retention;
+use synod_mvcc::{KeyRange, Retention};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::{debug, info};
@@ -159,7 +159,20 @@ impl NodeHandle {
     ) -> Result<bool, Failure> {
         let is_founded = self.give_up_foundings(foundings).await?;
         let services = self.begin_service_group(Service::Files).await?;
-        Ok(self.carry_out_plan().await? && services && is_founded)
+        let is_forgotten = self.forget_deleted_group().await?;
+        Ok(self.carry_out_plan().await? && services && is_founded && is_forgotten)
+    }
+
+    /// Removes the record and the users of one deleted group. Returns whether there was none.
+    async fn forget_deleted_group(&self) -> Result<bool, Failure> {
+        let obsolete = self.group_records()?.forget_one();
+        let Some((group, change)) = obsolete.filter(|_| self.cluster_version() >= ClusterVersion::V4)
+        else {
+            return Ok(true);
+        };
+        let users = KeyRange::prefix(Realm::KeySpace(group).prefix());
+        self.host().change_meta(&change.and_delete_all(users).command()).await?;
+        Ok(false)
     }
 
     /// Gives engines that are created from now on the newest form that the cluster's version allows.
@@ -173,7 +186,7 @@ impl NodeHandle {
 
     /// Does one thing that the records ask of this node.
     async fn follow_records(&self) -> Result<Followed, Failure> {
-        let records = self.group_records()?;
+        let records = self.group_records()?.with_forgotten(self.host().groups());
         self.follow_quotas()?;
         if let Some(engines) = self.host().engines() {
             let streams = StreamGroups::read_existing(&self.host().status().meta().reader());

@@ -36,6 +36,7 @@ pub(super) fn unsettled(sim: &Sim) -> Option<String> {
         return None;
     }
     let Some(records) = records(sim) else { return Some("group 0 is unknown".to_owned()) };
+    let records = records.with_forgotten(sim.reference_logs.keys().copied());
     if is_planning(sim) {
         return Some("a plan is being carried out".to_owned());
     }

@@ -39,6 +39,9 @@ impl Sim {
         let records = self.group_records(place)?;
         self.check_moves(&records)?;
         self.give_up_foundings(place, &records)?;
+        if let Some((_, change)) = records.forget_one() {
+            self.change_records(place, &change.command())?;
+        }
         self.note_absences(place, &records)?;
         self.carry_out_plan(place, &records)?;
         if !self.faults_active {

@@ -54,7 +54,7 @@ impl Sim {
     /// Does what the records ask of a store, and prepares the next step of the groups that it leads.
     pub(super) fn follow_groups(&mut self, place: StoreIndex) -> Checked {
         self.follow_groups_later(place, FOLLOW_EVERY);
-        let records = self.group_records(place)?;
+        let records = self.group_records(place)?.with_forgotten(self.hosted(place));
         for (group, record) in records.iter() {
             self.follow_record(place, &records, (group, record))?;
         }
