@@ -1,5 +1,6 @@
 //! The frame: a header with a checksum, and a body. Pure; see `docs/format/peer.md`.
 
+use crate::limits::SHARED_BODY_BYTES_MIN;
 use bytes::{Buf, Bytes, BytesMut};
 use std::fmt;
 use synod_codec::{checksum, extend_checksum};
@@ -189,7 +190,13 @@ impl FrameReader {
             return Ok(None);
         }
         self.buffer.advance(FRAME_HEADER_BYTES);
-        let body = self.buffer.split_to(length).freeze();
+        let body = if length < SHARED_BODY_BYTES_MIN {
+            let copy = Bytes::copy_from_slice(&self.buffer[..length]);
+            self.buffer.advance(length);
+            copy
+        } else {
+            self.buffer.split_to(length).freeze()
+        };
         decode_whole(&header, body).map(Some)
     }
 
@@ -271,6 +278,16 @@ mod tests {
             }
         }
         Ok(frames)
+    }
+
+    #[test]
+    fn a_small_frame_does_not_keep_the_read_buffer_alive() {
+        let frame = Frame { kind: FrameKind::Group, group: GroupId(1), body: "entry".into() };
+        let mut raw = Vec::new();
+        frame.encode_into(&mut raw);
+        let read = read_all(&raw.repeat(2), 2 * raw.len()).unwrap();
+        assert_eq!(read, [frame.clone(), frame]);
+        assert!(read.iter().all(|frame| frame.body.is_unique()));
     }
 
     proptest! {

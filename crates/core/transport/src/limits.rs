@@ -49,9 +49,11 @@ pub const WRITE_BYTES_TARGET: usize = 256 << 10;
 /// The size of a read from a socket, in bytes.
 pub const READ_BYTES: usize = 64 << 10;
 
-/// A new read buffer is allocated when the current one has less free space than this, in bytes.
-/// Until then, several frames share a buffer. A buffer is freed only when all its frames are
-/// dropped, so without sharing, one small log entry could keep a whole buffer in memory.
+/// Smaller bodies are copied out of the read buffer, in bytes. A group keeps its newest log entries in memory, and
+/// limits them by their own size. If they shared the buffer, each entry of a quiet group would keep a whole buffer alive.
+pub const SHARED_BODY_BYTES_MIN: usize = READ_BYTES / 2;
+
+/// The read buffer is reclaimed, or a new one allocated, when it has less free space than this, in bytes.
 pub const READ_ROOM_BYTES_MIN: usize = 8 << 10;
 
 /// The maximum number of accepted connections. Each peer needs one, and some more while old ones

@@ -81,9 +81,8 @@ struct RunningHandshakes(VecDeque<AbortHandle>);
 
 impl RunningHandshakes {
     fn add(&mut self, one: AbortHandle) {
-        if self.0.len() >= HANDSHAKES_MAX {
-            self.0.retain(|shaking| !shaking.is_finished());
-        }
+        // A handle keeps the memory of its task.
+        self.0.retain(|shaking| !shaking.is_finished());
         if self.0.len() >= HANDSHAKES_MAX {
             self.0.pop_front().expect("the length is at least HANDSHAKES_MAX").abort();
         }

@@ -34,6 +34,7 @@ pub(super) fn node_config(
         (defaults.trailing_bytes, defaults.log_memory_bytes) =
             (TEST_BUFFER_BYTES, TEST_BUFFER_BYTES);
         defaults.segment_bytes = 16 * TEST_BUFFER_BYTES as u64;
+        defaults.key_space.recent_events_bytes_max = TEST_BUFFER_BYTES;
         defaults.key_space.value_cache_bytes_max = TEST_BUFFER_BYTES;
         defaults.key_space.znode_cache_bytes_max = TEST_BUFFER_BYTES;
     }
