@@ -8,6 +8,9 @@ pub trait Judge: Send + Sync + 'static {
     /// Why this member has not been complete since its node started; `None` once it was.
     fn incompleteness(self: Arc<Self>) -> Answer<Option<String>>;
 
+    /// Why no client that verifies certificates can connect to this member; `None` if they can.
+    fn expired_certificate(&self) -> Option<String>;
+
     /// What the removal of a member would put at risk; `None` if nothing.
     fn risk_of_removal(self: Arc<Self>, member: u64) -> Answer<Option<String>>;
 }

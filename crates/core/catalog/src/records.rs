@@ -109,7 +109,8 @@ impl PutIfUnchanged {
             target: CompareTarget::Mod(written),
         };
         let delete = |range| TxnOperation::Delete(Delete { range, want_previous: false });
-        let (kept, deletes) = (self.kept.into_iter().map(kept), self.deletes.into_iter().map(delete));
+        let (kept, deletes) =
+            (self.kept.into_iter().map(kept), self.deletes.into_iter().map(delete));
         Command::Txn(Txn {
             compares: self.seen.into_iter().map(unchanged).chain(kept).collect(),
             success: self.puts.into_iter().map(put).chain(deletes).collect(),

@@ -69,7 +69,7 @@ fn no_other_member_may_go_while_one_lacks_chunks() {
     let mut cluster = cluster_with_a_file([EMPTY, EMPTY, FULL]);
     until_verdict(&cluster, "n3", [false, true, true]);
     until_verdict(&cluster, "n2", [true, false, false]);
-    until_readiness(&cluster, 1, "[+]complete ok");
+    until_readiness(&cluster, 1, "[+]complete ok\n[+]certificate ok");
     until_readiness(&cluster, 2, "[-]complete failed: it lacks at least 1 of its chunks");
     until_finding(&cluster, "files-degraded");
     until_some("the warning", || {

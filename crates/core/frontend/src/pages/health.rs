@@ -44,6 +44,8 @@ enum Check {
     NonLearner,
     /// Fails until the member has had all its data once, so that a rolling change waits for it.
     Complete,
+    /// Fails while the certificate for clients is expired. The probe itself may use a port without TLS.
+    Certificate,
 }
 
 impl Check {
@@ -54,6 +56,7 @@ impl Check {
             Self::LinearizableRead => "linearizable_read",
             Self::NonLearner => "non_learner",
             Self::Complete => "complete",
+            Self::Certificate => "certificate",
         }
     }
 
@@ -74,6 +77,11 @@ impl Check {
                 let gaps = judge.incompleteness().await.map_err(member.status_of)?;
                 gaps.map_or(Ok(()), |gaps| Err(Status::unavailable(gaps)))
             }
+            Self::Certificate => {
+                let judge = member.node.environment().judge.get();
+                let expired = judge.and_then(|judge| judge.expired_certificate());
+                expired.map_or(Ok(()), |expired| Err(Status::unavailable(expired)))
+            }
         }
     }
 }
@@ -85,6 +93,7 @@ const READY: &[Check] = &[
     Check::LinearizableRead,
     Check::NonLearner,
     Check::Complete,
+    Check::Certificate,
 ];
 
 /// Answers `/livez` and `/readyz`, and the checks below them. `None` if `path` does not exist.
@@ -104,11 +113,10 @@ pub(super) async fn probe(
     if one.is_some_and(|one| !all.iter().any(|check| check.name() == one)) {
         return None;
     }
+    let has_judge = member.node.environment().judge.get().is_some();
     let wanted = |check: &&Check| match one {
         Some(one) => check.name() == one,
-        None if **check == Check::Complete && member.node.environment().judge.get().is_none() => {
-            false
-        }
+        None if matches!(check, Check::Complete | Check::Certificate) && !has_judge => false,
         None => !query.has("exclude", check.name()),
     };
     let mut report = String::new();

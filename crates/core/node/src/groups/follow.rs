@@ -166,7 +166,8 @@ impl NodeHandle {
     /// Removes the record and the users of one deleted group. Returns whether there was none.
     async fn forget_deleted_group(&self) -> Result<bool, Failure> {
         let obsolete = self.group_records()?.forget_one();
-        let Some((group, change)) = obsolete.filter(|_| self.cluster_version() >= ClusterVersion::V4)
+        let Some((group, change)) =
+            obsolete.filter(|_| self.cluster_version() >= ClusterVersion::V4)
         else {
             return Ok(true);
         };

@@ -38,10 +38,19 @@ pub(super) fn refresh(problems: &MemberProblems, directory: &Path, certificates:
         "Delete other programs' files from the file system of its data directory.",
     );
     for certificate in certificates {
-        let (subject, _, remedy) = certificate.describe("this member");
-        let text = (certificate.seconds_left <= 0).then(|| format!("{subject} has expired."));
-        set(CERTIFICATE_EXPIRED, &certificate.port, text, remedy);
+        let (_, _, remedy) = certificate.describe("this member");
+        set(CERTIFICATE_EXPIRED, &certificate.port, expiry(certificate), remedy);
     }
+}
+
+/// Says that the certificate that clients get has expired, if it has.
+pub(super) fn expired_for_clients(certificates: &[Certificate]) -> Option<String> {
+    certificates.iter().filter(|it| it.port == "clients").find_map(expiry)
+}
+
+fn expiry(certificate: &Certificate) -> Option<String> {
+    let (subject, ..) = certificate.describe("this member");
+    (certificate.seconds_left <= 0).then(|| format!("{subject} has expired."))
 }
 
 #[cfg(test)]
@@ -62,5 +71,16 @@ mod tests {
         assert_eq!(with(1), [""; 0]);
         assert_eq!(with(0), ["The certificate of this member for peers has expired."]);
         assert_eq!(with(1000), [""; 0]);
+    }
+
+    #[test]
+    fn only_the_expired_certificate_for_clients_ends_readiness() {
+        let with = |port: &str, seconds_left| {
+            expired_for_clients(&[Certificate { port: port.into(), seconds_left }]).is_some()
+        };
+        assert_eq!(
+            [with("clients", 0), with("clients", 1), with("peers", 0)],
+            [true, false, false]
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Gives the readiness probe and the removal of members their verdict.
 
 use super::{Asking, Shared};
+use crate::monitoring::own_problems::expired_for_clients;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_access::{Answer, Failure, Judge};
@@ -19,6 +20,10 @@ impl Judge for Shared {
             self.was_complete.fetch_or(gaps.is_empty(), Ordering::Relaxed);
             Ok(clauses(&gaps))
         })
+    }
+
+    fn expired_certificate(&self) -> Option<String> {
+        expired_for_clients(&self.meter.certificates())
     }
 
     fn risk_of_removal(self: Arc<Self>, member: u64) -> Answer<Option<String>> {
