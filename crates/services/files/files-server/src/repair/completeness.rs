@@ -50,7 +50,8 @@ pub(crate) async fn watch_segments(shared: Arc<Shared>) {
                 subject: String::new(),
                 is_critical: true,
                 text: format!("Its store of chunks cannot use its disk: {cause}."),
-                remedy: "Check the disk, and the permissions of chunks/ in the data directory.",
+                remedy: "Check the disk, and the permissions of chunks/ in the data directory. If that \
+                         directory is gone, restart the node: it then fetches its chunks again.",
             }),
             _ => problems.clear(UNUSABLE, ""),
         }
