@@ -11,6 +11,10 @@
 //! - A request has exactly one outcome, and a [`Failure`] says what is known of it.
 //! - A proposal is submitted before [`Backend::propose`] returns, and is never submitted twice.
 //!
+//! # Boundaries
+//! The port of a team's key space has no [`Administration`], so it refuses every call that is added there. Users, alarms,
+//! defragmentation and leader transfers exist for each key space, so they are in [`Backend`].
+//!
 //! # Tests
 //! [`MemoryBackend`] is a key space without replication for the tests of protocols. The node's
 //! implementation is tested in `crates/core/node/tests/`.

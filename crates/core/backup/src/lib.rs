@@ -18,6 +18,9 @@
 //! - No clock decides the order of backups, or what is removed.
 //! - Memory is bounded by the size of a chunk, however large the parts are. For files it grows with the number of objects.
 //!
+//! # Boundaries
+//! It stores records, and neither talks to a cluster nor knows what a record means.
+//!
 //! # Tests
 //! `tests/` damages, shortens and removes files. A golden sample shows that old backups stay readable.
 

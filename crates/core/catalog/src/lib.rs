@@ -15,6 +15,10 @@
 //! - A store leaves a group only after the group has removed it, and keeps what it has promised there. It may return, but
 //!   then begins without a vote.
 //!
+//! # Boundaries
+//! The crate does no I/O: `synod-node` does what it decides, and so does the simulator. No planned step leaves a group with
+//! fewer working replicas than it should have.
+//!
 //! # Tests
 //! Each module has its own. `tests/suite/stores.rs` simulates stores that create, confirm and leave groups while they crash and see old
 //! states of group 0, and `tests/suite/slots.rs` members with chunks that come and go.

@@ -18,6 +18,11 @@
 //! - Rights are decided by `synod_access::Access`. This crate finds out who calls, and names the request for the audit log.
 //! - The texts of a protocol are in its own crate: the pages and layers get those of etcd's API as a [`Dialect`].
 //!
+//! # Boundaries
+//! - A panic ends the request that caused it, and nothing else.
+//! - The pages and the names of metrics are etcd's on every port, so that its dashboards and probes work.
+//! - Handlers are boxed: that costs a call one allocation, and HTTP is compiled once instead of for each protocol.
+//!
 //! # Tests
 //! Modules are tested beside their code. The tests of `synod-etcd-server` and `synod-zookeeper-server` cover the ports with real
 //! clients. `synod/src/server/protocols/tests.rs` adds a protocol to a real node, and checks what it gets from this crate.

@@ -19,6 +19,11 @@
 //! - If a disk fails or a state cannot be continued, the host stops with a [`StopReason`]. It never
 //!   answers wrongly.
 //!
+//! # Boundaries
+//! - A group's entries are applied in order, by one thread at a time. A group that is busy, or whose engine is full, delays
+//!   only its own entries, as long as the pool has threads: the number of cores, and 8 more.
+//! - Its modules import each other in no cycle, which a test checks.
+//!
 //! # Tests
 //! Each module has its own, and `module_cycles.rs` checks that the modules import each other in no
 //! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/core/node/tests/` runs hosts in whole nodes.

@@ -54,6 +54,12 @@
 //! - A revision is visible, watched and lost as a whole.
 //! - Data that this version cannot read stops the replica, so that it does not diverge.
 //!
+//! # Boundaries
+//! - An entry's effect and its log index are written in one batch.
+//! - The draft of an entry knows no znodes or sessions; `znodes/draft.rs` wraps it.
+//! - Services are arms of a `match`, not implementations of a trait: [`Command`] is a closed format, and a put pays for no
+//!   dynamic call. They share the tables of command tags and record kinds, so that no byte is used twice.
+//!
 //! # Tests
 //! Unit tests are beside each module. `tests/` compares the key space with its reference model,
 //! [`reference_model`], with crashes and injected faults.

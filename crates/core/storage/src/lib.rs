@@ -20,6 +20,10 @@
 //! - A failed write or sync is final for the process.
 //! - After a crash the engine holds a prefix of what was written to it.
 //!
+//! # Boundaries
+//! The log uses files only through [`Disk`]. The engine has no log of its own: after a crash, the node applies the end of
+//! each group's log again.
+//!
 //! # Tests
 //!
 //! `tests/suite/log_crash.rs` (power loss at every operation), `log_rot.rs` (every byte flipped),

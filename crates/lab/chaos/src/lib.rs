@@ -9,6 +9,9 @@
 //! - A request counts as not executed only if the node says so, or no connection was made.
 //! - The relay never changes, reorders or invents bytes.
 //!
+//! # Boundaries
+//! Of Synod's internals it knows only the handshake, from which the relay learns who dials.
+//!
 //! # Tests
 //! Beside the modules; `check/tests.rs` breaks every rule. `clients/tuning_chaos.py` runs real nodes,
 //! and falsifies their responses.

@@ -8,6 +8,10 @@
 //!   Monitoring is the exception: callers share what the node collects, and the service checks their rights first.
 //! - Every error states whether the request certainly had no effect.
 //!
+//! # Boundaries
+//! It lies above `synod-etcd-server`, not beside it: its locks wait in the same queues. That crate's `extension.rs` lists
+//! what it may use.
+//!
 //! # Tests
 //! The tests of `synod-etcd-server` cover the whole port, and `routes.rs` there lists the rights that each call needs. The
 //! tests of the binary use the services through its commands.

@@ -14,6 +14,12 @@
 //! - A stopped engine leaves no thread, task or child process behind.
 //! - No other crate uses Ballista, or any part of DataFusion except its re-export of Arrow.
 //!
+//! # Boundaries
+//! - An answer is complete or an error. A job that lost a node is restarted, never recovered; `job.rs` gives the reason.
+//! - A job reads one version of each file, and its output appears by one rename or not at all.
+//! - The leader checks the user's rights, and tasks act as their node. So sessions have none of DataFusion's own ways to
+//!   open a path.
+//!
 //! # Tests
 //!
 //! `tests/cluster.rs` runs three engines in one process, `tests/loss.rs` kills nodes and leaders,

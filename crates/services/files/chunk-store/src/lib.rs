@@ -28,6 +28,9 @@
 //! - A failed write or sync is final, unless the disk was full before anything was stored.
 //! - No file names the store or its cluster, so another member can take the directory over.
 //!
+//! # Boundaries
+//! The caller verifies the blocks. Only `directory.rs` uses files without the traits of `synod-storage`.
+//!
 //! # Tests
 //!
 //! `tests/suite/`: `crash.rs` (power loss at every operation, and injected faults), `rot.rs` (every

@@ -7,6 +7,9 @@
 //!
 //! Decoding never panics, and allocates only for bytes that it has read.
 //!
+//! # Boundaries
+//! It knows the form of messages, not their meaning. No message that it writes has tagged fields.
+//!
 //! # Tests
 //! `tests/` compares random messages of every version, and batches of every codec, with the crate
 //! `kafka-protocol`. Each decoder has a fuzz target.
