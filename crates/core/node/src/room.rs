@@ -28,6 +28,10 @@ const CLOSE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// How often the engines search for garbage while the disk is nearly full. Readers release old files as often.
 const GARBAGE_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How much the service group of streams may grow while a member is full, in bytes. Consumer groups and topic settings are
+/// stored there, and an operator needs both to drain and shorten topics. A quarter of [`Space::floor_bytes`] on small disks.
+const STREAMS_GRACE_BYTES: u64 = 32 << 20;
+
 const PROBLEM: &str = "disk-full";
 
 /// The limits of the messages that one node stores.
@@ -99,10 +103,33 @@ impl StreamLimits {
     }
 }
 
+/// See [`STREAMS_GRACE_BYTES`].
+#[derive(Default)]
+struct Grace {
+    /// The size of the group when a member became full.
+    began_at_bytes: Option<u64>,
+    has_ended: bool,
+}
+
+impl Grace {
+    /// Whether the group, which has `size_bytes` now, still takes every command.
+    fn lasts(&mut self, is_any_full: bool, size_bytes: u64, disk: Option<Disk>) -> bool {
+        self.began_at_bytes = is_any_full.then(|| self.began_at_bytes.unwrap_or(size_bytes));
+        let share_bytes = disk.map_or(u64::MAX, |it| it.space.floor_bytes() / 4);
+        let grown_bytes = size_bytes.saturating_sub(self.began_at_bytes.unwrap_or(size_bytes));
+        let has_ended = grown_bytes > STREAMS_GRACE_BYTES.min(share_bytes);
+        if !std::mem::replace(&mut self.has_ended, has_ended) && has_ended {
+            warn!("refusing consumer groups and changes of topics: a member's disk is nearly full");
+        }
+        !has_ended
+    }
+}
+
 /// Runs as long as the node.
 pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
     let (mut revision, mut data_groups) = (None, Vec::new());
     let (mut was_low, mut search_at) = (false, Instant::now());
+    let mut grace = Grace::default();
     while let Some(engines) = node.host().engines() {
         let now = Some(node.host().status().meta().reader().revision());
         if std::mem::replace(&mut revision, now) != now {
@@ -110,7 +137,7 @@ pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
         }
         let disk = node.measure_disk(&engines);
         let lack = node.measure_room(limits, &data_groups, disk);
-        node.admit_by_room(disk);
+        node.admit_by_room(disk, &mut grace);
         let is_low = disk.is_some_and(Disk::is_low);
         if std::mem::replace(&mut was_low, is_low) != is_low {
             node.host().set_low_on_space(is_low);
@@ -184,7 +211,7 @@ impl NodeHandle {
     }
 
     /// Has this node refuse new data for the groups of all members that are full.
-    fn admit_by_room(&self, disk: Option<Disk>) {
+    fn admit_by_room(&self, disk: Option<Disk>, grace: &mut Grace) {
         let is_full = |store| self.lack_of_room(store) == Some(LackOfRoom::Full);
         let has_room_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
@@ -193,15 +220,19 @@ impl NodeHandle {
                 .into_iter()
                 .any(|it| self.service_group(it) == Ok(Some(group)))
         };
+        let streams = self.service_group(Service::Streams).ok().flatten();
         for group in self.host().groups() {
             let Some(shared) = self.host().status().group(group) else { continue };
-            shared.set_admission(
-                match shared.with_status(|it| it.group.membership.stores().any(is_full)) {
-                    false => Admission::Everything,
-                    true if has_room_to_delete && is_service(group) => Admission::Deletions,
-                    true => Admission::NothingNew,
-                },
-            );
+            let mut refuses = shared.with_status(|it| it.group.membership.stores().any(is_full));
+            if Some(group) == streams {
+                let is_spared = grace.lasts(refuses, self.host().size_of(group), disk);
+                refuses &= !(is_spared && has_room_to_delete);
+            }
+            shared.set_admission(match refuses {
+                false => Admission::Everything,
+                true if has_room_to_delete && is_service(group) => Admission::Deletions,
+                true => Admission::NothingNew,
+            });
         }
     }
 
@@ -240,6 +271,16 @@ fn problem(disk: Disk) -> MemberProblem {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn consumer_groups_continue_on_a_full_disk_until_they_have_used_their_grace() {
+        let mut grace = Grace::default();
+        let mut lasts = |is_full, size_bytes| grace.lasts(is_full, size_bytes, None);
+        assert!(lasts(false, 0) && lasts(true, 1 << 30));
+        assert!(lasts(true, (1 << 30) + STREAMS_GRACE_BYTES));
+        assert!(!lasts(true, (1 << 30) + STREAMS_GRACE_BYTES + 1));
+        assert!(lasts(false, 2 << 30) && lasts(true, 3 << 30));
+    }
     use LackOfRoom::{Disk, Full, Quota};
 
     const GIB: u64 = 1 << 30;

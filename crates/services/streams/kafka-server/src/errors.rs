@@ -22,6 +22,10 @@ pub(crate) fn of_partition(failure: &Failure) -> Error {
 pub(crate) fn of_topics(failure: &Failure) -> Error {
     match failure {
         Failure::Refused(Refused::Denied(_)) => denied(),
+        Failure::Refused(Refused::DiskFull) => Error::new(
+            ErrorCode::POLICY_VIOLATION,
+            "a disk is nearly full: delete topics, or add space",
+        ),
         Failure::Refused(Refused::KeySpaces(reason)) => {
             Error::new(ErrorCode::LEADER_NOT_AVAILABLE, reason.to_string())
         }
