@@ -27,6 +27,12 @@ pub enum Obstacle {
 }
 
 impl HostHandle {
+    /// The path of a segment of the log that was deleted or truncated while the node ran.
+    #[must_use]
+    pub fn lost_log_segment(&self) -> Option<&str> {
+        self.shared.log_damage.get().map(String::as_str)
+    }
+
     /// Returns the damage of a hosted group, and has it repaired as far as possible. Must be called regularly.
     /// `is_supported` says whether the cluster's version is 4 or more.
     pub fn repair_if_damaged(&self, group: GroupId, is_supported: bool) -> Option<DamagedReplica> {

@@ -13,7 +13,7 @@ use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
 use crate::timings::{Kind, Timings};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use synod_access::{Failure, Leadership, NodeMetrics, Refused, StateMetrics};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{GroupMessage, GroupStatus};
@@ -35,6 +35,8 @@ pub(crate) struct HostShared {
     pub(crate) requests: Arc<Requests>,
     pub(crate) status: Arc<SharedStatus>,
     pub(crate) log: Arc<Queue<LogTask>>,
+    /// See [`HostHandle::lost_log_segment`].
+    pub(crate) log_damage: Arc<OnceLock<String>>,
     pub(crate) pacer: Pacer,
     pub(crate) timings: Arc<Timings>,
     pub(crate) apply: Arc<ApplyQueues>,

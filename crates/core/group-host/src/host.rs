@@ -3,8 +3,10 @@
 use crate::error::HostError;
 use crate::flush_thread::FlushSignal;
 use crate::handle::HostHandle;
+use crate::queue::Queue;
 use crate::trace_point;
 use crate::transactions::Transactions;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -14,6 +16,7 @@ pub struct Host {
     pub(crate) handle: HostHandle,
     pub(crate) transactions: Transactions,
     pub(crate) flush: Arc<FlushSignal>,
+    pub(crate) end_of_scrub: Arc<Queue<Infallible>>,
     pub(crate) threads: Vec<JoinHandle<()>>,
 }
 
@@ -38,6 +41,7 @@ impl Host {
         shared.apply.close();
         shared.snapshots.close();
         self.flush.end();
+        self.end_of_scrub.close();
         shared.requests.close();
     }
 

@@ -61,6 +61,7 @@ pub mod random;
 mod read_key;
 mod recording;
 mod requests;
+mod scrub_thread;
 mod shared_status;
 mod snapshot_thread;
 #[cfg(test)]

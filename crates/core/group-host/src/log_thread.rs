@@ -17,7 +17,7 @@ use crate::timings::Timings;
 use crate::trace_point;
 use crate::turns::Turns;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_consensus::{GroupId, LogRead, WriteId};
 use synod_group::{Input, LogWrite, Outgoing};
@@ -42,13 +42,15 @@ pub(crate) enum LogTask {
     Read { group: GroupId, read: LogRead },
     /// See [`Log::set_low_on_space`].
     LowOnSpace(bool),
+    /// Note the path of a segment that was deleted or truncated, if there is one.
+    Survey(Arc<OnceLock<String>>),
 }
 
 impl LogTask {
     fn bytes(&self) -> usize {
         match self {
             Self::Write { bytes, .. } => *bytes,
-            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => 0,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) | Self::Survey(_) => 0,
         }
     }
 
@@ -62,7 +64,9 @@ impl LogTask {
             Self::Write { write, bytes, .. } => {
                 *bytes >= BULK_BYTES && write.records.iter().any(has_large)
             }
-            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => false,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) | Self::Survey(_) => {
+                false
+            }
         }
     }
 
@@ -70,7 +74,9 @@ impl LogTask {
     fn awaited_since(&self) -> Option<Instant> {
         match self {
             Self::Write { write, queued, .. } => write.must_sync.then_some(*queued),
-            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) => None,
+            Self::Install { .. } | Self::Read { .. } | Self::LowOnSpace(_) | Self::Survey(_) => {
+                None
+            }
         }
     }
 
@@ -79,7 +85,7 @@ impl LogTask {
             Self::Write { group, .. } | Self::Install { group, .. } | Self::Read { group, .. } => {
                 *group
             }
-            Self::LowOnSpace(_) => GroupId::META,
+            Self::LowOnSpace(_) | Self::Survey(_) => GroupId::META,
         }
     }
 }
@@ -227,6 +233,12 @@ impl LogThread {
                 LogTask::LowOnSpace(is_low) => {
                     self.log.set_low_on_space(is_low);
                     unsynced.reclaim_at.get_or_insert_with(Instant::now);
+                    continue;
+                }
+                LogTask::Survey(lost) => {
+                    if let Some(path) = self.log.find_lost_segment() {
+                        lost.get_or_init(|| path);
+                    }
                     continue;
                 }
                 LogTask::Read { .. } => continue,

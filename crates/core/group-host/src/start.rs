@@ -14,6 +14,7 @@ use crate::limits::{DISK_PER_TRAILING_BYTES, REQUESTS_IN_FLIGHT_MAX};
 use crate::log_thread::LogThread;
 use crate::open_group::OpenGroup;
 use crate::peer_sender::PeerSender;
+use crate::scrub_thread::ScrubThread;
 use crate::shared_status::SharedStatus;
 use crate::snapshot_thread::SnapshotThread;
 use crate::stop_signal::StopSignal;
@@ -100,8 +101,8 @@ impl OpenHost {
     ) -> Result<Host, HostError> {
         let Self { handle, engines, groups, machines, newest, left } = self;
         let (shared, transactions) = (&*handle.shared, Transactions::new(handle.clone(), locator));
-        let (flush, threads) = (Arc::default(), Vec::new());
-        let mut host = Host { handle: handle.clone(), transactions, flush, threads };
+        let (flush, end_of_scrub, threads) = Default::default();
+        let mut host = Host { handle: handle.clone(), transactions, flush, end_of_scrub, threads };
 
         let log_thread = log_thread(shared, log, sender.clone());
         machines.into_iter().for_each(|machine| shared.apply.host(machine));
@@ -112,6 +113,13 @@ impl OpenHost {
         host.spawn("apply", move || apply_threads.run())?;
         host.spawn("snapshot", move || snapshot_thread.run())?;
         host.spawn("flush", move || flush_thread.run())?;
+        let scrub_thread = ScrubThread {
+            engines: Arc::clone(&engines),
+            log: Arc::clone(&shared.log),
+            log_damage: Arc::clone(&shared.log_damage),
+            end: Arc::clone(&host.end_of_scrub),
+        };
+        host.spawn("scrub", move || scrub_thread.run())?;
         let (core, stop_signal) = (core(shared, groups, sender), &shared.stop_signal);
         host.threads.push(core_thread.begin(core, shared.config.store, stop_signal.clone()));
         Ok(host)
@@ -131,6 +139,7 @@ fn new_handle(
         requests: Arc::default(),
         status: Arc::new(status),
         log: Arc::default(),
+        log_damage: Arc::default(),
         pacer: engines.pacer().clone(),
         timings: Arc::default(),
         apply: Arc::default(),

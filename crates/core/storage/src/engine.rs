@@ -163,6 +163,12 @@ pub trait Engine: Send + Sync + fmt::Debug {
     fn rewrite_bytes(&self) -> u64 {
         0
     }
+    /// Checks that no file is missing or has changed its length, and finds those that [`Engine::scrub`] should read.
+    fn survey_files(&self) {}
+    /// Reads up to `bytes_max` of the files that are due for a comparison with their checksums. Returns how much it has read.
+    fn scrub(&self, _bytes_max: u64) -> u64 {
+        0
+    }
     /// Returns the first error that showed a damaged or missing file. The other files may still be readable.
     fn damage(&self) -> Option<EngineError> {
         None

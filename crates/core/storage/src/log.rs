@@ -145,6 +145,12 @@ impl Log {
         Ok(self.synced)
     }
 
+    /// Returns the path of a segment that was deleted or truncated while the log was open. The log cannot be opened again.
+    #[must_use]
+    pub fn find_lost_segment(&self) -> Option<String> {
+        self.segments.find_lost()
+    }
+
     /// Returns statistics of the log.
     #[must_use]
     pub fn stats(&self) -> LogStats {

@@ -115,6 +115,16 @@ fn a_dead_member_with_a_last_copy_is_removed_only_by_force() {
 }
 
 #[test]
+fn a_member_whose_log_is_deleted_is_not_complete() {
+    let cluster = cluster_with_a_file([EMPTY; 3]);
+    until_verdict(&cluster, "n1", [true; 3]);
+    std::fs::remove_dir_all(cluster.nodes[2].data.join("log")).unwrap();
+    until_finding(&cluster, "log-damaged");
+    until_verdict(&cluster, "n3", [false, true, true]);
+    until_verdict(&cluster, "n1", [true, false, false]);
+}
+
+#[test]
 fn segments_that_are_deleted_under_a_running_node_are_fetched_again() {
     let cluster = cluster_with_a_file([EMPTY; 3]);
     until_verdict(&cluster, "n1", [true; 3]);

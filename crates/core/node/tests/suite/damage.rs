@@ -117,6 +117,38 @@ async fn a_created_group_is_rebuilt_if_its_engine_does_not_open_or_is_gone() {
     rebuild(Protocol::Raft, Some(Replicas::Everywhere), |it| fs::remove_dir_all(it).unwrap()).await;
 }
 
+/// No client reads the damaged replica, so only the scrub thread can notice.
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_that_no_client_reads_is_found_and_repaired() {
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let mut nodes = env.start_all(forgetful).await;
+    let truncate: fn(&Path) = |engine| {
+        let blobs = fs::read_dir(engine.join("blobs")).unwrap();
+        blobs.for_each(|file| fs::write(file.unwrap().path(), "rest").unwrap());
+    };
+    let remove: fn(&Path) = |engine| fs::remove_dir_all(engine).unwrap();
+    for (damage, while_stopped) in [(truncate, false), (remove, false), (flip_bit, true)] {
+        let group = create(&nodes["a"], Replicas::Few).await;
+        store_value(&nodes, group).await;
+        let engine = directory(&env, "a", group);
+        if while_stopped {
+            stop_all(std::mem::take(&mut nodes)).await;
+        }
+        damage(&engine);
+        if while_stopped {
+            nodes = env.start_all(forgetful).await;
+        }
+        let is_replacement = |path: PathBuf| {
+            let name = format!("{}.rebuild-", engine.display());
+            path.to_str().unwrap().starts_with(&name) && path.join("complete").exists()
+        };
+        let engines = || fs::read_dir(engine.parent().unwrap()).unwrap().flatten();
+        until(|| engines().any(|it| is_replacement(it.path()))).await;
+        until(|| has_value(&nodes["a"], group) && !is_reported(&nodes["a"], group)).await;
+    }
+    stop_all(nodes).await;
+}
+
 /// Each member may have the last copy of something, and older releases cannot help.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_stays_if_all_are_damaged_or_the_cluster_is_old() {

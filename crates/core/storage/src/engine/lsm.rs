@@ -31,6 +31,7 @@ mod overlay;
 mod pacing;
 mod relocation;
 mod rewrite;
+mod scrub;
 mod tables;
 mod view;
 mod write_behind;
@@ -52,6 +53,7 @@ use lsm_tree::{
 use memtable::{Direction, Entry, Memtable};
 use merge_filter::{MergeControl, MergeFilters};
 use pacing::Pacing;
+use scrub::Scrub;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
@@ -161,6 +163,7 @@ pub struct LsmEngine {
 struct Shared {
     tree: AnyTree,
     diagnosis: Arc<Diagnosis>,
+    scrub: Mutex<Scrub>,
     /// The number of the next batch. The tree also takes one for each version of its files.
     next: SequenceNumberCounter,
     /// Locked while a batch is written, the memtable is rotated, or a view is taken.
@@ -274,6 +277,7 @@ impl Shared {
             table_bytes: AtomicU64::new(table_bytes(&tree)),
             tree,
             diagnosis,
+            scrub: Mutex::default(),
             next,
             writer: Mutex::new(writer),
             large_batch: Mutex::new(()),
@@ -531,6 +535,18 @@ impl Engine for LsmEngine {
 
     fn rewrite_bytes(&self) -> u64 {
         self.shared.table_bytes() + self.unflushed_bytes()
+    }
+
+    fn survey_files(&self) {
+        let Shared { tree, diagnosis, scrub, .. } = &*self.shared;
+        let tables = self.shared.lock_writer().tables.clone();
+        let mut scrub = scrub.lock().unwrap_or_else(PoisonError::into_inner);
+        scrub.survey(&tree.tree_config().path, &tables, diagnosis);
+    }
+
+    fn scrub(&self, bytes_max: u64) -> u64 {
+        let mut scrub = self.shared.scrub.lock().unwrap_or_else(PoisonError::into_inner);
+        scrub.read(bytes_max, &self.shared.diagnosis)
     }
 
     fn damage(&self) -> Option<EngineError> {

@@ -209,6 +209,18 @@ impl Segments {
         segment::path_of(&self.directory, number)
     }
 
+    /// See [`super::Log::find_lost_segment`].
+    pub(super) fn find_lost(&self) -> Option<String> {
+        self.lengths.iter().find_map(|(number, written)| {
+            let path = self.path(*number);
+            let is_lost = match self.disk.open(&path).and_then(|file| file.length()) {
+                Ok(length) => length < *written,
+                Err(error) => error.kind() == io::ErrorKind::NotFound,
+            };
+            is_lost.then_some(path)
+        })
+    }
+
     /// Removes all segments before `first`, the oldest first.
     pub(super) fn remove_before(&mut self, first: u64) -> Result<u64, LogError> {
         assert!(first <= self.header.number, "the newest segment is never removed");

@@ -1,4 +1,4 @@
-//! Reports this node's damaged replicas until the host has rebuilt them.
+//! Reports this node's damaged replicas until the host has rebuilt them, and a log that has lost a segment.
 
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
@@ -30,6 +30,9 @@ pub(super) async fn watch_damage(node: NodeHandle) {
         }
         reported.difference(&damaged).for_each(|group| problems.clear(KIND, &group.0.to_string()));
         reported = damaged;
+        if let Some(path) = host.lost_log_segment() {
+            problems.raise(log_problem(path));
+        }
         sleep(host.clock().until_check(CHECK_INTERVAL)).await;
     }
 }
@@ -53,5 +56,16 @@ fn problem(group: GroupId, replica: &DamagedReplica) -> MemberProblem {
                 "Rebuilding it needs room for a second copy: enlarge the disk, or replace the member."
             }
         },
+    }
+}
+
+/// The node keeps running: if the log is gone on all members, a backup is the only way to keep their data.
+fn log_problem(path: &str) -> MemberProblem {
+    MemberProblem {
+        kind: "log-damaged",
+        subject: String::new(),
+        is_critical: true,
+        text: format!("The file {path} was deleted or truncated, so the node cannot start again."),
+        remedy: "Replace the member. If this concerns a majority, create a backup first, while the nodes still run.",
     }
 }

@@ -64,6 +64,11 @@ impl Diagnosis {
         self.of_reading("reading", error, may_be_damage(error).then_some(file))
     }
 
+    /// Notes what a check of a file has found, unless the error says nothing about the file.
+    pub(super) fn of_file(&self, error: io::Error, file: &Path) {
+        self.of_reading("checking", &error.into(), Some(file));
+    }
+
     /// Describes the failure to open the tree, which reads the metadata of every table.
     pub(super) fn of_opening(&self, error: &Error, options: &LsmOptions) -> EngineError {
         let files = std::fs::read_dir(self.directory.join(TABLES_FOLDER)).into_iter().flatten();

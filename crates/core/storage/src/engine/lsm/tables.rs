@@ -3,7 +3,7 @@
 use super::Sequence;
 use super::memtable::Memtable;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, Slice, Table, Tree};
+use lsm_tree::{AbstractTree, AnyTree, Checksum, InternalValue, Slice, Table, Tree};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,6 +27,7 @@ struct Inner {
     find_on_disk: Box<FindOnDisk>,
     blob_file: Box<dyn Fn(u64) -> Option<PathBuf> + Send + Sync>,
     files: Box<dyn Fn() -> Vec<Table> + Send + Sync>,
+    blob_checksums: Box<dyn Fn() -> Vec<(PathBuf, Checksum)> + Send + Sync>,
 }
 
 type FindOnDisk = dyn Fn(&[u8], Sequence) -> lsm_tree::Result<Option<InternalValue>> + Send + Sync;
@@ -44,7 +45,11 @@ impl Tables {
             }
         };
         let (listed, blobs) = (files.clone(), Arc::clone(&files.blob_files));
+        let summed = Arc::clone(&blobs);
         Self(Arc::new(Inner {
+            blob_checksums: Box::new(move || {
+                summed.iter().map(|file| (file.path().to_owned(), file.checksum())).collect()
+            }),
             files: Box::new(move || listed.iter_tables().cloned().collect()),
             range: Box::new(move |between, sequence| {
                 Box::new(Tree::create_internal_range(version.clone(), &between, sequence, None))
@@ -76,6 +81,12 @@ impl Tables {
     /// The paths of all tables.
     pub(super) fn table_paths(&self) -> impl Iterator<Item = PathBuf> {
         (self.0.files)().into_iter().map(|table| table.path.to_path_buf())
+    }
+
+    /// The paths of all tables and blob files, and the checksums with which they were written.
+    pub(super) fn checksums(&self) -> impl Iterator<Item = (PathBuf, Checksum)> {
+        let tables = (self.0.files)().into_iter().map(|it| (it.path.to_path_buf(), it.checksum()));
+        tables.chain((self.0.blob_checksums)())
     }
 
     /// The path of a blob file that these tables refer to.

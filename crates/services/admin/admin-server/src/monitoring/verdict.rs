@@ -15,6 +15,9 @@ use synod_mvcc::Revision;
 /// The kind of the problem that a member raises for a damaged replica. Its subject is the group's id.
 const REPLICA_DAMAGED: &str = "replica-damaged";
 
+/// The kind of a member's problem that concerns all its replicas.
+const LOG_DAMAGED: &str = "log-damaged";
+
 fn stores(ids: &[u64]) -> BTreeSet<StoreId> {
     ids.iter().copied().map(StoreId).collect()
 }
@@ -22,8 +25,9 @@ fn stores(ids: &[u64]) -> BTreeSet<StoreId> {
 fn replicas(state: &State) -> BTreeMap<GroupId, ReplicaFacts> {
     let damaged = state.problems.iter().filter(|problem| problem.kind == REPLICA_DAMAGED);
     let damaged: BTreeSet<u64> = damaged.filter_map(|it| it.subject.parse().ok()).collect();
+    let lacks_log = state.problems.iter().any(|problem| problem.kind == LOG_DAMAGED);
     let facts = |GroupReport { id, replica, .. }: &GroupReport| {
-        let (replica, is_damaged) = (replica.as_ref()?, damaged.contains(id));
+        let (replica, is_damaged) = (replica.as_ref()?, lacks_log || damaged.contains(id));
         let (committed, votes) = (LogIndex(replica.committed), replica.is_up_to_date);
         Some((GroupId(*id), ReplicaFacts { committed, votes, is_damaged }))
     };

@@ -1,0 +1,132 @@
+//! Finds damaged and missing files that no client reads. A follower may read nothing for months, and then be the last replica.
+//!
+//! A survey compares the length and the modification time of each file with those that it saw first. A scrub reads a file and
+//! compares its checksum: when this process first sees it, after its time has changed, and every [`SCRUB_INTERVAL`].
+
+use super::damage::Diagnosis;
+use super::tables::Tables;
+use lsm_tree::Checksum;
+use lsm_tree::checksum::ChecksummedWriter;
+use lsm_tree::file::CURRENT_VERSION_FILE;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Sink};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime};
+
+/// As for the chunks of files.
+const SCRUB_INTERVAL: Duration = Duration::from_hours(14 * 24);
+
+/// What is known of an engine's files.
+#[derive(Default)]
+pub(super) struct Scrub {
+    files: BTreeMap<PathBuf, Known>,
+    /// The files that the last survey found due, the most urgent last.
+    due: Vec<PathBuf>,
+    reading: Option<Reading>,
+}
+
+#[derive(Clone, Copy)]
+struct Known {
+    checksum: Checksum,
+    length: u64,
+    modified: SystemTime,
+    due_at: Instant,
+}
+
+/// A file that is partly read. It is not kept open, so a merge can free its space.
+struct Reading {
+    path: PathBuf,
+    offset: u64,
+    sum: ChecksummedWriter<Sink>,
+}
+
+impl Scrub {
+    /// Looks at all files of `tables`, which keep them from being deleted.
+    pub(super) fn survey(&mut self, directory: &Path, tables: &Tables, diagnosis: &Diagnosis) {
+        let (now, before) = (Instant::now(), std::mem::take(&mut self.files));
+        let mut due = Vec::new();
+        for (path, checksum) in tables.checksums() {
+            let mut known = before.get(&path).copied();
+            match look_at(&path, known) {
+                Ok((length, modified)) => {
+                    let known =
+                        known.get_or_insert(Known { checksum, length, modified, due_at: now });
+                    let is_changed = known.modified != modified;
+                    let is_being_read = self.reading.as_ref().is_some_and(|it| it.path == path);
+                    if (is_changed || known.due_at <= now) && !is_being_read {
+                        due.push((is_changed, Reverse(known.due_at), path.clone()));
+                    }
+                }
+                Err(error) => diagnosis.of_file(error, &path),
+            }
+            self.files.extend(known.map(|known| (path, known)));
+        }
+        due.sort();
+        self.due = due.into_iter().map(|(.., path)| path).collect();
+        let current = directory.join(CURRENT_VERSION_FILE);
+        if let Err(error) = fs::metadata(&current) {
+            diagnosis.of_file(error, &current);
+        }
+    }
+
+    /// Reads up to `bytes_max` of the files that are due. Returns how much it has read.
+    pub(super) fn read(&mut self, bytes_max: u64, diagnosis: &Diagnosis) -> u64 {
+        let mut bytes = 0;
+        while bytes < bytes_max
+            && let Some(mut reading) =
+                self.reading.take().or_else(|| self.due.pop().map(Reading::of))
+        {
+            let Some(known) = self.files.get_mut(&reading.path) else {
+                continue;
+            };
+            match reading.advance(bytes_max - bytes) {
+                Ok((count, modified)) => {
+                    bytes += count;
+                    if count > 0 && reading.offset < known.length {
+                        self.reading = Some(reading);
+                        continue;
+                    }
+                    (known.modified, known.due_at) = (modified, Instant::now() + SCRUB_INTERVAL);
+                    if reading.sum.checksum() != known.checksum {
+                        diagnosis.of_file(invalid("its checksum does not match"), &reading.path);
+                    }
+                }
+                // A merge may have deleted it. If not, the next survey misses it.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => diagnosis.of_file(error, &reading.path),
+            }
+        }
+        bytes
+    }
+}
+
+impl Reading {
+    fn of(path: PathBuf) -> Self {
+        Self { path, offset: 0, sum: ChecksummedWriter::new(io::sink()) }
+    }
+
+    /// Returns the number of bytes read, and the file's modification time.
+    fn advance(&mut self, bytes_max: u64) -> io::Result<(u64, SystemTime)> {
+        let mut file = File::open(&self.path)?;
+        let modified = file.metadata()?.modified()?;
+        file.seek(SeekFrom::Start(self.offset))?;
+        let count = io::copy(&mut file.take(bytes_max), &mut self.sum)?;
+        self.offset += count;
+        Ok((count, modified))
+    }
+}
+
+/// Returns the length and the modification time of a file. Files of an engine never change.
+fn look_at(path: &Path, known: Option<Known>) -> io::Result<(u64, SystemTime)> {
+    let found = fs::metadata(path)?;
+    if known.is_some_and(|known| known.length != found.len()) {
+        return Err(invalid("its length has changed"));
+    }
+    Ok((found.len(), found.modified()?))
+}
+
+fn invalid(why: &'static str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, why)
+}
