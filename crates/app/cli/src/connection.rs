@@ -1,9 +1,9 @@
 //! The connections of a client command. `synod-client` decides which member is asked, and which requests
 //! may be sent again.
 
-use super::Global;
-use super::problem::Problem;
-use super::tls::{ConnectionSettings, connection_settings};
+use crate::Global;
+use crate::problem::Problem;
+use crate::tls::{ConnectionSettings, connection_settings};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
@@ -29,7 +29,7 @@ impl Dial for SettingsByAddress {
 }
 
 /// Creates a client of the endpoints on the command line. It connects when it is first used.
-pub(super) fn connect(global: &Global) -> Result<Client, Problem> {
+pub fn connect(global: &Global) -> Result<Client, Problem> {
     client(&endpoint_settings(global)?, global, global.user.load()?.as_ref())
 }
 
@@ -68,18 +68,18 @@ async fn checked(channel: UserChannel) -> Result<Response<UserChannel>, Status> 
 }
 
 /// The endpoints of a command, together and one by one.
-pub(super) struct Cluster {
+pub struct Cluster {
     client: Client,
     members: Vec<(String, Client)>,
     /// The name and the password, which may have come from a pipe that cannot be read again.
     user: Option<(String, String)>,
     /// How long a request may take.
-    pub(super) timeout: Duration,
+    pub timeout: Duration,
 }
 
 impl Cluster {
     /// Checks the addresses. Nothing is connected yet.
-    pub(super) fn new(global: &Global) -> Result<Self, Problem> {
+    pub fn new(global: &Global) -> Result<Self, Problem> {
         let (settings, user) = (endpoint_settings(global)?, global.user.load()?);
         let member = |settings: &(String, ConnectionSettings)| {
             client(std::slice::from_ref(settings), global, user.as_ref())
@@ -95,28 +95,28 @@ impl Cluster {
     }
 
     /// All endpoints.
-    pub(super) fn client(&self) -> &Client {
+    pub fn client(&self) -> &Client {
         &self.client
     }
 
     /// The name and the password of `--user`.
-    pub(super) fn user(&self) -> Option<(String, String)> {
+    pub fn user(&self) -> Option<(String, String)> {
         self.user.clone()
     }
 
     /// The name that `--user` gives.
-    pub(super) fn user_name(&self) -> Option<&str> {
+    pub fn user_name(&self) -> Option<&str> {
         self.user.as_ref().map(|(name, _)| name.as_str())
     }
 
     /// A client of one address, which need not be an endpoint, with the same user and TLS settings.
-    pub(super) fn client_of(&self, address: &str, global: &Global) -> Result<Client, Problem> {
+    pub fn client_of(&self, address: &str, global: &Global) -> Result<Client, Problem> {
         let global = Global { endpoints: vec![address.to_owned()], ..global.clone() };
         client(&endpoint_settings(&global)?, &global, self.user.as_ref())
     }
 
     /// Sends a request to one member after the other, each at most once, until one answers.
-    pub(super) async fn call<T, F>(
+    pub async fn call<T, F>(
         &self,
         kind: Kind,
         call: impl Fn(UserChannel) -> F,
@@ -128,12 +128,12 @@ impl Cluster {
     }
 
     /// The channel to a member that answers and accepts the login, for a call without a time limit.
-    pub(super) async fn working_channel(&self) -> Result<UserChannel, Problem> {
+    pub async fn working_channel(&self) -> Result<UserChannel, Problem> {
         self.call(Kind::Read, checked).await
     }
 
     /// Sends a read to every member.
-    pub(super) async fn each<T, F>(
+    pub async fn each<T, F>(
         &self,
         call: impl Fn(UserChannel) -> F,
     ) -> Vec<(&str, Result<T, Problem>)>
@@ -148,7 +148,7 @@ impl Cluster {
     }
 
     /// Sends a read to the member at this place among the endpoints.
-    pub(super) async fn at<T, F>(
+    pub async fn at<T, F>(
         &self,
         index: usize,
         call: impl Fn(UserChannel) -> F,
@@ -163,18 +163,17 @@ impl Cluster {
     }
 
     /// The same for the member at this place among the endpoints.
-    pub(super) async fn working_channel_at(&self, index: usize) -> Result<UserChannel, Problem> {
+    pub async fn working_channel_at(&self, index: usize) -> Result<UserChannel, Problem> {
         self.at(index, checked).await
     }
 
     /// The number of members.
-    pub(super) fn members(&self) -> usize {
+    pub fn members(&self) -> usize {
         self.members.len()
     }
 
     /// Connects to one member. A login that has expired is renewed.
-    #[cfg(feature = "compute")]
-    pub(super) async fn one(&self, index: usize) -> Result<UserChannel, Problem> {
+    pub async fn one(&self, index: usize) -> Result<UserChannel, Problem> {
         if self.user.is_some() {
             return self.working_channel_at(index).await;
         }

@@ -1,6 +1,6 @@
 //! Who sends a command: a name, and a password that is read from a file or from the terminal.
 
-use super::problem::Problem;
+use crate::problem::Problem;
 use clap::Args;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use std::fs::File;
@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 /// The user of a client command.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct UserFlags {
+pub struct UserFlags {
     /// User to log in as. The password is asked for, unless it comes from a file or follows the name, as in
     /// NAME:PASSWORD; others on the machine can then read it.
     #[arg(long, global = true, env = "SYNOD_USER", hide_env_values = true, value_name = "NAME")]
@@ -27,7 +27,7 @@ pub(crate) struct UserFlags {
 
 impl UserFlags {
     /// Returns the name and the password; `None` if no user is given.
-    pub(super) fn load(&self) -> Result<Option<(String, String)>, Problem> {
+    pub fn load(&self) -> Result<Option<(String, String)>, Problem> {
         let Some(user) = &self.user else { return Ok(None) };
         if let Some((name, password)) = user.split_once(':') {
             return Ok(Some((name.to_owned(), password.to_owned())));
@@ -43,7 +43,7 @@ impl UserFlags {
     }
 
     /// The password file with its byte order mark and its empty lines, if it has any: older releases set passwords so.
-    pub(super) fn literal_password(&self, password: &str) -> Option<String> {
+    pub fn literal_password(&self, password: &str) -> Option<String> {
         let is_used = self.user.as_ref().is_some_and(|user| !user.contains(':'));
         // A pipe can be read only once.
         let file = self.password_file.as_ref().filter(|file| is_used && file.is_file())?;
@@ -54,13 +54,13 @@ impl UserFlags {
 }
 
 /// Reads a password from a file, without the end of its line.
-pub(crate) fn read_password(file: &Path) -> Result<String, String> {
+pub fn read_password(file: &Path) -> Result<String, String> {
     let failed = |error| format!("cannot read the password from {}: {error}", file.display());
     synod_text::read_secret(file).map_err(failed)
 }
 
 /// Asks for a new password, twice.
-pub(super) fn ask_for_new(user: &str) -> Result<String, Problem> {
+pub fn ask_for_new(user: &str) -> Result<String, Problem> {
     let password = ask(&format!("New password of {user}: "))?;
     if ask("The same again: ")? == password {
         Ok(password)
@@ -70,7 +70,7 @@ pub(super) fn ask_for_new(user: &str) -> Result<String, Problem> {
 }
 
 /// Asks on the terminal, which does not show what is typed.
-pub(super) fn ask(question: &str) -> Result<String, Problem> {
+pub fn ask(question: &str) -> Result<String, Problem> {
     read_hidden(question).map_err(|error| {
         Problem::Usage(format!(
             "cannot ask for a password: {error}; without a terminal, put it into a file and give its name"

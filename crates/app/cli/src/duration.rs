@@ -16,7 +16,7 @@ const UNITS: [(&str, f64); 7] = [
 ///
 /// # Errors
 /// Returns a message that shows the format.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let wrong =
         || format!("'{text}' is not a duration: write a number and a unit, such as 30s or 10m");
     if text == "0" {
@@ -34,6 +34,15 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
         rest = next;
     }
     Duration::try_from_secs_f64(seconds).ok().filter(|_| !text.is_empty()).ok_or_else(wrong)
+}
+
+/// Parses a positive number of seconds, without a unit.
+pub fn seconds(text: &str) -> Result<Duration, String> {
+    let seconds: f64 = text.parse().map_err(|_| format!("`{text}` is not a number of seconds"))?;
+    match Duration::try_from_secs_f64(seconds) {
+        Ok(duration) if !duration.is_zero() => Ok(duration),
+        _ => Err(format!("`{text}` is not a positive number of seconds")),
+    }
 }
 
 #[cfg(test)]

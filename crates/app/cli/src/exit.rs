@@ -1,13 +1,11 @@
 //! Exit codes of `start`, `dev` and `etcd`. Codes that only nodes have begin after those of the
 //! client commands.
 
+use crate::logging::print_error;
 use std::process::ExitCode;
-use synod_node::identity::IdentityError;
-use synod_node::{StartError, StartErrorCause, StopReason};
-use synod_storage::OpenError;
 
 /// Help text of the commands that run nodes.
-pub(crate) const EXIT_CODES: &str = "\
+pub const EXIT_CODES: &str = "\
 Exit codes:
   0  stopped on request
   1  any other error
@@ -20,7 +18,7 @@ Exit codes:
 
 /// The reason why a node ended, as an exit code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Exit {
+pub enum Exit {
     /// 0.
     Requested,
     /// 1.
@@ -40,7 +38,8 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
-    pub(crate) fn code(self) -> u8 {
+    /// Returns the number.
+    pub fn code(self) -> u8 {
         match self {
             Self::Requested => 0,
             Self::Other => 1,
@@ -52,55 +51,16 @@ impl Exit {
             Self::Panicked => 10,
         }
     }
-
-    /// Returns the exit code of a node that did not start.
-    pub(crate) fn of_start_error(error: &StartError) -> Self {
-        match &error.cause {
-            StartErrorCause::Directory(_)
-            | StartErrorCause::Lock(_)
-            | StartErrorCause::Recording(_)
-            | StartErrorCause::Listener(_) => Self::CannotStart,
-            StartErrorCause::Identity(IdentityError::Io { .. })
-            | StartErrorCause::Log(OpenError::Io { .. })
-            | StartErrorCause::LogWrite(_)
-            | StartErrorCause::Engine(_) => Self::Disk,
-            StartErrorCause::Identity(IdentityError::Format(_))
-            | StartErrorCause::Identity(IdentityError::DataWithoutIdentity)
-            | StartErrorCause::Log(_)
-            | StartErrorCause::LogLost(_)
-            | StartErrorCause::EngineLost { .. }
-            | StartErrorCause::Unreadable(_)
-            | StartErrorCause::State(_) => Self::Data,
-            StartErrorCause::Identity(_)
-            | StartErrorCause::NothingToContinue
-            | StartErrorCause::MajorityAnswers(_)
-            | StartErrorCause::KeySpaceElsewhere(_)
-            | StartErrorCause::KeySpacesWouldBeLost(_)
-            | StartErrorCause::FilesWouldBeLost
-            | StartErrorCause::SagasWouldBeLost
-            | StartErrorCause::MessagesWouldBeLost
-            | StartErrorCause::NoMessagesToContinue
-            | StartErrorCause::ChunksWouldBeFreed
-            | StartErrorCause::KeySpaceShared(_) => Self::CannotStart,
-            StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Self::Refused,
-            StartErrorCause::Stopped | StartErrorCause::System(_) => Self::Other,
-        }
-    }
-
-    /// Returns the exit code of a node that has stopped.
-    pub(crate) fn of_stop(reason: &StopReason) -> Self {
-        match reason {
-            StopReason::Requested => Self::Requested,
-            StopReason::Disk(_) => Self::Disk,
-            StopReason::State(_) | StopReason::Outdated(_) => Self::Data,
-            StopReason::Bootstrap(_) | StopReason::Removed => Self::Refused,
-            StopReason::Panicked(_) => Self::Panicked,
-        }
-    }
 }
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
         Self::from(exit.code())
     }
+}
+
+/// Prints an error to stderr, whatever the log level, and returns the exit code.
+pub fn fail(exit: Exit, text: &str) -> ExitCode {
+    print_error(text);
+    exit.into()
 }

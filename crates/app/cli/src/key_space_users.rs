@@ -1,14 +1,14 @@
 //! The users of a command in teams' key spaces.
 
-use super::credentials::{ask, read_password};
-use super::problem::Problem;
+use crate::credentials::{ask, read_password};
+use crate::problem::Problem;
 use clap::Args;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Logins besides `--user`.
 #[derive(Args, Clone, Debug)]
-pub(super) struct KeySpaceUserFlags {
+pub struct KeySpaceUserFlags {
     /// User in a team's key space, where --user does not count; can be repeated, or be a list with
     /// commas. The password is asked for, unless it comes from a file or follows the name, as with
     /// --user
@@ -22,18 +22,18 @@ pub(super) struct KeySpaceUserFlags {
 }
 
 /// A user in a key space.
-pub(super) struct KeySpaceUser {
-    pub(super) key_space: String,
-    pub(super) name: String,
-    pub(super) password: String,
+pub struct KeySpaceUser {
+    /// The name of the key space.
+    pub key_space: String,
+    /// The name of the user.
+    pub name: String,
+    /// The user's password.
+    pub password: String,
 }
 
 impl KeySpaceUserFlags {
     /// Returns the users of the wanted key spaces. No other password is read or asked for.
-    pub(super) fn load(
-        &self,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Result<Vec<KeySpaceUser>, Problem> {
+    pub fn load(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<KeySpaceUser>, Problem> {
         let users = by_key_space(&self.keyspace_user, "--keyspace-user", "NAME")?;
         let files = by_key_space(&self.keyspace_password_file, "--keyspace-password-file", "FILE")?;
         let load = |(key_space, user): (&str, &str)| {

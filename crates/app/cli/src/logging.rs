@@ -11,7 +11,7 @@ use tracing_subscriber::filter::LevelFilter;
 
 /// Lowest level of the lines that are logged, with etcd's names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-pub(crate) enum LogLevel {
+pub enum LogLevel {
     /// Details for developers.
     Debug,
     /// Normal events.
@@ -24,7 +24,7 @@ pub(crate) enum LogLevel {
 }
 
 /// Sets up the log. Only the first call in a process has an effect.
-pub(crate) fn set_up(level: LogLevel) {
+pub fn set_up(level: LogLevel) {
     let level = match level {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Info => LevelFilter::INFO,
@@ -42,12 +42,12 @@ pub(crate) fn set_up(level: LogLevel) {
 }
 
 /// Prints an error to stderr, whatever the log level.
-pub(crate) fn print_error(text: &str) {
+pub fn print_error(text: &str) {
     print_line(format_args!("error: {text}"));
 }
 
 /// Prints a line to stderr.
-pub(crate) fn print_line(line: fmt::Arguments<'_>) {
+pub fn print_line(line: fmt::Arguments<'_>) {
     // There is no other place to report an error to.
     let _ = writeln!(io::stderr(), "{line}");
 }

@@ -1,6 +1,6 @@
 //! Prints the results of commands: text or tables for people, JSON for programs.
 
-use super::problem::Problem;
+use crate::problem::Problem;
 use clap::ValueEnum;
 use serde_json::Value;
 use std::io::{ErrorKind, Write};
@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 /// Output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-pub(crate) enum Format {
+pub enum Format {
     /// Only the requested data, for pipes.
     Plain,
     /// Columns with headings.
@@ -21,24 +21,24 @@ pub(crate) enum Format {
 
 /// The result of a command.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(super) struct Report {
+pub struct Report {
     /// For `plain`: the bytes to print.
-    pub(super) plain: Vec<u8>,
+    pub plain: Vec<u8>,
     /// For `table`: the headings.
-    pub(super) columns: Vec<&'static str>,
+    pub columns: Vec<&'static str>,
     /// For `table`: the rows, each as long as the headings.
-    pub(super) rows: Vec<Vec<String>>,
+    pub rows: Vec<Vec<String>>,
     /// For `json`.
-    pub(super) json: Value,
+    pub json: Value,
     /// The answer is "no": exit code 1.
-    pub(super) negative: bool,
+    pub negative: bool,
     /// Overrides the exit code.
-    pub(super) exit_code: Option<u8>,
+    pub exit_code: Option<u8>,
 }
 
 impl Report {
     /// Prints the result to standard output. Returns the exit code.
-    pub(super) fn print(&self, format: Format) -> ExitCode {
+    pub fn print(&self, format: Format) -> ExitCode {
         if let Err(problem) = deliver(&self.render(format)) {
             return problem.print(format);
         }
@@ -47,7 +47,7 @@ impl Report {
     }
 
     /// Returns the bytes to print.
-    pub(super) fn render(&self, format: Format) -> Vec<u8> {
+    pub fn render(&self, format: Format) -> Vec<u8> {
         match format {
             Format::Plain | Format::Csv => self.plain.clone(),
             Format::Table => table(&self.columns, &self.rows).into_bytes(),
@@ -58,14 +58,14 @@ impl Report {
 }
 
 /// Writes to standard output and flushes it.
-pub(crate) fn write(bytes: &[u8]) -> std::io::Result<()> {
+pub fn write(bytes: &[u8]) -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
     out.write_all(bytes)?;
     out.flush()
 }
 
 /// Writes a result to standard output. Returns false if the reader has closed the pipe because it needs no more.
-pub(super) fn deliver(bytes: &[u8]) -> Result<bool, Problem> {
+pub fn deliver(bytes: &[u8]) -> Result<bool, Problem> {
     match write(bytes) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
@@ -75,12 +75,12 @@ pub(super) fn deliver(bytes: &[u8]) -> Result<bool, Problem> {
 
 /// Writes to standard output and ignores errors: work in progress, and its cleanup, must continue
 /// after the reader has closed the pipe.
-pub(crate) fn print_best_effort(text: &str) {
+pub fn print_best_effort(text: &str) {
     let _ = write(text.as_bytes());
 }
 
 /// Aligns rows below their headings.
-pub(super) fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
+pub fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     if columns.is_empty() {
         return String::new();
     }

@@ -1,13 +1,21 @@
 //! Errors of client commands. Each tells whether anything may have been written.
 
-use super::output::Format;
+use crate::output::Format;
 use serde_json::json;
 use std::fmt;
 use std::process::ExitCode;
-#[cfg(feature = "compute")]
 use synod_client::{Fate, Kind};
-#[cfg(feature = "compute")]
 use tonic::{Code, Status};
+
+/// Help text of the whole program.
+pub const EXIT_CODES: &str = "\
+Exit codes of the client commands:
+  0  done
+  1  done, and the answer is no: no such key or lease, nothing deleted, the conditions did not hold
+  2  the command line is wrong
+  3  no member was available; nothing was written
+  4  the outcome is unknown: the write may or may not have been done. Check before you retry
+  5  refused: nothing was written; the message says why";
 
 /// What to do about errors of users and rights. The texts are etcd's.
 const ADVICE: [(&str, &str); 5] = [
@@ -47,7 +55,7 @@ fn explain(message: &str) -> String {
 
 /// Why a command failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Problem {
+pub enum Problem {
     /// What the command names does not exist.
     Absent(String),
     /// The command line is wrong.
@@ -61,18 +69,15 @@ pub(super) enum Problem {
     /// A member refused; nothing was written.
     Refused(String),
     /// A member refused a query, or the query failed. It would not have written anything.
-    #[cfg_attr(not(feature = "compute"), expect(dead_code, reason = "queries need the engine"))]
     Query(String),
     /// Ctrl-C has ended the command; nothing was written.
-    #[cfg_attr(not(feature = "compute"), expect(dead_code, reason = "only jobs are cancelled"))]
     Interrupted(String),
 }
 
 impl Problem {
     /// Converts an error of the compute engine. A job that a member reports as failed has had no
     /// effect, and would fail again.
-    #[cfg(feature = "compute")]
-    pub(super) fn of_job(status: &Status, kind: Kind) -> Self {
+    pub fn of_job(status: &Status, kind: Kind) -> Self {
         use std::error::Error;
         match status.code() {
             Code::Unimplemented => {
@@ -100,12 +105,12 @@ impl Problem {
     }
 
     /// A refusal of a member, with advice if its text is one of etcd's.
-    pub(super) fn refused_with(message: &str) -> Self {
+    pub fn refused_with(message: &str) -> Self {
         Self::Refused(explain(message))
     }
 
     /// What went wrong, without what that means for the command.
-    pub(super) fn reason(&self) -> &str {
+    pub fn reason(&self) -> &str {
         let (Self::Absent(text)
         | Self::Usage(text)
         | Self::Unavailable(text)
@@ -118,7 +123,7 @@ impl Problem {
     }
 
     /// Names what the problem concerns.
-    pub(super) fn about(mut self, subject: impl fmt::Display) -> Self {
+    pub fn about(mut self, subject: impl fmt::Display) -> Self {
         let (Self::Absent(text)
         | Self::Usage(text)
         | Self::Unavailable(text)
@@ -131,8 +136,8 @@ impl Problem {
         self
     }
 
-    /// Returns the exit code; see [`super::EXIT_CODES`].
-    pub(super) fn exit_code(&self) -> u8 {
+    /// Returns the exit code; see [`EXIT_CODES`].
+    pub fn exit_code(&self) -> u8 {
         match self {
             Self::Absent(_) => 1,
             Self::Usage(_) => 2,
@@ -157,7 +162,7 @@ impl Problem {
     }
 
     /// Prints the error to standard error. Returns the exit code.
-    pub(super) fn print(&self, format: Format) -> ExitCode {
+    pub fn print(&self, format: Format) -> ExitCode {
         match format {
             Format::Json => {
                 eprintln!("{}", json!({ "error": self.name(), "message": self.to_string() }));

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 /// Receives requests to stop.
 #[derive(Debug)]
-pub(crate) struct StopRequests {
+pub struct StopRequests {
     interrupt: Signal,
     terminate: Signal,
     stdin_closed: Option<oneshot::Receiver<()>>,
@@ -17,7 +17,7 @@ impl StopRequests {
     ///
     /// # Errors
     /// Returns an error if a signal handler cannot be installed.
-    pub(crate) fn listen(with_stdin: bool) -> io::Result<Self> {
+    pub fn listen(with_stdin: bool) -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
@@ -25,14 +25,14 @@ impl StopRequests {
         })
     }
 
-    /// Also takes the end of `stop` for a request.
-    #[cfg(test)]
-    pub(super) fn or(self, stop: oneshot::Receiver<()>) -> Self {
+    /// Takes the end of `stop` for a request, in place of the end of stdin.
+    #[must_use]
+    pub fn or(self, stop: oneshot::Receiver<()>) -> Self {
         Self { stdin_closed: Some(stop), ..self }
     }
 
     /// Waits for the next request.
-    pub(crate) async fn next(&mut self) {
+    pub async fn next(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
@@ -42,7 +42,7 @@ impl StopRequests {
 
     /// Waits for the next signal. A closed stdin does not count as a second request, because a
     /// parent that sent a signal may close stdin, too.
-    pub(crate) async fn next_signal(&mut self) {
+    pub async fn next_signal(&mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}

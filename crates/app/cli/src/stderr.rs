@@ -1,6 +1,10 @@
-//! Replaces `eprint!` and `eprintln!` in this crate. The standard ones panic if the reader has closed the pipe, which would end a
+//! Replacements for `eprint!` and `eprintln!`. The standard ones panic if the reader has closed the pipe, which would end a
 //! command halfway, and with a wrong exit code.
+//!
+//! A crate gets them with `#[macro_use] extern crate synod_cli;`. The lint `clippy::print_stderr` finds uses of the standard ones.
 
+/// Prints to stderr, and ignores errors.
+#[macro_export]
 macro_rules! eprint {
     ($($arguments:tt)*) => {{
         // There is no other place to report an error to.
@@ -8,8 +12,10 @@ macro_rules! eprint {
     }};
 }
 
+/// Prints a line to stderr, and ignores errors.
+#[macro_export]
 macro_rules! eprintln {
     ($($arguments:tt)+) => {
-        eprint!("{}\n", format_args!($($arguments)+))
+        $crate::eprint!("{}\n", format_args!($($arguments)+))
     };
 }

@@ -1,11 +1,11 @@
 //! Converts keys, values, ids and times between bytes and text.
 
-use super::problem::Problem;
+use crate::problem::Problem;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 /// Returns the bytes of an argument, which is hexadecimal if `hex` is set.
-pub(super) fn bytes(argument: &str, hex: bool) -> Result<Vec<u8>, Problem> {
+pub fn bytes(argument: &str, hex: bool) -> Result<Vec<u8>, Problem> {
     if hex { from_hex(argument) } else { Ok(argument.as_bytes().to_vec()) }
 }
 
@@ -19,7 +19,7 @@ fn from_hex(argument: &str) -> Result<Vec<u8>, Problem> {
 }
 
 /// Returns bytes as text, with unprintable ones escaped.
-pub(super) fn readable(bytes: &[u8]) -> String {
+pub fn readable(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
@@ -38,7 +38,7 @@ pub(super) fn readable(bytes: &[u8]) -> String {
 
 /// Inserts bytes into a JSON object: as `name` if they are UTF-8, else in hexadecimal as
 /// `name_hex`.
-pub(super) fn put(object: &mut Map<String, Value>, name: &str, bytes: &[u8]) {
+pub fn put(object: &mut Map<String, Value>, name: &str, bytes: &[u8]) {
     match std::str::from_utf8(bytes) {
         Ok(text) => object.insert(name.to_owned(), Value::from(text)),
         Err(_) => object.insert(format!("{name}_hex"), Value::from(hex(bytes))),
@@ -46,12 +46,12 @@ pub(super) fn put(object: &mut Map<String, Value>, name: &str, bytes: &[u8]) {
 }
 
 /// Returns lower-case hexadecimal with two digits per byte.
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Parses the hexadecimal id of a lease or member, as etcd's tools write it.
-pub(super) fn id(text: &str) -> Result<i64, String> {
+pub fn id(text: &str) -> Result<i64, String> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
     let id = u64::from_str_radix(digits, 16)
         .map_err(|_| format!("`{text}` is not an id: up to 16 hexadecimal digits"))?;
@@ -59,7 +59,7 @@ pub(super) fn id(text: &str) -> Result<i64, String> {
 }
 
 /// Returns a moment in UTC, as in RFC 3339.
-pub(super) fn time(milliseconds: u64) -> String {
+pub fn time(milliseconds: u64) -> String {
     let time = i64::try_from(milliseconds).ok().and_then(|it| Timestamp::from_millisecond(it).ok());
     format!("{:.3}", time.unwrap_or(Timestamp::MAX))
 }

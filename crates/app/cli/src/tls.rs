@@ -4,7 +4,7 @@
 //! An address without a scheme uses TLS if and only if one of the flags is set. Certificates of
 //! members are always checked against `--cacert`, unless `--insecure-skip-tls-verify` is set.
 
-use super::problem::Problem;
+use crate::problem::Problem;
 use clap::Args;
 use hyper_util::rt::TokioIo;
 use std::io;
@@ -16,7 +16,7 @@ use tonic::transport::{Channel, Endpoint, Error, Uri};
 
 /// TLS flags, with etcdctl's names.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct TlsFlags {
+pub struct TlsFlags {
     /// Use TLS, and trust members whose certificate one of these CAs signed (PEM).
     #[arg(long, global = true, env = "SYNOD_CACERT", value_name = "FILE")]
     cacert: Option<PathBuf>,
@@ -36,7 +36,7 @@ pub(crate) struct TlsFlags {
 
 /// Settings of the connection to an address.
 #[derive(Clone, Debug)]
-pub(super) struct ConnectionSettings {
+pub struct ConnectionSettings {
     endpoint: Endpoint,
     /// With TLS: `host:port` and the configuration.
     secured: Option<(String, ClientTls)>,
@@ -44,12 +44,12 @@ pub(super) struct ConnectionSettings {
 
 impl TlsFlags {
     /// The flags with this `--cacert`.
-    pub(crate) fn trusting(authority: Option<PathBuf>) -> Self {
+    pub fn trusting(authority: Option<PathBuf>) -> Self {
         Self { cacert: authority, ..Self::default() }
     }
 
     /// The file of `--cacert`.
-    pub(super) fn authority(&self) -> Option<&Path> {
+    pub fn authority(&self) -> Option<&Path> {
         self.cacert.as_deref()
     }
 
@@ -61,7 +61,7 @@ impl TlsFlags {
     }
 
     /// Reads the files. Returns `None` if no flag is set.
-    pub(super) fn load(&self) -> Result<Option<ClientTls>, Problem> {
+    pub fn load(&self) -> Result<Option<ClientTls>, Problem> {
         if !self.is_given() {
             return Ok(None);
         }
@@ -89,7 +89,7 @@ fn missing_authority(what: &str) -> String {
 
 /// Returns `host:port` and the connection settings of an address. Like etcd's tools, it accepts
 /// `host:port` with or without `http://` or `https://`.
-pub(super) fn connection_settings(
+pub fn connection_settings(
     address: &str,
     tls: Option<&ClientTls>,
     connect_timeout: Duration,
@@ -126,12 +126,12 @@ fn invalid_endpoint(address: &str) -> Problem {
 
 impl ConnectionSettings {
     /// Returns the TLS configuration, if the connection uses TLS.
-    pub(super) fn tls(self) -> Option<ClientTls> {
+    pub fn tls(self) -> Option<ClientTls> {
         self.secured.map(|(_, tls)| tls)
     }
 
     /// Connects, including the TLS handshake.
-    pub(super) async fn connect(&self) -> Result<Channel, Error> {
+    pub async fn connect(&self) -> Result<Channel, Error> {
         let Some(secured) = self.secured.clone() else { return self.endpoint.connect().await };
         let connector = tower::service_fn(move |_: Uri| {
             let (address, tls) = secured.clone();

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 /// Whether connections are encrypted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Scheme {
+pub enum Scheme {
     /// Plain text.
     Http,
     /// TLS.
@@ -14,12 +14,13 @@ pub(crate) enum Scheme {
 
 /// An address to listen on or to connect to.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct HostPort {
-    pub(crate) scheme: Scheme,
+pub struct HostPort {
+    /// Whether connections use TLS.
+    pub scheme: Scheme,
     /// A name or an address, without brackets.
-    pub(crate) host: String,
+    pub host: String,
     /// 0 selects a free port.
-    pub(crate) port: u16,
+    pub port: u16,
 }
 
 impl HostPort {
@@ -27,7 +28,7 @@ impl HostPort {
     ///
     /// # Errors
     /// Returns a message that names the flag.
-    pub(crate) fn parse(flag: &str, url: &str) -> Result<Self, String> {
+    pub fn parse(flag: &str, url: &str) -> Result<Self, String> {
         let wrong = |why: &str| {
             format!("--{flag}: '{url}' {why}; write http://host:port or https://host:port")
         };
@@ -51,7 +52,7 @@ impl HostPort {
     }
 
     /// Returns whether only this machine can connect to it.
-    pub(crate) fn is_loopback(&self) -> bool {
+    pub fn is_loopback(&self) -> bool {
         match self.host.parse::<IpAddr>() {
             Ok(address) => address.is_loopback(),
             Err(_) => self.host == "localhost",
@@ -59,17 +60,17 @@ impl HostPort {
     }
 
     /// Returns the same address with another port.
-    pub(crate) fn with_port(&self, port: u16) -> Self {
+    pub fn with_port(&self, port: u16) -> Self {
         Self { port, ..self.clone() }
     }
 
     /// Returns the same address with another scheme.
-    pub(crate) fn with_scheme(&self, scheme: Scheme) -> Self {
+    pub fn with_scheme(&self, scheme: Scheme) -> Self {
         Self { scheme, ..self.clone() }
     }
 
     /// Returns whether it stands for all addresses of the machine (`0.0.0.0` or `[::]`).
-    pub(crate) fn is_every_address(&self) -> bool {
+    pub fn is_every_address(&self) -> bool {
         self.host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified())
     }
 }

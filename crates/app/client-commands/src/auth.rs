@@ -1,14 +1,13 @@
 //! `synod auth`.
 
-mod reset;
-
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
+use crate::{DataDirectoryCommands, ResetRootPassword};
 use clap::Subcommand;
 use serde_json::json;
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help of `synod auth enable`.
@@ -20,9 +19,16 @@ Authentication applies to every protocol. Enabling it requires a user `root` wit
   synod auth enable
   synod --user root get key";
 
+/// Notes for the help of `synod auth reset-root-password`.
+const RESET_HELP: &str = "\
+Run it on the machine of any one member, as the user of its node or as the superuser. The node and a
+majority of the members must be running. The command needs no login: it leaves its request in the
+data directory. The new password holds on all members, older logins of `root` end, and the node's
+audit log gets a line. Nothing else changes.";
+
 /// Subcommands of `synod auth`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Auth {
+pub enum Auth {
     /// Require a login and the necessary rights for every request
     #[command(after_help = ENABLE_HELP)]
     Enable,
@@ -31,12 +37,16 @@ pub(crate) enum Auth {
     /// Show whether authentication is enabled; exit code 1 if not
     Status,
     /// Set a new password for `root` without the old one, through the data directory of a running node
-    #[command(after_help = reset::HELP)]
-    ResetRootPassword(reset::ResetRootPassword),
+    #[command(after_help = RESET_HELP)]
+    ResetRootPassword(ResetRootPassword),
 }
 
 impl Auth {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(
+        self,
+        cluster: &Cluster,
+        local: &dyn DataDirectoryCommands,
+    ) -> Result<Report, Problem> {
         match self {
             Self::Enable => {
                 let enable = |channel| async move {
@@ -52,7 +62,7 @@ impl Auth {
                 cluster.call(Kind::Once, disable).await?;
                 Ok(Report::default())
             }
-            Self::ResetRootPassword(command) => command.run().await,
+            Self::ResetRootPassword(flags) => local.reset_root_password(&flags).await,
             Self::Status => {
                 let status = |channel| async move {
                     AuthClient::new(channel).auth_status(pb::AuthStatusRequest {}).await

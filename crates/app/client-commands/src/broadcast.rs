@@ -1,12 +1,12 @@
 //! `synod broadcast`.
 
-use super::connection::Cluster;
-use super::output::{Format, Report, deliver};
-use super::problem::Problem;
-use super::{Global, text};
 use clap::{Subcommand, ValueEnum};
 use serde_json::json;
 use std::time::Duration;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report, deliver};
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::{Error, Route};
 use synod_gossip::{Cost, cost};
 
@@ -55,7 +55,7 @@ impl From<Via> for Route {
 
 /// Subcommands of `synod broadcast`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Broadcast {
+pub enum Broadcast {
     /// Send a small message to all listeners of a topic
     #[command(after_help = SEND_HELP)]
     Send {
@@ -89,7 +89,7 @@ pub(crate) enum Broadcast {
 }
 
 impl Broadcast {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Send { topic, message, via } => {
                 let message = text::bytes(&message, global.hex)?;

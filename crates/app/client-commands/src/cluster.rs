@@ -3,23 +3,19 @@
 mod clock;
 mod events;
 mod health;
-pub(super) mod monitoring;
+pub(crate) mod monitoring;
 mod placement;
 
-use super::connection::Cluster as Endpoints;
-use super::output::{Format, Report};
-use super::problem::Problem;
-use crate::server::parse_duration;
-use clap::{Args, Subcommand};
+use crate::{Bootstrap, DataDirectoryCommands, Token};
+use clap::Subcommand;
 use serde_json::{Value, json};
 use std::future::Future;
-use std::path::PathBuf;
-use std::time::Duration;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Member, StatusRequest, StatusResponse, UpgradeRequest};
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
 use synod_client::{Error, Kind, UserChannel};
-use synod_node::identity::IDENTITY_FILE;
-use synod_node::{create_cluster_without, create_join_token};
 use tonic::{Code, Response, Status};
 
 /// Notes for the help of `synod cluster upgrade`.
@@ -63,12 +59,9 @@ If the absent nodes have data, they are a cluster already: start them instead.
 Example:
   sudo -u synod synod cluster bootstrap --without n3 --data-dir /var/lib/synod";
 
-/// How long a waiting node may take to see a request and to create the cluster.
-const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Subcommands of `synod cluster`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Cluster {
+pub enum Cluster {
     /// Show what is wrong and what to do, the members' disks, memory and clocks, and all leaders
     #[command(after_help = health::HELP)]
     Health,
@@ -109,39 +102,12 @@ pub(crate) enum Cluster {
     Token(Token),
 }
 
-/// `synod cluster bootstrap`.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct Bootstrap {
-    /// Names of the absent nodes
-    #[arg(long, required = true, value_delimiter = ',', value_name = "NAMES")]
-    without: Vec<String>,
-
-    /// Data directory of a node that waits
-    #[arg(long, value_name = "DIRECTORY")]
-    data_dir: PathBuf,
-}
-
-/// `synod cluster token`.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct Token {
-    /// Data directory of the member
-    #[arg(long, value_name = "DIRECTORY")]
-    data_dir: PathBuf,
-
-    /// How long the token is valid
-    #[arg(long, default_value = "1h", value_parser = parse_duration, value_name = "DURATION")]
-    expires: Duration,
-
-    /// Nodes with this token join as learners, which do not vote
-    #[arg(long)]
-    learner: bool,
-}
-
 impl Cluster {
-    pub(super) async fn run(
+    pub(crate) async fn run(
         self,
         endpoints: &Endpoints,
         format: Format,
+        local: &dyn DataDirectoryCommands,
     ) -> Result<Report, Problem> {
         match self {
             Self::Health => health::run(endpoints, format).await,
@@ -155,47 +121,9 @@ impl Cluster {
             Self::Apply => placement::apply(endpoints).await,
             Self::Events(events) => events.run(endpoints).await,
             Self::Nodes => events::nodes(endpoints).await,
-            Self::Bootstrap(bootstrap) => bootstrap.run(),
-            Self::Token(token) => token.create(),
+            Self::Bootstrap(bootstrap) => local.bootstrap(&bootstrap),
+            Self::Token(token) => local.create_token(&token),
         }
-    }
-}
-
-impl Bootstrap {
-    fn run(&self) -> Result<Report, Problem> {
-        let cluster = create_cluster_without(&self.data_dir, &self.without, BOOTSTRAP_TIMEOUT)
-            .map_err(Problem::Refused)?
-            .to_string();
-        Ok(Report {
-            plain: format!("{cluster}\n").into_bytes(),
-            columns: vec!["cluster"],
-            json: json!({ "cluster": cluster }),
-            rows: vec![vec![cluster]],
-            ..Report::default()
-        })
-    }
-}
-
-impl Token {
-    fn create(&self) -> Result<Report, Problem> {
-        if !self.data_dir.join(IDENTITY_FILE).exists() {
-            return Err(Problem::Refused(format!(
-                "{} is not the data directory of a member",
-                self.data_dir.display()
-            )));
-        }
-        let token = create_join_token(&self.data_dir, self.expires, self.learner);
-        let token = token.map_err(|error| {
-            let directory = self.data_dir.display();
-            Problem::Refused(format!("cannot write to {directory}: {error}; run this as its owner"))
-        })?;
-        Ok(Report {
-            plain: format!("{token}\n").into_bytes(),
-            columns: vec!["token"],
-            json: json!({ "token": token }),
-            rows: vec![vec![token]],
-            ..Report::default()
-        })
     }
 }
 

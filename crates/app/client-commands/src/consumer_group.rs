@@ -1,18 +1,18 @@
 //! `synod consumer-group`.
 
-use super::connection::Cluster;
-use super::output::{Report, table};
-use super::problem::Problem;
-use super::text::readable;
-use super::topic::{client, listing, not_found, or_dash, warn_of_unavailable};
+use crate::topic::{client, listing, not_found, or_dash, warn_of_unavailable};
 use clap::Subcommand;
 use serde_json::{Value, json};
 use synod_api::synod::streams::v1 as pb;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Report, table};
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::Kind;
 
 /// Subcommands of `synod consumer-group`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum ConsumerGroup {
+pub enum ConsumerGroup {
     /// List the consumer groups, each with its state, number of members, lag and topics
     List,
     /// Show the members of a consumer group, and its offset and lag in each partition
@@ -23,7 +23,7 @@ pub(crate) enum ConsumerGroup {
 }
 
 impl ConsumerGroup {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         let Self::Describe { name } = self else { return list(cluster).await };
         let request = pb::DescribeConsumerGroupRequest { consumer_group: name };
         let describe =

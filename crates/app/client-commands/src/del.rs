@@ -1,18 +1,18 @@
 //! `synod del`.
 
-use super::Global;
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::range::Keys;
+use crate::range::Keys;
 use clap::Args;
 use serde_json::json;
 use synod_api::etcdserverpb::DeleteRangeRequest;
 use synod_api::etcdserverpb::kv_client::KvClient;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod del colour
   synod del --prefix services/     prints the number of deleted keys
@@ -21,13 +21,13 @@ Exit code 1: there was nothing to delete.";
 
 /// Flags of `synod del`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Del {
+pub struct Del {
     #[command(flatten)]
     keys: Keys,
 }
 
 impl Del {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let span = self.keys.span(global.hex)?;
         let request = DeleteRangeRequest {
             key: span.key.into(),

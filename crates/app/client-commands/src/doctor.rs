@@ -2,10 +2,6 @@
 
 mod bundle;
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::text::{put, readable, time};
 use bundle::Bundle;
 use clap::Args;
 use serde_json::{Map, Value, json};
@@ -13,13 +9,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{DiagnoseRequest, DiagnoseResponse, Finding};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::{put, readable, time};
 use synod_client::Fate;
 use synod_text::quote;
 use tokio::time::timeout;
 use tonic::{Code, Response, Status};
 
 /// Notes for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Needs the role root, but no majority. Every member measures its process, its disk, its links and its
 clients; nothing is written to the cluster. Run it while the problem occurs: a slow disk shows only
 while there are writes. The worst finding comes first, and a cause before its symptoms.
@@ -31,7 +31,7 @@ const MEMBERS_GRACE: Duration = Duration::from_secs(7);
 
 /// `synod doctor`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Doctor {
+pub struct Doctor {
     /// How long to observe, from 2 to 60
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(2..=60))]
     seconds: u32,
@@ -43,7 +43,7 @@ pub(crate) struct Doctor {
 }
 
 impl Doctor {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         let bundle = self.bundle.as_deref().map(Bundle::check).transpose()?;
         let (endpoint, diagnosis) = self.diagnose(cluster).await?;
         if let Some(bundle) = bundle {

@@ -1,15 +1,16 @@
 //! `synod elect`.
 
-use super::lock_session::{self, HoldRequest, SessionFlags};
-use super::output::Report;
-use super::problem::Problem;
-use super::{Global, text};
+use crate::lock_session;
+use crate::lock_session::{HoldRequest, SessionFlags};
 use clap::Args;
 use std::ffi::OsString;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::{Guard, Session};
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod elect scheduler --value \"$(hostname)\" -- ./scheduler    run the command while leading
   synod elect scheduler --value a                            lead until Ctrl-C
@@ -19,7 +20,7 @@ command's environment, signals and exit codes are as with `synod lock`.";
 
 /// Flags of `synod elect`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Elect {
+pub struct Elect {
     /// Name of the election
     name: String,
     /// Value that the leader publishes
@@ -33,7 +34,7 @@ pub(crate) struct Elect {
 }
 
 impl Elect {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, global: &Global) -> Result<Report, Problem> {
         let name = text::bytes(&self.name, global.hex)?;
         let value = text::bytes(&self.value, global.hex)?;
         let election = name.clone();

@@ -1,20 +1,20 @@
 //! `synod get`.
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::range::Keys;
-use super::{Global, text};
+use crate::range::Keys;
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value, json};
 use synod_api::etcdserverpb::kv_client::KvClient;
 use synod_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use synod_api::etcdserverpb::{RangeRequest, RangeResponse};
 use synod_api::mvccpb::KeyValue;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::{Kind, UserChannel};
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod get colour                    only the value
   synod get --prefix services/        one line per key: the key, a tab, the value
@@ -27,7 +27,7 @@ Exit code 1: no key was found.";
 
 /// Flags of `synod get`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Get {
+pub struct Get {
     #[command(flatten)]
     keys: Keys,
     /// Read the state at this revision [default: the newest]
@@ -63,7 +63,7 @@ enum Sort {
 }
 
 impl Get {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let request = self.request(global.hex)?;
         let call = |channel| {
             let request = request.clone();
@@ -127,15 +127,15 @@ impl Get {
 }
 
 /// Creates a client that accepts responses of any size.
-pub(super) fn client(channel: UserChannel) -> KvClient<UserChannel> {
+pub fn client(channel: UserChannel) -> KvClient<UserChannel> {
     KvClient::new(channel).max_decoding_message_size(usize::MAX)
 }
 
 /// Headings of a table of keys.
-pub(super) const COLUMNS: [&str; 6] = ["key", "value", "version", "created", "modified", "lease"];
+pub(crate) const COLUMNS: [&str; 6] = ["key", "value", "version", "created", "modified", "lease"];
 
 /// Returns a key as a row of a table.
-pub(super) fn row(kv: &KeyValue) -> Vec<String> {
+pub(crate) fn row(kv: &KeyValue) -> Vec<String> {
     vec![
         text::readable(&kv.key),
         text::readable(&kv.value),
@@ -147,7 +147,7 @@ pub(super) fn row(kv: &KeyValue) -> Vec<String> {
 }
 
 /// Returns a key as a JSON object.
-pub(super) fn object(kv: &KeyValue) -> Value {
+pub(crate) fn object(kv: &KeyValue) -> Value {
     let mut object = Map::new();
     text::put(&mut object, "key", &kv.key);
     text::put(&mut object, "value", &kv.value);
@@ -161,7 +161,7 @@ pub(super) fn object(kv: &KeyValue) -> Value {
 }
 
 /// Returns the response to a read as a JSON object.
-pub(super) fn answer(response: &RangeResponse) -> Value {
+pub(crate) fn answer(response: &RangeResponse) -> Value {
     let revision = response.header.as_ref().map_or(0, |header| header.revision);
     let keys: Vec<Value> = response.kvs.iter().map(object).collect();
     json!({ "revision": revision, "count": response.count, "more": response.more, "keys": keys })

@@ -3,27 +3,27 @@
 //! Hadoop reads tokens from a variable, and selects one by its kind and service. The identifier is the key's id, and
 //! the password is its secret.
 
-use super::problem::Problem;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use std::env;
 use std::net::{SocketAddr, ToSocketAddrs};
-use synod_auth::AccessKey;
+use synod_cli::problem::Problem;
+use synod_contract::access_key::is_access_key_id;
 
 /// Tokens, separated by commas.
-pub(super) const TOKEN_VARIABLE: &str = "HADOOP_TOKEN";
+pub(crate) const TOKEN_VARIABLE: &str = "HADOOP_TOKEN";
 
 /// A WebHDFS file system, as Hadoop's URLs name it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FileSystem {
-    pub(super) has_tls: bool,
+    pub(crate) has_tls: bool,
     /// `HOST:PORT`, or the name of an HA name service.
-    pub(super) authority: String,
+    pub(crate) authority: String,
 }
 
 impl FileSystem {
     /// Parses a URL, and ignores its path.
-    pub(super) fn parse(url: &str) -> Result<Self, String> {
+    pub(crate) fn parse(url: &str) -> Result<Self, String> {
         let wrong = || "write webhdfs://HOST:PORT or swebhdfs://HOST:PORT".to_owned();
         let (has_tls, rest) = match url.split_once("://") {
             Some(("webhdfs", rest)) => (false, rest),
@@ -34,11 +34,11 @@ impl FileSystem {
         Ok(Self { has_tls, authority: authority.to_owned() })
     }
 
-    pub(super) fn scheme(&self) -> &'static str {
+    pub(crate) fn scheme(&self) -> &'static str {
         if self.has_tls { "swebhdfs" } else { "webhdfs" }
     }
 
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("{}://{}", self.scheme(), self.authority)
     }
 
@@ -66,8 +66,8 @@ fn java_form(address: SocketAddr) -> String {
 }
 
 /// An access key with its secret.
-pub(super) struct Credential {
-    pub(super) id: String,
+pub(crate) struct Credential {
+    pub(crate) id: String,
     secret: String,
 }
 
@@ -75,10 +75,10 @@ impl Credential {
     /// Reads the variables of S3's clients. `user` is for the error's advice.
     ///
     /// Refuses the key of another store, whose secret must not be sent to this one.
-    pub(super) fn of_environment(user: &str) -> Result<Self, Problem> {
+    pub(crate) fn of_environment(user: &str) -> Result<Self, Problem> {
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let fault = match (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
-            (Some(id), Some(secret)) if AccessKey::is_id(&id) => return Ok(Self { id, secret }),
+            (Some(id), Some(secret)) if is_access_key_id(&id) => return Ok(Self { id, secret }),
             (Some(_), Some(_)) => "AWS_ACCESS_KEY_ID is not the id of one of Synod's keys",
             _ => "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set",
         };
@@ -88,7 +88,7 @@ impl Credential {
     }
 
     /// The value of [`TOKEN_VARIABLE`] for these file systems.
-    pub(super) fn tokens(&self, file_systems: &[FileSystem]) -> Result<String, Problem> {
+    pub(crate) fn tokens(&self, file_systems: &[FileSystem]) -> Result<String, Problem> {
         let mut tokens = Vec::new();
         for file_system in file_systems {
             let kind = format!("{} delegation", file_system.scheme().to_uppercase());

@@ -1,8 +1,5 @@
 //! `synod keyspace`.
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -10,6 +7,10 @@ use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{
     CreateRequest, DeleteRequest, Health, KeySpace, ListRequest, Replica, UpdateRequest,
 };
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::size::parse_size;
 use synod_client::Kind;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -31,7 +32,7 @@ const LISTEN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Subcommands of `synod keyspace`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Keyspace {
+pub enum Keyspace {
     /// List the key spaces with their addresses, sizes, quotas, health and replicas
     List,
     /// Create a key space, and print its addresses
@@ -44,7 +45,7 @@ pub(crate) enum Keyspace {
         port: u16,
         /// Size of a replica above which writes that add data are refused, such as 2GiB [default:
         /// the quota of the members]
-        #[arg(long, value_name = "BYTES", value_parser = bytes)]
+        #[arg(long, value_name = "BYTES", value_parser = parse_size)]
         quota: Option<u64>,
     },
     /// Change the quota of a key space
@@ -53,7 +54,7 @@ pub(crate) enum Keyspace {
         /// Name of the key space
         name: String,
         /// See `synod keyspace create`; 0 for the quota of the members
-        #[arg(long, value_name = "BYTES", value_parser = bytes)]
+        #[arg(long, value_name = "BYTES", value_parser = parse_size)]
         quota: u64,
     },
     /// Delete a key space and all its data
@@ -63,24 +64,8 @@ pub(crate) enum Keyspace {
     },
 }
 
-/// Parses a size such as `1048576`, `512MiB` or `2GiB`.
-pub(crate) fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let shift = match unit.trim() {
-        "" => 0,
-        "KiB" => 10,
-        "MiB" => 20,
-        "GiB" => 30,
-        "TiB" => 40,
-        _ => return Err("use a number of bytes, or one with KiB, MiB, GiB or TiB".into()),
-    };
-    let number: u64 = number.parse().map_err(|_| "use a number of bytes, such as 2GiB")?;
-    number.checked_mul(1 << shift).ok_or_else(|| "no disk has so many bytes".into())
-}
-
 impl Keyspace {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
             Self::Create { name, port, quota } => create(cluster, name, port, quota).await,
@@ -107,13 +92,13 @@ impl Keyspace {
 }
 
 /// The key spaces of the cluster.
-pub(super) async fn fetch(cluster: &Cluster) -> Result<Vec<KeySpace>, Problem> {
+pub async fn fetch(cluster: &Cluster) -> Result<Vec<KeySpace>, Problem> {
     let call = |channel| async move { KeySpacesClient::new(channel).list(ListRequest {}).await };
     Ok(cluster.call(Kind::Read, call).await?.key_spaces)
 }
 
 /// What keeps clients from using a key space, through all members or some; `None` if nothing does.
-pub(super) fn outage(health: &Health) -> Option<String> {
+pub(crate) fn outage(health: &Health) -> Option<String> {
     let down = members(health, |replica| !replica.is_up);
     let unavailable = match (health.is_available, down.is_empty()) {
         (true, _) => None,
@@ -201,7 +186,7 @@ async fn create(
 }
 
 /// Waits until the members listen on the port of a new key space, and names those that do not.
-pub(super) async fn await_ports(urls: &[String]) {
+pub async fn await_ports(urls: &[String]) {
     let deadline = Instant::now() + LISTEN_TIMEOUT;
     let mut waiting = JoinSet::new();
     for url in urls {
@@ -232,21 +217,5 @@ fn named(name: String) -> Report {
         json: json!({ "name": name }),
         rows: vec![vec![name]],
         ..Report::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_have_units() {
-        let sizes = [("0", 0), ("7", 7), ("3KiB", 3072), ("2GiB", 2 << 30), ("1 TiB", 1 << 40)];
-        for (text, size) in sizes {
-            assert_eq!(bytes(text), Ok(size), "{text}");
-        }
-        for text in ["", "GiB", "2GB", "-1", "99999999999999999999", "99999999999TiB"] {
-            assert!(bytes(text).is_err(), "{text}");
-        }
     }
 }

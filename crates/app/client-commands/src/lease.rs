@@ -1,9 +1,5 @@
 //! `synod lease`.
 
-use super::connection::Cluster;
-use super::output::{Format, Report, deliver};
-use super::problem::Problem;
-use super::{Global, text};
 use bytes::Bytes;
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -13,11 +9,15 @@ use synod_api::etcdserverpb::{
     LeaseGrantRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 };
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report, deliver};
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::Kind;
 
 /// Subcommands of `synod lease`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Lease {
+pub enum Lease {
     /// Create a lease and print its id
     #[command(
         after_help = "Example:\n  id=$(synod lease grant 30) && synod put --lease $id up yes"
@@ -58,7 +58,7 @@ pub(crate) enum Lease {
 }
 
 impl Lease {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Grant { ttl, id } => grant(cluster, ttl, id).await,
             Self::Revoke { id } => revoke(cluster, id).await,
@@ -201,7 +201,7 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
 }
 
 /// Every key that is attached to a lease, with that lease. Locks and services are found by them.
-pub(super) async fn leased_keys(cluster: &Cluster) -> Result<Vec<(i64, Bytes)>, Problem> {
+pub(crate) async fn leased_keys(cluster: &Cluster) -> Result<Vec<(i64, Bytes)>, Problem> {
     let mut keys = Vec::new();
     for id in ids(cluster).await? {
         keys.extend(read(cluster, id, true).await?.keys.into_iter().map(|key| (id, key)));

@@ -2,19 +2,20 @@
 
 mod list;
 
-use super::connection::{Cluster, connect};
-use super::lock_session::{self, HoldRequest, SessionFlags};
-use super::output::Report;
-use super::problem::Problem;
-use super::{Global, text};
+use crate::lock_session;
+use crate::lock_session::{HoldRequest, SessionFlags};
 use clap::Args;
 use serde_json::json;
 use std::ffi::OsString;
 use std::time::Duration;
+use synod_cli::connection::{Cluster, connect};
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::{Check, Guard, Mode, Sequencer, Session};
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod lock nightly -- ./backup.sh           wait for the lock and run the command under it
   synod lock nightly --wait 0 -- ./backup.sh  the same, but only if the lock is free now
@@ -41,7 +42,7 @@ Exit codes with a command:
 
 /// Flags of `synod lock`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Lock {
+pub struct Lock {
     /// Name of the lock
     #[arg(required_unless_present_any = ["check", "list"])]
     name: Option<String>,
@@ -68,7 +69,7 @@ pub(crate) struct Lock {
 }
 
 impl Lock {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         if let Some(sequencer) = &self.check {
             return check(global, sequencer).await;
         }
@@ -120,7 +121,7 @@ fn permits(text: &str) -> Result<Mode, String> {
     mode.ok_or_else(|| format!("`{text}` is not a number of permits"))
 }
 
-pub(super) fn seconds_or_zero(text: &str) -> Result<Duration, String> {
+pub(crate) fn seconds_or_zero(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(Duration::try_from_secs_f64);
     seconds.and_then(Result::ok).ok_or_else(|| format!("`{text}` is not a number of seconds"))
 }

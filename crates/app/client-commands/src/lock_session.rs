@@ -10,21 +10,21 @@ mod group;
 mod signals;
 mod watchdog;
 
-pub(crate) use child::{code_of, report_unstarted};
-pub(super) use group::Group;
-pub(crate) use signals::{Signals, exit_code as signal_exit_code};
-pub(crate) use watchdog::EndOrphan;
-pub(super) use watchdog::Watchdog;
+pub use child::{code_of, report_unstarted};
+pub(crate) use group::Group;
+pub use signals::{Signals, exit_code as signal_exit_code};
+pub use watchdog::EndOrphan;
+pub(crate) use watchdog::Watchdog;
 
-use super::Global;
-use super::connection::connect;
-use super::lock::seconds_or_zero;
-use super::output::{Format, Report, write};
-use super::problem::Problem;
+use crate::lock::seconds_or_zero;
 use clap::Args;
 use serde_json::json;
 use std::ffi::OsString;
 use std::time::Duration;
+use synod_cli::Global;
+use synod_cli::connection::connect;
+use synod_cli::output::{Format, Report, write};
+use synod_cli::problem::Problem;
 use synod_client::{Error, Guard, Hold, Session, SessionOptions};
 
 /// Exit code: the lock was lost.
@@ -57,15 +57,15 @@ pub(crate) struct SessionFlags {
 }
 
 /// What to hold, and how.
-pub(super) struct HoldRequest {
-    pub(super) name: Vec<u8>,
-    pub(super) flags: SessionFlags,
-    pub(super) command: Vec<OsString>,
+pub(crate) struct HoldRequest {
+    pub(crate) name: Vec<u8>,
+    pub(crate) flags: SessionFlags,
+    pub(crate) command: Vec<OsString>,
 }
 
 /// Opens a session and takes the lock with `claim`. Then runs the command, or holds the lock until
 /// asked to stop.
-pub(super) async fn run(
+pub(crate) async fn run(
     request: HoldRequest,
     global: &Global,
     claim: impl AsyncFnOnce(Session) -> Result<Option<Guard>, Error>,

@@ -1,13 +1,11 @@
 //! `synod member`.
 
 mod change;
-pub(super) mod check;
-pub(crate) mod managed;
+pub(crate) mod check;
+pub mod managed;
 
-use super::Global;
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
+pub use change::hand_over_progress;
+
 use clap::Subcommand;
 use serde_json::{Value, json};
 use synod_api::etcdserverpb::cluster_client::ClusterClient;
@@ -15,6 +13,10 @@ use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::etcdserverpb::{
     Member as Listed, MemberListRequest, MoveLeaderRequest, StatusRequest,
 };
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help of `synod member add`.
@@ -48,7 +50,7 @@ const NOT_STARTED: &str = "(not started)";
 
 /// Subcommands of `synod member`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Member {
+pub enum Member {
     /// List all members with id, name, role, peer URLs and client URLs
     List,
     /// Show whether a member has all its data, may be stopped, and may lose its disk
@@ -126,7 +128,7 @@ pub(crate) enum Member {
 }
 
 impl Member {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
             Self::Check { member, stop } => check::run(cluster, &member, stop).await,

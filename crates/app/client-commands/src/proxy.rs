@@ -1,12 +1,7 @@
 //! `synod proxy`.
 
-use super::Global;
-use super::connection::connect;
-use super::output::Report;
-use super::problem::Problem;
-use super::proxy_reports::take_part;
-use super::service::address;
-use crate::server::{LogLevel, StopRequests, parse_duration, raise_open_files, set_up_log};
+use crate::proxy_reports::take_part;
+use crate::service::address;
 use clap::Args;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -14,6 +9,14 @@ use std::num::NonZero;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
+use synod_cli::Global;
+use synod_cli::connection::connect;
+use synod_cli::duration::parse_duration;
+use synod_cli::logging::{LogLevel, set_up as set_up_log};
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::process::raise_open_files;
+use synod_cli::signals::StopRequests;
 use synod_client::{Client, Instance, Instances};
 use synod_proxy::limits::{CONNECTIONS_MAX, SCRAPES_MAX};
 use synod_proxy::{KeySource, Mode, Proxy as Running, ServerStatus, Settings, Target};
@@ -22,7 +25,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{info, warn};
 
 /// Notes for the help of `synod proxy`.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Forwards each request to the upstream server with the lowest expected latency. Servers that fail
 (5xx, lost connections) or are slow are ejected for a while. A request that a server may have seen
 is retried only if it is idempotent and has no body: GET, HEAD, OPTIONS, TRACE, PUT and DELETE.
@@ -43,13 +46,13 @@ Examples:
 /// Files that are no connections: those of the threads, the log, the cluster and monitors.
 const OTHER_FILES: usize = 64 + SCRAPES_MAX;
 /// How often to look whether a server is left out.
-pub(super) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after the cluster has refused to tell the servers.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Flags of `synod proxy`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Proxy {
+pub struct Proxy {
     /// Name of the service whose servers get the requests
     #[arg(required_unless_present = "servers", conflicts_with = "servers")]
     service: Option<String>,
@@ -96,7 +99,7 @@ fn deadline(text: &str) -> Result<Duration, String> {
 }
 
 impl Proxy {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, global: &Global) -> Result<Report, Problem> {
         set_up_log(LogLevel::Info);
         let usage = |text: String| Problem::Usage(text);
         let mut stop = StopRequests::listen(false)

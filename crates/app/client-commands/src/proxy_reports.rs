@@ -1,11 +1,13 @@
 //! What the proxies of a service tell each other and the members, through the cluster. They balance without it, too.
 
-use super::proxy::LOOK_INTERVAL;
+use crate::proxy::LOOK_INTERVAL;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
-use synod_access::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 use synod_client::{Client, Error, Route};
+use synod_contract::gossip::load_percent;
+use synod_contract::proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
+use synod_contract::release::published_release;
 use synod_proxy::Proxy;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tracing::info;
@@ -14,14 +16,14 @@ use tracing::info;
 const REFUSED_PAUSE: Duration = Duration::from_secs(60);
 
 /// Takes part until it is dropped.
-pub(super) async fn take_part(proxy: &Proxy, cluster: &Client, service: &str) {
+pub(crate) async fn take_part(proxy: &Proxy, cluster: &Client, service: &str) {
     // Without random bytes, nothing else works either.
-    let id = u64::from_le_bytes(synod_access::draw().unwrap_or_default());
+    let id = getrandom::u64().unwrap_or_default();
     let report = ProxyReport {
         id,
         name: name(proxy.address()),
         service: service.to_owned(),
-        release: synod_etcd_server::published_release(env!("CARGO_PKG_VERSION")),
+        release: published_release(env!("CARGO_PKG_VERSION")),
         ..ProxyReport::default()
     };
     tokio::join!(listen(proxy, cluster, &report), send(proxy, cluster, report.clone()));
@@ -46,7 +48,7 @@ async fn send(proxy: &Proxy, cluster: &Client, mut report: ProxyReport) {
         if !is_due && left_out == report.left_out {
             continue;
         }
-        (report.left_out, report.load_percent) = (left_out, synod_node::load_percent());
+        (report.left_out, report.load_percent) = (left_out, load_percent());
         let is_first = reported_at.replace(Instant::now()).is_none();
         let sent = cluster.broadcast(PROXIES_TOPIC, report.encode(), Route::Gossip).await;
         if let Err(error) = &sent

@@ -1,18 +1,18 @@
 //! `synod put`.
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::{Global, text};
 use clap::Args;
 use serde_json::json;
 use std::io::Read;
 use synod_api::etcdserverpb::PutRequest;
 use synod_api::etcdserverpb::kv_client::KvClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::Kind;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod put colour blue
   synod put config < config.toml           read the value from standard input
@@ -21,7 +21,7 @@ Examples:
 
 /// Flags of `synod put`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Put {
+pub struct Put {
     /// The key
     key: String,
     /// The value [default: all of standard input]
@@ -38,7 +38,7 @@ pub(crate) struct Put {
 }
 
 impl Put {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let request = PutRequest {
             key: text::bytes(&self.key, global.hex)?.into(),
             value: self.value(global.hex)?.into(),

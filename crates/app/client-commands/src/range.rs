@@ -1,8 +1,8 @@
 //! The arguments of `get`, `del` and `watch` that select keys.
 
-use super::problem::Problem;
-use super::text;
 use clap::Args;
+use synod_cli::problem::Problem;
+use synod_cli::text;
 
 /// One key, a prefix, or a range.
 #[derive(Args, Clone, Debug)]
@@ -30,19 +30,19 @@ pub(crate) struct Keys {
 
 /// A range of keys in the form of etcd's API.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Span {
-    pub(super) key: Vec<u8>,
-    pub(super) range_end: Vec<u8>,
+pub(crate) struct Span {
+    pub(crate) key: Vec<u8>,
+    pub(crate) range_end: Vec<u8>,
 }
 
 impl Keys {
     /// Returns whether the arguments select a single key.
-    pub(super) fn is_single(&self) -> bool {
+    pub(crate) fn is_single(&self) -> bool {
         self.range_end.is_none() && !self.prefix && !self.from_key && !self.all
     }
 
     /// Returns the range that the arguments select.
-    pub(super) fn span(&self, hex: bool) -> Result<Span, Problem> {
+    pub(crate) fn span(&self, hex: bool) -> Result<Span, Problem> {
         if self.all {
             return Ok(Span { key: vec![0], range_end: vec![0] });
         }
@@ -61,7 +61,7 @@ impl Keys {
 }
 
 /// Returns the first key after all that begin with `prefix`, or `[0]` (no end) if there is none.
-pub(super) fn after_prefix(prefix: &[u8]) -> Vec<u8> {
+pub(crate) fn after_prefix(prefix: &[u8]) -> Vec<u8> {
     let Some(last) = prefix.iter().rposition(|&byte| byte != 0xff) else { return vec![0] };
     let mut end = prefix[..=last].to_vec();
     end[last] += 1;

@@ -3,12 +3,8 @@
 mod files;
 mod streams;
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::range::Keys;
-use super::user::names;
-use super::{Global, text};
+use crate::range::Keys;
+use crate::user::names;
 use clap::{Subcommand, ValueEnum};
 use files::Files;
 use serde_json::{Map, Value, json};
@@ -17,8 +13,12 @@ use synod_api::authpb::{Permission, permission::Type};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
 use synod_api::synod::access::v1::{FileRight, ListRightsResponse};
-use synod_auth::StreamsRefusal;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::Kind;
+use synod_contract::refusals::MANAGE_NEEDS_TOPICS;
 
 /// Notes for the help of `synod role grant-permission`.
 const GRANT_HELP: &str = "\
@@ -43,7 +43,7 @@ pub(crate) enum Allowed {
 
 /// Subcommands of `synod role`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Role {
+pub enum Role {
     /// Add a role without rights
     Add {
         /// Name of the role
@@ -90,7 +90,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Add { role } => {
                 let request = pb::AuthRoleAddRequest { name: role };
@@ -134,7 +134,7 @@ impl Role {
                     Allowed::Write => Type::Write,
                     Allowed::Readwrite => Type::Readwrite,
                     Allowed::Manage => {
-                        return Err(Problem::Usage(StreamsRefusal::ManageNeedsTopics.to_string()));
+                        return Err(Problem::Usage(MANAGE_NEEDS_TOPICS.into()));
                     }
                 };
                 if let Some(path) = files.path {

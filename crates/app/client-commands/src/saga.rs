@@ -1,14 +1,14 @@
 //! `synod saga`.
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::text::{readable, time};
-use super::user::create_access_key;
+use crate::user::create_access_key;
 use clap::Subcommand;
 use serde_json::{Value, json};
 use synod_api::synod::sagas::v1 as pb;
 use synod_api::synod::sagas::v1::sagas_client::SagasClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::{readable, time};
 use synod_client::{Kind, UserChannel};
 
 const STOP_HELP: &str = "\
@@ -32,7 +32,7 @@ Example:
 
 /// Subcommands of `synod saga`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Saga {
+pub enum Saga {
     /// List the open transactions by gid, each with the call that it has waited for longest
     List {
         /// List the finished ones instead
@@ -77,7 +77,7 @@ fn client(channel: UserChannel) -> SagasClient<UserChannel> {
 }
 
 impl Saga {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         let found = match &self {
             Self::List { finished, after, limit } => {
                 return list(cluster, *finished, after.clone(), *limit as usize).await;
@@ -236,7 +236,7 @@ fn object(it: &pb::Transaction) -> Value {
 /// The key's secret is never shown, so the key works for no other protocol.
 async fn token(cluster: &Cluster, user: &str) -> Result<Report, Problem> {
     let (id, secret) = create_access_key(cluster, user).await?;
-    let token = format!("{id}:{}", synod_saga_server::password_of(&secret));
+    let token = format!("{id}:{}", synod_contract::sagas::password_of(&secret));
     Ok(Report {
         plain: format!("{token}\n").into_bytes(),
         columns: vec!["token"],

@@ -2,14 +2,9 @@
 
 mod signals;
 
-use super::Global;
-use super::connection::{Cluster, connect};
-use super::lease::leased_keys;
-use super::lock::seconds_or_zero;
-use super::lock_session::{Group, Watchdog, code_of, report_unstarted};
-use super::output::Report;
-use super::problem::Problem;
-use super::text;
+use crate::lease::leased_keys;
+use crate::lock::seconds_or_zero;
+use crate::lock_session::{Group, Watchdog, code_of, report_unstarted};
 use clap::{Args, Subcommand};
 use rustix::process::Signal;
 use serde_json::json;
@@ -17,6 +12,11 @@ use signals::{Request, ServerSignals};
 use std::ffi::OsString;
 use std::io::Write;
 use std::time::Duration;
+use synod_cli::Global;
+use synod_cli::connection::{Cluster, connect};
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text;
 use synod_client::{Client, Error, Get, Instance, Registration, SessionOptions};
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
@@ -48,7 +48,7 @@ const ATTEMPTS_TOLD: u32 = 25;
 
 /// Subcommands of `synod service`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Service {
+pub enum Service {
     /// Register a server for as long as it runs
     #[command(after_help = REGISTER_HELP)]
     Register(Register),
@@ -88,7 +88,7 @@ pub(crate) struct Register {
 }
 
 /// Checks that a port is given.
-pub(super) fn address(text: &str) -> Result<String, String> {
+pub(crate) fn address(text: &str) -> Result<String, String> {
     let port = text.rsplit_once(':').filter(|(host, _)| !host.is_empty());
     match port.map(|(_, port)| port.parse::<u16>()) {
         Some(Ok(1..)) => Ok(text.to_owned()),
@@ -97,7 +97,7 @@ pub(super) fn address(text: &str) -> Result<String, String> {
 }
 
 impl Service {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Register(register) => register.run(global).await,
             Self::List { service: Some(service) } => list(cluster, &service).await,

@@ -15,17 +15,16 @@ mod submit;
 mod trust_store;
 mod user_settings;
 
-use super::Global;
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
 use clap::{Args, Subcommand};
 use discovery::Storage;
-pub(super) use discovery::ports_of_members;
 use properties::Setting;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Notes for the help of `synod spark settings`.
 const SETTINGS_HELP: &str = "\
@@ -37,7 +36,7 @@ Example:
 
 /// Subcommands of `synod spark`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Spark {
+pub enum Spark {
     /// Run spark-submit with the cluster as its file system
     #[command(after_help = submit::HELP)]
     Submit(submit::Submit),
@@ -72,7 +71,7 @@ fn host_name(text: &str) -> Result<String, String> {
 }
 
 impl Spark {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Submit(command) => match command.run(cluster, global).await? {},
             Self::Settings { hosts, tls_dir, core_site } => {

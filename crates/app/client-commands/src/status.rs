@@ -1,11 +1,6 @@
 //! `synod status`.
 
-use super::connection::Cluster;
-use super::files;
-use super::keyspace::outage;
-use super::output::Report;
-use super::problem::Problem;
-use super::text::readable;
+use crate::keyspace::outage;
 use clap::Args;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -20,12 +15,17 @@ use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{KeySpace, ListRequest};
 use synod_api::synod::monitoring::v1 as monitoring;
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::UserChannel;
+use synod_transfer_commands::files;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Response};
 
 /// Notes for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Each endpoint reports its own state and serves a linearizable read, which needs a majority of the
 members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
 usable, and all endpoints belong to one cluster.
@@ -47,7 +47,7 @@ const READ_SHARE: f64 = 0.8;
 
 /// Flags of `synod status`: none.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Status {}
+pub struct Status {}
 
 /// The state of one endpoint.
 struct Health {
@@ -69,7 +69,7 @@ impl Health {
 }
 
 impl Status {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         let mut answers = cluster.each(|channel| ask(channel, cluster.timeout)).await;
         let mut healths: Vec<_> = answers.iter_mut().map(|(_, it)| it.as_mut().ok()).collect();
         add_outages(cluster, &mut healths).await;

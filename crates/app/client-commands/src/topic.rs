@@ -1,12 +1,12 @@
 //! `synod topic`.
 
-use super::connection::Cluster;
-use super::output::{Report, table};
-use super::problem::Problem;
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use synod_api::synod::streams::v1 as pb;
 use synod_api::synod::streams::v1::streams_client::StreamsClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Report, table};
+use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
 
 const CREATE_HELP: &str = "\
@@ -17,7 +17,7 @@ Example:
 
 /// Subcommands of `synod topic`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Topic {
+pub enum Topic {
     /// List the topics, each with its numbers of partitions, messages and bytes
     List,
     /// Create a topic
@@ -49,12 +49,12 @@ fn parse_setting(text: &str) -> Result<pb::Setting, String> {
     Ok(pb::Setting { name: name.to_owned(), value: value.to_owned(), is_default: false })
 }
 
-pub(super) fn client(channel: UserChannel) -> StreamsClient<UserChannel> {
+pub(crate) fn client(channel: UserChannel) -> StreamsClient<UserChannel> {
     StreamsClient::new(channel).max_decoding_message_size(usize::MAX)
 }
 
 impl Topic {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
             Self::Create { name, partitions, settings } => {
@@ -84,7 +84,7 @@ impl Topic {
 }
 
 /// `command` is the one whose `list` shows the names.
-pub(super) fn not_found(command: &str) -> Report {
+pub(crate) fn not_found(command: &str) -> Report {
     eprintln!(
         "synod: there is no such {}: `synod {command} list` shows the names",
         command.replace('-', " ")
@@ -93,16 +93,16 @@ pub(super) fn not_found(command: &str) -> Report {
 }
 
 /// A report whose plain form has the rows, separated by tabs.
-pub(super) fn listing(columns: &[&'static str], rows: Vec<Vec<String>>, json: Value) -> Report {
+pub(crate) fn listing(columns: &[&'static str], rows: Vec<Vec<String>>, json: Value) -> Report {
     let plain = rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes();
     Report { plain, columns: columns.to_vec(), rows, json, ..Report::default() }
 }
 
-pub(super) fn or_dash(value: Option<impl ToString>) -> String {
+pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
     value.map(|it| it.to_string()).filter(|it| !it.is_empty()).unwrap_or_else(|| "-".to_owned())
 }
 
-pub(super) fn warn_of_unavailable(partitions: u32) {
+pub(crate) fn warn_of_unavailable(partitions: u32) {
     if partitions > 0 {
         eprintln!(
             "synod: the sums leave out {partitions} partitions whose replicas have no majority: see `synod cluster health`"

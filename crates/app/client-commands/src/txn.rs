@@ -8,10 +8,7 @@ mod parse;
 mod read;
 mod token;
 
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::{get, text};
+use crate::get;
 use clap::Args;
 use commit::CommitFlags;
 use credentials::CredentialFlags;
@@ -19,10 +16,14 @@ use parse::{Clause, Operation};
 use serde_json::{Value, json};
 use synod_api::etcdserverpb::response_op::Response;
 use synod_api::etcdserverpb::{Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text;
 use synod_client::Kind;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Conditions compare version, created, modified, value or lease of a key with =, !=, < or >:
   version(a) = 0        the key does not exist
   modified(a) = 17      the last write of the key was revision 17
@@ -49,7 +50,7 @@ of --read does not exist.";
 
 /// Flags of `synod txn`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Txn {
+pub struct Txn {
     /// Condition; can be repeated, and all must hold
     #[arg(long = "if", value_name = "CONDITION")]
     conditions: Vec<String>,
@@ -75,7 +76,7 @@ pub(crate) struct Txn {
 }
 
 impl Txn {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         if let Some(id) = &self.outcome {
             return self.commit.outcome(cluster, id).await;
         }

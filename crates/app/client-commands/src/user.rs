@@ -2,19 +2,19 @@
 
 mod key;
 
-pub(super) use key::{create_access_key, read_master_secret};
+pub(crate) use key::create_access_key;
 
-use super::connection::Cluster;
-use super::credentials::{ask_for_new, read_password};
-use super::output::Report;
-use super::problem::Problem;
-use super::text::readable;
 use clap::Subcommand;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use synod_api::authpb::UserAddOptions;
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
+use synod_cli::connection::Cluster;
+use synod_cli::credentials::{ask_for_new, read_password};
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::Kind;
 
 /// Notes for the help of `synod user add`.
@@ -29,7 +29,7 @@ Example:
 
 /// Subcommands of `synod user`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum User {
+pub enum User {
     /// Add a user; the password is asked for
     #[command(after_help = ADD_HELP)]
     Add {
@@ -82,7 +82,7 @@ pub(crate) enum User {
 }
 
 impl User {
-    pub(super) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         match self {
             Self::Add { name, new_password_file, no_password } => {
                 check_name(&name)?;
@@ -184,7 +184,7 @@ fn check_name(name: &str) -> Result<(), Problem> {
 }
 
 /// A list of names, one in a line.
-pub(super) fn names(column: &'static str, names: Vec<String>) -> Report {
+pub(crate) fn names(column: &'static str, names: Vec<String>) -> Report {
     Report {
         plain: names.iter().map(|name| format!("{name}\n")).collect::<String>().into_bytes(),
         columns: vec![column],

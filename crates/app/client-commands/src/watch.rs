@@ -1,15 +1,16 @@
 //! `synod watch`.
 
-use super::connection::Cluster;
-use super::output::{Format, Report, deliver};
-use super::problem::Problem;
-use super::{Global, get, range, text};
+use crate::{get, range};
 use clap::Args;
 use serde_json::json;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report, deliver};
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_client::{Error, Event, EventType, Keys, Refusal};
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod watch colour                       changes from now on, until interrupted
   synod watch --prefix services/ --from 1  all history that is not compacted, then new changes
@@ -23,7 +24,7 @@ Exit code 5: the revision is compacted; read the keys, and watch from their revi
 
 /// Flags of `synod watch`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Watch {
+pub struct Watch {
     #[command(flatten)]
     keys: range::Keys,
     /// First revision to print [default: the next one]
@@ -38,7 +39,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let span = self.keys.span(global.hex)?;
         let keys = Keys::range(span.key, span.range_end);
         let mut watch = synod_client::Watch::new(keys).from(self.from);

@@ -10,26 +10,26 @@ mod submit;
 mod waiting;
 
 #[cfg(feature = "compute")]
-pub(super) use {
+pub(crate) use {
     report::of_result as report_result,
     submit::{detach, random_id, run},
     waiting::Waiting,
 };
 
-use super::Global;
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
 use clap::Subcommand;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Error message of builds without the compute engine.
 #[cfg(not(feature = "compute"))]
-pub(super) const NOT_BUILT: &str = "this binary has no compute engine: install the package \
+pub(crate) const NOT_BUILT: &str = "this binary has no compute engine: install the package \
     synod-compute, here and on the nodes, or build with `cargo build --release -p synod --features \
     compute`";
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   id=$(synod sql --detach \"COPY (SELECT * FROM 's3://logs/visits.csv') TO 's3://logs/visits.parquet'\")
   synod job list -o table
@@ -40,7 +40,7 @@ end. Queries are listed while they run. Users see their own jobs, and administra
 
 /// The commands of `synod job`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Job {
+pub enum Job {
     /// List jobs and running queries, newest first
     List {
         /// Only those that have not ended
@@ -66,7 +66,7 @@ pub(crate) enum Job {
 
 impl Job {
     #[cfg(feature = "compute")]
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         use synod_compute::wire::job::State;
         let wait = async |id: &str| {
             calls::wait(cluster, id, &mut Waiting::new(), calls::Until::End, false).await
@@ -93,7 +93,7 @@ impl Job {
     }
 
     #[cfg(not(feature = "compute"))]
-    pub(super) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
         Err(Problem::Usage(NOT_BUILT.into()))
     }
 }

@@ -3,30 +3,30 @@
 #[cfg(feature = "compute")]
 mod shipment;
 
-use super::Global;
-use super::connection::Cluster;
-use super::keyspace::bytes;
-use super::output::Report;
-use super::problem::Problem;
-use crate::server::parse_duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use std::ffi::OsString;
 use std::num::NonZeroU32;
 use std::time::Duration;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::duration::parse_duration;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::size::parse_size;
 
 /// Default number of reducers. One output file is the easiest to read.
 const REDUCES_DEFAULT: u32 = 1;
 
 /// The command's name.
-pub(super) const NAME: &str = "mapreduce";
+pub(crate) const NAME: &str = "mapreduce";
 
 /// The usage line, which shows `--output`; see [`rename_output_flag`].
-pub(super) const USAGE: &str = "synod mapreduce --input PATH... --output DIRECTORY \
+pub(crate) const USAGE: &str = "synod mapreduce --input PATH... --output DIRECTORY \
     [--map COMMAND] [--reduce COMMAND] [OPTIONS]";
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod mapreduce --input s3://logs/ --output s3://reports/words \\
       --file words.py --map 'python3 words.py' --reduce 'uniq -c'
@@ -42,7 +42,7 @@ const KEYS: &str = "Keys";
 
 /// Flags of `synod mapreduce`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct MapReduce {
+pub struct MapReduce {
     /// Files, directories or glob patterns to read; .gz, .bz2, .zst and .xz are decompressed
     #[arg(long, required = true, num_args = 1.., value_name = "PATH")]
     input: Vec<String>,
@@ -77,7 +77,7 @@ pub(crate) struct MapReduce {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     task_timeout: Option<Duration>,
     /// Input of each map task [default: 64MiB]
-    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_size)]
     split_size: Option<u64>,
     /// Compress the output files
     #[arg(long, value_name = "FORMAT", value_parser = ["gzip", "bzip2", "zstd", "xz"])]
@@ -101,8 +101,8 @@ pub(crate) struct MapReduce {
 
 impl MapReduce {
     #[cfg(feature = "compute")]
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
-        use super::job;
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+        use crate::job;
         let shipment = shipment::Shipment::read(&self.file, &self.archive)?;
         let detaches = self.detach;
         let run = async |request| {
@@ -146,15 +146,15 @@ impl MapReduce {
     }
 
     #[cfg(not(feature = "compute"))]
-    pub(super) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
-        Err(Problem::Usage(super::job::NOT_BUILT.into()))
+    pub(crate) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
+        Err(Problem::Usage(crate::job::NOT_BUILT.into()))
     }
 }
 
 /// Renames `--output` to `--output-directory` after this command's name. The flag is the directory
 /// here, as in other MapReduce tools, but the output format for all other commands, and clap allows
 /// only one meaning.
-pub(crate) fn rename_output_flag(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
+pub fn rename_output_flag(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let mut arguments: Vec<OsString> = arguments.collect();
     if let Some(start) = own_arguments_start(&arguments) {
         arguments[start..].iter_mut().for_each(rename);

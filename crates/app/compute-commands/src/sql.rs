@@ -11,17 +11,17 @@ mod shell;
 #[cfg(feature = "compute")]
 mod table;
 
-use super::Global;
-use super::connection::Cluster;
-use super::key_space_users::KeySpaceUserFlags;
-use super::output::Report;
-use super::problem::Problem;
 use clap::Args;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::key_space_users::KeySpaceUserFlags;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub(crate) const HELP: &str = "\
 Examples:
   synod sql \"SELECT page, count(*) FROM 's3://logs/visits.csv' GROUP BY page\"
   synod sql \"COPY (SELECT * FROM 's3://logs/2026/') TO 's3://reports/visits.parquet'\"
@@ -35,7 +35,7 @@ first error. --timeout limits connecting, not the query.";
 
 /// Flags of `synod sql`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Sql {
+pub struct Sql {
     /// SQL statements, separated by semicolons
     text: Option<String>,
     /// Read the statements from this file; - is standard input
@@ -50,7 +50,7 @@ pub(crate) struct Sql {
 
 impl Sql {
     #[cfg(feature = "compute")]
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let script = self.script()?;
         let mut session = session::Session::new(cluster, global.output, self.users.load(|_| true)?);
         match script {
@@ -61,9 +61,9 @@ impl Sql {
     }
 
     #[cfg(not(feature = "compute"))]
-    pub(super) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, _: &Cluster, _: &Global) -> Result<Report, Problem> {
         self.script()?;
-        Err(Problem::Usage(super::job::NOT_BUILT.into()))
+        Err(Problem::Usage(crate::job::NOT_BUILT.into()))
     }
 
     /// `None` if the statements are to be typed.

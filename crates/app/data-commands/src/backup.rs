@@ -2,12 +2,10 @@
 
 mod create;
 mod export;
+mod master_secret;
 mod restore;
 mod upload;
 
-use super::Global;
-use super::output::Report;
-use super::problem::Problem;
 use clap::Subcommand;
 use create::Create;
 use restore::Restore;
@@ -15,6 +13,9 @@ use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
 use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
+use synod_cli::Global;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Notes for the help of `synod backup remove`.
 const REMOVE_HELP: &str = "\
@@ -33,7 +34,7 @@ begin with their SHA-256.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Backup {
+pub enum Backup {
     /// Back up everything that the cluster stores
     #[command(after_help = create::HELP)]
     Create(Create),
@@ -66,7 +67,7 @@ pub(crate) enum Backup {
 }
 
 impl Backup {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Create(create) => create.run(global).await,
             Self::List { directory } => list(&BackupDirectory::at(directory)),

@@ -8,7 +8,7 @@ use synod_mvcc::{Command, Event, KeyValue, LeaseId, Revision};
 use synod_node::History;
 
 /// Opens the file of a snapshot, or a data directory.
-pub(super) fn open(path: &Path) -> Result<Member, FileError> {
+pub(crate) fn open(path: &Path) -> Result<Member, FileError> {
     if path.is_dir() {
         return Member::open(path);
     }
@@ -18,12 +18,12 @@ pub(super) fn open(path: &Path) -> Result<Member, FileError> {
 }
 
 /// The past of an etcd, which is read from its files when it is needed.
-pub(super) type EtcdHistory<'a> = History<Items<'a, Event>, Items<'a, Command>>;
+pub(crate) type EtcdHistory<'a> = History<Items<'a, Event>, Items<'a, Command>>;
 
 type Items<'a, T> = Box<dyn Iterator<Item = Result<T, FileError>> + 'a>;
 
 /// Everything in the database, and the later writes.
-pub(super) fn history(
+pub(crate) fn history(
     database: &mut Database<File>,
     writes: Writes,
 ) -> Result<EtcdHistory<'_>, FileError> {

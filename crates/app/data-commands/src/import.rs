@@ -3,15 +3,15 @@
 mod etcd;
 mod zookeeper;
 
-use super::Global;
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
 use clap::Subcommand;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Subcommands of `synod import`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Import {
+pub enum Import {
     /// Write the keys and leases of an etcd into an empty cluster
     #[command(after_help = etcd::HELP)]
     Etcd {
@@ -29,7 +29,7 @@ pub(crate) enum Import {
 }
 
 impl Import {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Etcd { source, overwrite } => {
                 etcd::run(&source, overwrite, cluster, global).await

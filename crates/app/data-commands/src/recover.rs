@@ -1,19 +1,20 @@
 //! `synod recover`: continues a cluster or a key space that has lost its majority, from a surviving member.
 
-use crate::exit::Exit;
-use crate::server::fail;
 use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use synod_cli::exit::Exit;
+use synod_cli::exit::fail;
 use synod_consensus::GroupId;
 use synod_node::recovery::{
     AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, continue_messages,
     survey,
 };
 use synod_node::{StartError, StartErrorCause};
+use synod_server::exit;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
 on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
 INDEX, in the groups whose data matters most. Writes that only lost members had are gone,
@@ -40,7 +41,7 @@ there with --keyspace and --confirm, and start it again. --messages does the sam
 
 /// Flags of `synod recover`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct RecoverFlags {
+pub struct RecoverFlags {
     /// Data directory of the surviving member
     #[arg(long, value_name = "DIRECTORY")]
     data_dir: PathBuf,
@@ -81,7 +82,7 @@ pub(crate) struct RecoverFlags {
     drop_messages: bool,
 }
 
-pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
+pub fn run(flags: &RecoverFlags) -> ExitCode {
     let outcome = recover(flags)
         .map_err(|cause| StartError { data_directory: flags.data_dir.clone(), cause });
     match outcome {
@@ -89,7 +90,7 @@ pub(crate) fn run(flags: &RecoverFlags) -> ExitCode {
             print!("{text}");
             ExitCode::SUCCESS
         }
-        Err(error) => fail(Exit::of_start_error(&error), &error.to_string()),
+        Err(error) => fail(exit::of_start_error(&error), &error.to_string()),
     }
 }
 

@@ -1,60 +1,37 @@
-//! `synod auth reset-root-password`: the operator's side of `server/root_reset.rs`.
+//! `synod auth reset-root-password`: the operator's side of [`synod_server::root_reset`].
 
-use crate::client::credentials::{ask_for_new, read_password};
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::server::root_password::hash;
-use crate::server::root_reset::{
-    OUTCOME_FILE, REQUEST_FILE, RESET_TIMEOUT, ResetOutcome, ResetRequest, leave, take,
-};
-use clap::Args;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use synod_access::draw;
 use synod_auth::{HashCost, ROOT};
+use synod_cli::credentials::{ask_for_new, read_password};
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_client_commands::ResetRootPassword;
 use synod_node::identity::IDENTITY_FILE;
+use synod_server::root_password::hash;
+use synod_server::root_reset::{
+    OUTCOME_FILE, REQUEST_FILE, RESET_TIMEOUT, ResetOutcome, ResetRequest, leave, take,
+};
 use tokio::time::{sleep, timeout};
-
-pub(super) const HELP: &str = "\
-Run it on the machine of any one member, as the user of its node or as the superuser. The node and a
-majority of the members must be running. The command needs no login: it leaves its request in the
-data directory. The new password holds on all members, older logins of `root` end, and the node's
-audit log gets a line. Nothing else changes.";
 
 /// How often the command looks for the outcome.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Arguments of the command.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct ResetRootPassword {
-    /// Data directory of a running node
-    #[arg(long, value_name = "DIRECTORY")]
-    data_dir: PathBuf,
-
-    /// Reset `root` of this key space instead of the cluster's; the member must store it
-    #[arg(long, value_name = "NAME")]
-    keyspace: Option<String>,
-
-    /// File with the new password; without it, the password is asked for
-    #[arg(long, value_name = "FILE")]
-    new_password_file: Option<PathBuf>,
-}
-
-impl ResetRootPassword {
-    pub(super) async fn run(self) -> Result<Report, Problem> {
-        let directory = &self.data_dir;
-        let shown = directory.display();
-        let unusable = |error: io::Error| {
-            Problem::Usage(format!(
-                "cannot use {shown} as the data directory of a node: {error}; name its --data-dir, and run \
+pub(crate) async fn run(flags: &ResetRootPassword) -> Result<Report, Problem> {
+    let directory = &flags.data_dir;
+    let shown = directory.display();
+    let unusable = |error: io::Error| {
+        Problem::Usage(format!(
+            "cannot use {shown} as the data directory of a node: {error}; name its --data-dir, and run \
                  the command as the user of the node"
-            ))
-        };
-        std::fs::metadata(directory.join(IDENTITY_FILE)).map_err(unusable)?;
-        let request = self.request().await?;
-        leave(directory, REQUEST_FILE, &request).map_err(unusable)?;
-        match timeout(RESET_TIMEOUT, outcome(directory, request.id)).await {
+        ))
+    };
+    std::fs::metadata(directory.join(IDENTITY_FILE)).map_err(unusable)?;
+    let request = request(flags).await?;
+    leave(directory, REQUEST_FILE, &request).map_err(unusable)?;
+    match timeout(RESET_TIMEOUT, outcome(directory, request.id)).await {
             Ok(ResetOutcome::Done) => Ok(Report::default()),
             Ok(ResetOutcome::Refused(text)) => Err(Problem::Refused(text)),
             Ok(ResetOutcome::Unavailable(text)) => Err(Problem::Unavailable(text)),
@@ -69,20 +46,19 @@ impl ResetRootPassword {
                     .into(),
             )),
         }
-    }
+}
 
-    async fn request(&self) -> Result<ResetRequest, Problem> {
-        let password = match &self.new_password_file {
-            Some(file) => read_password(file).map_err(Problem::Usage)?,
-            None => ask_for_new(ROOT)?,
-        };
-        if password.is_empty() {
-            return Err(Problem::Usage("the new password is empty; nothing was changed".into()));
-        }
-        let password = hash(password, HashCost::default()).await.map_err(Problem::Usage)?.encode();
-        let id = draw().map_err(|failure| Problem::Unavailable(failure.to_string()))?;
-        Ok(ResetRequest { id: u64::from_le_bytes(id), key_space: self.keyspace.clone(), password })
+async fn request(flags: &ResetRootPassword) -> Result<ResetRequest, Problem> {
+    let password = match &flags.new_password_file {
+        Some(file) => read_password(file).map_err(Problem::Usage)?,
+        None => ask_for_new(ROOT)?,
+    };
+    if password.is_empty() {
+        return Err(Problem::Usage("the new password is empty; nothing was changed".into()));
     }
+    let password = hash(password, HashCost::default()).await.map_err(Problem::Usage)?.encode();
+    let id = draw().map_err(|failure| Problem::Unavailable(failure.to_string()))?;
+    Ok(ResetRequest { id: u64::from_le_bytes(id), key_space: flags.keyspace.clone(), password })
 }
 
 /// Waits for the outcome of a request. Those of interrupted commands may be there, too.

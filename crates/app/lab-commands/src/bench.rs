@@ -12,16 +12,17 @@ mod progress;
 mod runner;
 mod s3;
 
-pub(crate) use flags::{BenchFlags, rate};
+pub use flags::BenchFlags;
+pub(crate) use flags::rate;
 pub(crate) use progress::ProgressLine;
 pub(crate) use runner::{SATURATING_PACE, describe_workload};
 
-use crate::client::Global;
-use crate::client::output::Format;
 use flags::BenchCommand;
 use std::process::ExitCode;
+use synod_cli::Global;
+use synod_cli::output::Format;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Examples:
   synod bench                           maximum throughput, then latency at half of it
   synod bench --rate 2000 --seconds 60  2,000 operations per second for one minute
@@ -72,7 +73,7 @@ impl Failed {
 }
 
 /// Runs the benchmark in one thread, because the members may share the machine with it.
-pub(crate) fn run(flags: BenchFlags, global: &Global) -> ExitCode {
+pub fn run(flags: BenchFlags, global: &Global) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match runtime {
         Ok(runtime) => runtime.block_on(dispatch(flags, global)),

@@ -6,18 +6,18 @@ mod files;
 mod flags;
 mod run;
 
-pub(crate) use flags::{ChaosFlags, HELP};
+pub use flags::{ChaosFlags, HELP};
 
-use crate::client::output::{Format, print_best_effort};
 use crate::dev::Failed;
-use crate::exit::Exit;
-use crate::server::fail;
 use std::process::ExitCode;
 use synod_chaos::report::{Report, json, text};
 use synod_chaos::{KEY_PREFIX, Rule};
+use synod_cli::exit::Exit;
+use synod_cli::exit::fail;
+use synod_cli::output::{Format, print_best_effort};
 
 /// Runs the cluster, prints the report, and returns the exit code.
-pub(crate) fn run(flags: &ChaosFlags, format: Format) -> ExitCode {
+pub fn run(flags: &ChaosFlags, format: Format) -> ExitCode {
     match run::run(flags, format, |report| print(report, flags, format)) {
         Ok(report) if !report.violations.is_empty() => Exit::Other.into(),
         Ok(report) => report.command.map_or(0, |(_, code)| code).into(),

@@ -15,20 +15,21 @@ mod story;
 mod workers;
 mod writers;
 
-pub(crate) use workers::{WorkFlags, run as work};
+pub use workers::{WorkFlags, run as work};
 
 use crate::dev::Failed;
-use crate::exit::Exit;
-use crate::server::{StopRequests, fail};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use std::{fs, io, thread};
+use synod_cli::exit::Exit;
+use synod_cli::exit::fail;
+use synod_cli::signals::StopRequests;
 use tempfile::TempDir;
 use tokio::runtime::Builder;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Starts three clusters of three nodes, one after the other, on free ports of loopback, with their data
 in a temporary directory, and removes everything at the end. Takes less than a minute.
 
@@ -42,7 +43,7 @@ const INTERRUPTED: u8 = 130;
 
 /// The flags of `synod demo`: none.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct DemoFlags {}
+pub struct DemoFlags {}
 
 /// Number of attempts to remove the directory: a killed node may still use it for a moment.
 const REMOVE_ATTEMPTS_MAX: u32 = 200;
@@ -50,7 +51,7 @@ const REMOVE_ATTEMPTS_MAX: u32 = 200;
 const REMOVE_PAUSE: Duration = Duration::from_millis(5);
 
 /// Runs the demonstration.
-pub(crate) fn run(_: &DemoFlags) -> ExitCode {
+pub fn run(_: &DemoFlags) -> ExitCode {
     match in_a_directory() {
         Ok(code) => code,
         Err(Failed { exit, text }) => fail(exit, &text),

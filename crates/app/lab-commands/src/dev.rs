@@ -12,15 +12,15 @@ mod settings;
 mod text;
 mod tls;
 
-use crate::client::credentials::UserFlags;
-use crate::exit::Exit;
-use crate::server::fail;
 use clap::Args;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use synod_cli::credentials::UserFlags;
+use synod_cli::exit::Exit;
+use synod_cli::exit::fail;
 use synod_consensus::Protocol;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Node 1 uses port 2379 for clients and 2380 for other nodes, node 2 uses 2381 and 2382, and so on;
 --base-port changes the first of them. The ports for S3 (9000, 9002, ...), Kafka (9092, 9094, ...)
 and WebHDFS (9870, 9872, ...) move with it; a free port replaces one that is taken. Ctrl-C stops all
@@ -35,7 +35,7 @@ const DEFAULT_PORT: u16 = 2379;
 
 /// The flags of `synod dev`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct DevFlags {
+pub struct DevFlags {
     /// Number of nodes, 1 to 7 [default: 3, or that of the existing cluster]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: Option<u16>,
@@ -80,7 +80,7 @@ impl Failed {
 
 /// Runs a cluster until it is asked to stop.
 /// `user` adds members, if the cluster has users.
-pub(crate) fn run(flags: DevFlags, user: UserFlags) -> ExitCode {
+pub fn run(flags: DevFlags, user: UserFlags) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = match runtime {
         Ok(runtime) => runtime.block_on(cluster::run(flags, user)),

@@ -28,7 +28,7 @@ const EXCESS_PERCENT: u64 = 25;
 const SLOTS: usize = 4096;
 
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum PlacementCommand {
+pub enum PlacementCommand {
     /// Compare schemes of consistent hashing
     #[command(after_long_help = HELP)]
     Compare(CompareFlags),
@@ -59,7 +59,7 @@ enum Kind {
     Slots,
 }
 
-pub(crate) fn run(command: &PlacementCommand) -> ExitCode {
+pub fn run(command: &PlacementCommand) -> ExitCode {
     let PlacementCommand::Compare(flags) = command;
     let kinds = if flags.scheme.is_empty() { Kind::value_variants() } else { &flags.scheme };
     println!("SCHEME      HIGHEST  LOWEST  ADDED  REMOVED  LOOKUP, ns  MEMORY, KiB");

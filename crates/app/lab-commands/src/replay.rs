@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use synod_group::recording::replay;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 A node that is started with `--journal DIRECTORY` writes one recording for each of its groups. It
 holds every input of the group and, at intervals, a fingerprint of the group's output. The replay
 must produce the same fingerprints.
@@ -16,13 +16,13 @@ Exit codes:
   2  the command line is wrong";
 
 #[derive(Args, Debug)]
-pub(crate) struct ReplayFlags {
+pub struct ReplayFlags {
     /// Recordings to replay
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 }
 
-pub(crate) fn run(flags: &ReplayFlags) -> ExitCode {
+pub fn run(flags: &ReplayFlags) -> ExitCode {
     let failed = flags.files.iter().filter(|path| !replay_file(path)).count();
     ExitCode::from(u8::from(failed > 0))
 }

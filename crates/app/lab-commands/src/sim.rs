@@ -13,7 +13,7 @@ use synod_sim::{FilesScenario, Scenario, SetupFault};
 use synod_workload::{Kind, Workload};
 use total::Total;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 On the same commit, a seed repeats a run byte for byte.
 
 Examples:
@@ -38,7 +38,7 @@ Exit codes:
   2  the command line is wrong";
 
 #[derive(Args, Debug)]
-pub(crate) struct SimFlags {
+pub struct SimFlags {
     /// Consensus protocol, raft or paxos [default: both]
     #[arg(long, value_name = "PROTOCOL")]
     consensus: Option<Protocol>,
@@ -116,7 +116,7 @@ fn workload(name: &str) -> Result<NamedWorkload, String> {
     Ok(NamedWorkload { name: name.into(), workload })
 }
 
-pub(crate) fn run(flags: &SimFlags) -> ExitCode {
+pub fn run(flags: &SimFlags) -> ExitCode {
     // The simulator reports panics as violations, in one line each; omit their default output.
     std::panic::set_hook(Box::new(|_| {}));
     let plan = Plan::new(flags);

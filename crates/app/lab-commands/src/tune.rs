@@ -5,11 +5,9 @@ mod progress;
 mod settings;
 mod trial;
 
-pub(crate) use flags::TuneFlags;
+pub use flags::TuneFlags;
 
 use crate::bench::{self, Failed, describe_workload};
-use crate::client::Global;
-use crate::client::output::{Format, print_best_effort};
 use crate::scratch::ScratchDirectory;
 use crate::workload;
 use progress::ProgressBar;
@@ -18,10 +16,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
 use synod_bench::{Pace, Settings};
+use synod_cli::Global;
+use synod_cli::output::{Format, print_best_effort};
 use synod_tune::{Conclusion, Options, Sample, Tuner, Verdict, report, run_duration};
 use trial::Trials;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Examples:
   synod tune --workload mine.toml --dir /data/scratch    ten minutes on the disk of /data
   synod tune --workload puts -- --batch-bytes 65536      start from the flags that you use today
@@ -39,7 +39,7 @@ Exit codes:
   2  the command line or the workload file is wrong, or the directory is not empty
   3  a cluster with the starting settings does not run the workload";
 
-pub(crate) fn run(flags: &TuneFlags, global: &Global) -> ExitCode {
+pub fn run(flags: &TuneFlags, global: &Global) -> ExitCode {
     let conclusion = match tune(flags, global) {
         Ok(conclusion) => conclusion,
         Err(failed) => return bench::print(&failed, global.output),

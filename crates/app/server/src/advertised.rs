@@ -1,8 +1,8 @@
 //! The URLs of a node's protocols, as clients on other machines need them.
 
-use super::bound::Bound;
-use super::plan::Plan;
-use super::url::{HostPort, Scheme};
+use crate::bound::Bound;
+use crate::plan::Plan;
+use synod_cli::url::{HostPort, Scheme};
 use synod_admin_server::ProtocolPorts;
 use synod_api::synod::cluster::v1::Port;
 use synod_kafka_rules::brokers::Address;
@@ -10,7 +10,7 @@ use synod_kafka_rules::brokers::Address;
 const KAFKA: &str = "kafka";
 
 /// `client` and `protocols` are the URLs that were bound, the latter in the order of the plan.
-pub(super) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]) -> ProtocolPorts {
+pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]) -> ProtocolPorts {
     let client =
         parsed(if plan.advertise_client.is_empty() { client } else { &plan.advertise_client });
     let checks_clients = plan.tls.client.as_ref().is_some_and(|it| it.client_authorities.is_some());
@@ -30,7 +30,7 @@ pub(super) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
 }
 
 /// Where Kafka's clients reach this node. One that other machines reach comes first.
-pub(super) fn kafka_addresses(ports: &ProtocolPorts) -> Vec<Address> {
+pub(crate) fn kafka_addresses(ports: &ProtocolPorts) -> Vec<Address> {
     let urls: Vec<String> =
         ports.0.iter().filter(|it| it.protocol == KAFKA).map(|it| it.url.clone()).collect();
     let mut urls = parsed(&urls);

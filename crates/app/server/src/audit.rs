@@ -23,7 +23,7 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 const DISK_PER_FILE: u64 = 64;
 
 /// Starts the thread that writes the log. It ends with the last clone of what is returned.
-pub(super) fn open(data_directory: &Path) -> Audit {
+pub(crate) fn open(data_directory: &Path) -> Audit {
     let (audit, events) = Audit::channel();
     let disk_bytes = Space::of(data_directory).ok().map(|it| it.total_bytes).filter(|it| *it > 0);
     let bytes_max = disk_bytes.map_or(FILE_BYTES_MAX, |it| FILE_BYTES_MAX.min(it / DISK_PER_FILE));

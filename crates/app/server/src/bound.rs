@@ -1,23 +1,23 @@
 //! Binds the URLs of a flag.
 
-use super::listen::listen;
-use super::serve::Failed;
-use super::url::{HostPort, Scheme};
-use crate::exit::Exit;
+use crate::listen::listen;
+use crate::serve::Failed;
+use synod_cli::url::{HostPort, Scheme};
+use synod_cli::exit::Exit;
 use std::io;
 use std::net::TcpListener;
 use synod_frontend::{ClientPort, DescriptorLimit};
 use synod_tls::ServerTls;
 
 /// Listening sockets, and their URLs with the ports that were bound.
-pub(super) struct Bound {
+pub(crate) struct Bound {
     /// One for each address of a URL's host.
-    pub(super) listeners: Vec<(TcpListener, Scheme)>,
-    pub(super) urls: Vec<String>,
+    pub(crate) listeners: Vec<(TcpListener, Scheme)>,
+    pub(crate) urls: Vec<String>,
 }
 
 impl Bound {
-    pub(super) fn bind_all(flag: &str, urls: &[HostPort]) -> Result<Self, Failed> {
+    pub(crate) fn bind_all(flag: &str, urls: &[HostPort]) -> Result<Self, Failed> {
         let mut bound = Self { listeners: Vec::new(), urls: Vec::new() };
         for url in urls {
             let (listeners, port) = listen(&url.host, url.port).map_err(|error| Failed {
@@ -32,7 +32,7 @@ impl Bound {
     }
 
     /// The sockets as ports for clients, with TLS where the URL asks for it.
-    pub(super) fn into_ports(
+    pub(crate) fn into_ports(
         self,
         tls: Option<&ServerTls>,
         descriptors: DescriptorLimit,
@@ -57,7 +57,7 @@ fn bind_error(flag: &str, address: &HostPort, error: &io::Error) -> String {
     }
 }
 
-pub(super) fn to_tokio(listener: TcpListener) -> Result<tokio::net::TcpListener, String> {
+pub(crate) fn to_tokio(listener: TcpListener) -> Result<tokio::net::TcpListener, String> {
     listener.set_nonblocking(true).map_err(|error| error.to_string())?;
     tokio::net::TcpListener::from_std(listener).map_err(|error| error.to_string())
 }

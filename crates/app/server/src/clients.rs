@@ -1,14 +1,15 @@
 //! Serves the clients of a node that has started, until it stops.
 
-use super::advertised::kafka_addresses;
-use super::key_spaces::{KeySpaceOptions, serve_key_spaces};
-use super::logins::log_state;
-use super::notify::{notify_ready, print_state};
-use super::plan::Plan;
-use super::root_password::{self, RootPassword};
-use super::root_reset::serve_resets;
-use super::serve::Failed;
-use super::signals::StopRequests;
+use crate::advertised::kafka_addresses;
+use crate::key_spaces::{KeySpaceOptions, serve_key_spaces};
+use crate::logins::log_state;
+use crate::notify::{notify_ready, print_state};
+use crate::plan::Plan;
+use crate::root_password;
+use crate::root_password::RootPassword;
+use crate::root_reset::serve_resets;
+use crate::serve::Failed;
+use synod_cli::signals::StopRequests;
 use crate::compute::ComputeEngine;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,39 +42,39 @@ const LAST_HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 type Servers = JoinSet<Result<(), String>>;
 
 /// The ports for clients, and what they need.
-pub(super) struct ClientPorts {
+pub(crate) struct ClientPorts {
     /// For etcd's API and Synod's own.
-    pub(super) api: Vec<ClientPort>,
-    pub(super) metrics: Vec<ClientPort>,
+    pub(crate) api: Vec<ClientPort>,
+    pub(crate) metrics: Vec<ClientPort>,
     /// The protocols with ports of their own.
-    pub(super) protocols: Vec<Opened>,
+    pub(crate) protocols: Vec<Opened>,
     /// Their URLs, for clients that ask.
-    pub(super) advertised: ProtocolPorts,
-    pub(super) tls: Option<ServerTls>,
+    pub(crate) advertised: ProtocolPorts,
+    pub(crate) tls: Option<ServerTls>,
     /// The same for ports that ask for no client certificate.
-    pub(super) anonymous_tls: Option<ServerTls>,
-    pub(super) descriptors: DescriptorLimit,
+    pub(crate) anonymous_tls: Option<ServerTls>,
+    pub(crate) descriptors: DescriptorLimit,
     /// The counters of all of them.
-    pub(super) counters: Metrics,
+    pub(crate) counters: Metrics,
     /// What a diagnosis needs to know.
-    pub(super) facts: NodeFacts,
-    pub(super) sagas: SagasOptions,
+    pub(crate) facts: NodeFacts,
+    pub(crate) sagas: SagasOptions,
     /// If it is set, the cluster's own clients wait until it has an administrator.
-    pub(super) root_password: Option<RootPassword>,
+    pub(crate) root_password: Option<RootPassword>,
     /// For the line that tells that the node is ready.
-    pub(super) client_urls: Vec<String>,
-    pub(super) peer_urls: Vec<String>,
+    pub(crate) client_urls: Vec<String>,
+    pub(crate) peer_urls: Vec<String>,
 }
 
 /// What clients reach through the ports.
-pub(super) struct Services<'a> {
-    pub(super) access_control: AccessControl,
-    pub(super) compute: &'a ComputeEngine,
-    pub(super) files: Files,
+pub(crate) struct Services<'a> {
+    pub(crate) access_control: AccessControl,
+    pub(crate) compute: &'a ComputeEngine,
+    pub(crate) files: Files,
 }
 
 /// Serves clients until the node fails or is asked to stop. An error means that it refuses to serve.
-pub(super) async fn serve_clients(
+pub(crate) async fn serve_clients(
     plan: &Plan,
     node: &NodeHandle,
     Services { access_control, compute, files }: Services<'_>,
@@ -119,7 +120,7 @@ pub(super) async fn serve_clients(
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(files);
     frontend.extensions.insert(ports.advertised);
-    frontend.extensions.insert(super::sagas::SITE);
+    frontend.extensions.insert(crate::sagas::SITE);
     for port in ports.metrics {
         let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
         probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));

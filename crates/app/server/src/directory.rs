@@ -4,9 +4,9 @@
 //! Settings that earlier releases accepted never keep a node with data from starting: they cause
 //! warnings.
 
-use super::plan::Plan;
-use super::serve::Failed;
-use crate::exit::Exit;
+use crate::plan::Plan;
+use crate::serve::Failed;
+use synod_cli::exit::Exit;
 use std::path::Path;
 use synod_node::identity::{IDENTITY_FILE, Identity};
 use tracing::warn;
@@ -20,12 +20,12 @@ pub(crate) fn node_in(directory: &Path) -> Option<String> {
 }
 
 /// Returns whether `directory` has the data of a node that belongs to a cluster.
-pub(crate) fn has_cluster(directory: &Path) -> bool {
+pub fn has_cluster(directory: &Path) -> bool {
     identity_in(directory).is_some_and(|identity| identity.bootstrap.is_some())
 }
 
 /// Returns whether `directory` has the data of an etcd member.
-pub(crate) fn has_etcd_member(directory: &Path) -> bool {
+pub fn has_etcd_member(directory: &Path) -> bool {
     directory.join(ETCD_MEMBER_DIRECTORY).is_dir()
 }
 
@@ -36,7 +36,7 @@ fn identity_in(directory: &Path) -> Option<Identity> {
 
 /// Refuses to create a node with settings that contradict each other or cannot be carried out, or
 /// in the directory of an etcd member.
-pub(super) fn check(plan: &Plan) -> Result<(), Failed> {
+pub(crate) fn check(plan: &Plan) -> Result<(), Failed> {
     let directory = &plan.data_directory;
     if directory.join(IDENTITY_FILE).exists() {
         plan.objections.iter().for_each(|text| warn!("ignored, because the node has data: {text}"));

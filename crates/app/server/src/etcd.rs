@@ -6,13 +6,15 @@
 //! starts with a warning, since earlier releases ignored the flag. Other flags of etcd have no effect
 //! and cause a warning. A flag that neither program has is an error.
 
-mod config_file;
+pub mod config_file;
 mod flags;
 mod objection;
 mod settings;
 
-use crate::exit::{EXIT_CODES, Exit};
-use crate::server::{self, StartFlags};
+use crate::directory::node_in;
+use synod_cli::exit::fail;
+use synod_cli::exit::{EXIT_CODES, Exit};
+use crate::StartFlags;
 use clap::{Args, Parser};
 use settings::{Setting, Translated};
 use std::ffi::OsString;
@@ -43,7 +45,7 @@ fn data_directory(flag: clap::Arg) -> clap::Arg {
 
 /// Returns the definition of the command as `synod etcd --help` shows it. `command` is the one of the
 /// program, which takes the arguments as they are.
-pub(crate) fn documented(command: &clap::Command) -> clap::Command {
+pub fn documented(command: &clap::Command) -> clap::Command {
     let about = command.get_about().cloned().unwrap_or_default();
     StartFlags::augment_args(clap::Command::new(command.get_name().to_owned()))
         .mut_arg("data_dir", data_directory)
@@ -53,20 +55,20 @@ pub(crate) fn documented(command: &clap::Command) -> clap::Command {
 }
 
 /// Runs a node with the arguments of an etcd member.
-pub(crate) fn run(arguments: Vec<String>) -> ExitCode {
+pub fn run(arguments: Vec<String>) -> ExitCode {
     let translated = match translate(arguments, std::env::vars_os()) {
         Ok(translated) => translated,
-        Err(text) => return server::fail(Exit::Usage, &text),
+        Err(text) => return fail(Exit::Usage, &text),
     };
     if translated.arguments.iter().any(|argument| argument == "--version") {
         return print_version();
     }
     let mut flags = parse(&translated).unwrap_or_else(|error| error.exit());
     if !translated.refusals.is_empty() {
-        return server::fail(Exit::Usage, &translated.refusals.join("\nerror: "));
+        return fail(Exit::Usage, &translated.refusals.join("\nerror: "));
     }
     flags.objections = translated.objections;
-    server::run(flags, &translated.warnings)
+    crate::run(flags, &translated.warnings)
 }
 
 /// Prints the version in etcd's format, for scripts that read it.
@@ -153,7 +155,7 @@ fn older_start(path: &str, others: &[Setting]) -> Option<Translated> {
 fn directory_with_data(translated: &Translated) -> Option<PathBuf> {
     let flags = parse(translated).ok()?;
     let directory = flags.data_dir?;
-    (server::node_in(&directory)? == flags.name).then_some(directory)
+    (node_in(&directory)? == flags.name).then_some(directory)
 }
 
 fn parse(translated: &Translated) -> Result<StartFlags, clap::Error> {
@@ -178,7 +180,7 @@ mod tests {
                     --consensus=paxos";
         let words = line.split_whitespace().map(str::to_owned).collect();
         let translated = translate(words, std::iter::empty()).unwrap();
-        let plan = server::Plan::of_flags(parse(&translated).unwrap()).unwrap();
+        let plan = crate::Plan::of_flags(parse(&translated).unwrap()).unwrap();
         assert!(plan.objections.is_empty() && translated.warnings.is_empty());
     }
 
@@ -199,7 +201,7 @@ mod tests {
             translate(vec![], variables.into_iter()),
             translate(vec![file], std::iter::empty()),
         ] {
-            let plan = server::Plan::of_flags(parse(&translated.unwrap()).unwrap()).unwrap();
+            let plan = crate::Plan::of_flags(parse(&translated.unwrap()).unwrap()).unwrap();
             assert_eq!(plan.auto_compaction, Some(synod_mvcc::Retention::Revisions(1000)));
         }
     }

@@ -1,8 +1,8 @@
 //! Runs the node's store of chunks. Every node has one, whether or not it has a port for S3.
 
-use super::client_threads;
-use super::duration::parse_duration;
-use super::serve::Failed;
+use crate::client_threads;
+use synod_cli::duration::parse_duration;
+use crate::serve::Failed;
 use clap::Args;
 use std::convert::Infallible;
 use std::future::pending;
@@ -29,10 +29,10 @@ pub(crate) struct FilesFlags {
 }
 
 /// The threads for the bytes of files, apart from those that serve keys: see [`synod_files_server::Files::runtime`].
-pub(super) struct FilesThreads(Option<Runtime>);
+pub(crate) struct FilesThreads(Option<Runtime>);
 
 impl FilesThreads {
-    pub(super) fn start() -> Result<Self, Failed> {
+    pub(crate) fn start() -> Result<Self, Failed> {
         let mut builder = Builder::new_multi_thread();
         let built = builder
             .worker_threads(client_threads())
@@ -58,7 +58,7 @@ impl Drop for FilesThreads {
 
 impl FilesFlags {
     /// Starts the service of a node with this data directory.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         &self,
         data_directory: &Path,
         node: &NodeHandle,
@@ -78,7 +78,7 @@ impl FilesFlags {
 }
 
 /// Stops the node if its store of chunks fails, as a failure of its log does.
-pub(super) async fn stop_on_failure(service: &FilesService, node: &NodeHandle) -> Infallible {
+pub(crate) async fn stop_on_failure(service: &FilesService, node: &NodeHandle) -> Infallible {
     node.host().stop_signal().send(StopReason::Disk(service.failed().await));
     pending().await
 }

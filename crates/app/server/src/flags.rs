@@ -1,15 +1,15 @@
 //! The flags of `synod start`. They have etcd's names where etcd has such a flag.
 
-use super::LogLevel;
-use super::duration::parse_duration;
-use super::files::FilesFlags;
-use super::logins::LoginFlags;
-use super::protocols::ProtocolFlags;
-use super::sagas::SagaFlags;
-use super::tls::TlsFlags;
-use super::tuning::TuningFlags;
+use synod_cli::logging::LogLevel;
+use synod_cli::duration::parse_duration;
+use crate::files::FilesFlags;
+use crate::logins::LoginFlags;
+use crate::protocols::ProtocolFlags;
+use crate::sagas::SagaFlags;
+use crate::tls::TlsFlags;
+use crate::tuning::TuningFlags;
 use crate::compute::ComputeFlags;
-use crate::exit::EXIT_CODES;
+use synod_cli::exit::EXIT_CODES;
 use clap::{Args, ValueEnum};
 use std::num::ParseIntError;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ use synod_etcd_server::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
 use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
 
-pub(crate) const HELP: &str = EXIT_CODES;
+pub const HELP: &str = EXIT_CODES;
 
 /// Checks the name of a zone.
 fn zone(name: &str) -> Result<String, String> {
@@ -43,7 +43,7 @@ pub(crate) enum ClusterState {
 
 /// Flags of a node.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct StartFlags {
+pub struct StartFlags {
     /// Name of the node, unique in its cluster
     #[arg(long, default_value = "default", value_name = "NAME")]
     pub(crate) name: String,

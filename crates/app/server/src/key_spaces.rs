@@ -1,10 +1,10 @@
 //! Serves each key space of a team on a port of its own, as long as the key space exists. If other members store it, its
 //! clients are passed on to them.
 
-use super::bound::to_tokio;
-use super::listen::listen;
-use super::plan::Plan;
-use super::url::{HostPort, Scheme};
+use crate::bound::to_tokio;
+use crate::listen::listen;
+use crate::plan::Plan;
+use synod_cli::url::{HostPort, Scheme};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const RELAYED_WAITING_MAX: usize = 64;
 
 /// What all ports of key spaces have in common.
-pub(super) struct KeySpaceOptions {
+pub(crate) struct KeySpaceOptions {
     /// Where to listen; only scheme and host count.
     addresses: Vec<HostPort>,
     /// For `https` addresses.
@@ -42,7 +42,7 @@ pub(super) struct KeySpaceOptions {
 }
 
 impl KeySpaceOptions {
-    pub(super) fn new(
+    pub(crate) fn new(
         plan: &Plan,
         tls: Option<ServerTls>,
         audit: Audit,
@@ -95,7 +95,7 @@ struct Ports {
 }
 
 /// Runs until the node closes, and then until the last client is gone.
-pub(super) async fn serve_key_spaces(
+pub(crate) async fn serve_key_spaces(
     node: NodeHandle,
     options: KeySpaceOptions,
     mut closing: watch::Receiver<bool>,

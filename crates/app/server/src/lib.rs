@@ -1,21 +1,27 @@
-//! `synod start`: runs one node and serves its clients.
+//! `synod start` and `synod etcd`: assemble one node with its services, run it, and serve its clients.
 //!
 //! # Invariants
 //! Without TLS, a node listens on loopback only, unless the operator sets `--insecure`. All ports
 //! are bound before the data directory is touched. A line on stdout tells when the node listens,
 //! and another when it serves.
+//!
+//! # Tests
+//! Unit tests cover flags and plans. `tests/suite/` of the crate `synod` starts nodes as processes.
+
+#![deny(clippy::print_stderr)]
 
 mod advertised;
 mod audit;
 mod bound;
 mod clients;
+mod compute;
 mod directory;
-mod duration;
+pub mod etcd;
+pub mod exit;
 mod files;
 mod flags;
 mod key_spaces;
 mod listen;
-mod logging;
 mod logins;
 mod members;
 mod node_config;
@@ -24,36 +30,31 @@ mod notify;
 mod open_files;
 mod plan;
 mod port_tls;
+pub mod process;
 mod protocols;
 mod retention;
-pub(crate) mod root_password;
-pub(crate) mod root_reset;
+pub mod root_password;
+pub mod root_reset;
 mod sagas;
 mod serve;
-mod signals;
 mod timing;
 mod tls;
 mod tokens;
 mod tuning;
-mod url;
 mod zookeeper;
 
-pub(crate) use directory::{has_cluster, has_etcd_member, node_in};
-pub(crate) use duration::parse_duration;
-pub(crate) use flags::{HELP, StartFlags};
-pub(crate) use logging::{LogLevel, print_error, print_line, set_up as set_up_log};
-pub(crate) use open_files::raise_open_files;
-pub(crate) use plan::{Plan, check_name};
-pub(crate) use signals::StopRequests;
-pub(crate) use url::{HostPort, Scheme};
+pub use directory::{has_cluster, has_etcd_member};
+pub use flags::{HELP, StartFlags};
+pub use plan::{Plan, check_name};
 
-use crate::exit::Exit;
+use synod_cli::exit::{Exit, fail};
+use synod_cli::logging;
 use std::num::NonZero;
 use std::process::ExitCode;
 use tokio::runtime::Builder;
 
 /// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
-pub(crate) fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
+pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
     logging::set_up(flags.log_level);
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let plan = match Plan::of_flags(flags) {
@@ -80,8 +81,3 @@ fn client_threads() -> usize {
     (processors - 1).max(1)
 }
 
-/// Prints an error to stderr, whatever the log level, and returns the exit code.
-pub(crate) fn fail(exit: Exit, text: &str) -> ExitCode {
-    print_error(text);
-    exit.into()
-}

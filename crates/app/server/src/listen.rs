@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 ///
 /// # Errors
 /// Fails if the host has no address of this machine, or if the port is taken on one of them.
-pub(super) fn listen(host: &str, port: u16) -> io::Result<(Vec<TcpListener>, u16)> {
+pub(crate) fn listen(host: &str, port: u16) -> io::Result<(Vec<TcpListener>, u16)> {
     listen_on((host, port).to_socket_addrs()?.collect(), TcpListener::bind)
 }
 

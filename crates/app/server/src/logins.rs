@@ -1,6 +1,6 @@
 //! How a node treats logins.
 
-use super::tokens::{TTL_DEFAULT, parse_tokens};
+use crate::tokens::{TTL_DEFAULT, parse_tokens};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub(crate) struct LoginFlags {
 
 impl LoginFlags {
     /// Reads the keys for tokens. Instead of what cannot be carried out, it returns the default and an objection.
-    pub(super) fn login_options(&self) -> (LoginOptions, Option<String>) {
+    pub(crate) fn login_options(&self) -> (LoginOptions, Option<String>) {
         let ttl = match self.auth_token_ttl {
             // As in etcd.
             0 => TTL_DEFAULT,
@@ -50,7 +50,7 @@ impl LoginFlags {
 }
 
 /// Says in the log whether requests need a user.
-pub(super) fn log_state(node: &NodeHandle) {
+pub(crate) fn log_state(node: &NodeHandle) {
     if node.accounts().read().settings().enabled {
         info!("requests need a user with the right to them");
     } else {

@@ -1,12 +1,12 @@
 //! Checks that the list of members agrees with the URLs of this node. Pure.
 
-use super::tls::Urls;
-use super::url::HostPort;
+use crate::tls::Urls;
+use synod_cli::url::HostPort;
 use std::net::IpAddr;
 
 /// Returns what contradicts itself in `--initial-cluster`: names or URLs that occur twice, and a URL
 /// of this node that it does not advertise.
-pub(super) fn contradictions(
+pub(crate) fn contradictions(
     own_name: &str,
     members: &[(String, HostPort)],
     urls: &Urls<'_>,
@@ -48,7 +48,7 @@ fn may_be_same(advertised: &HostPort, listed: &HostPort) -> bool {
 }
 
 /// Objects to listening on all addresses if nothing says which one others should use.
-pub(super) fn unadvertised(
+pub(crate) fn unadvertised(
     flag: &str,
     listen: &[HostPort],
     advertise: &[HostPort],
@@ -67,7 +67,7 @@ pub(super) fn unadvertised(
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::tests::plan;
+    use crate::plan::tests::plan;
 
     fn objections(line: &str) -> Vec<String> {
         plan(&line.split_whitespace().collect::<Vec<_>>()).unwrap().objections

@@ -1,8 +1,8 @@
 //! Turns the plan into the configuration of the node.
 
-use super::plan::Plan;
-use super::serve::Failed;
-use crate::exit::Exit;
+use crate::plan::Plan;
+use crate::serve::Failed;
+use synod_cli::exit::Exit;
 use std::path::PathBuf;
 use synod_access::ClusterKind;
 use synod_consensus::Protocol;
@@ -15,7 +15,7 @@ use synod_storage::RealDisk;
 const TEST_BUFFER_BYTES: usize = 16 << 10;
 
 /// `client` and `peer` are the URLs that were bound.
-pub(super) fn node_config(
+pub(crate) fn node_config(
     plan: &Plan,
     client: &[String],
     peer: &[String],

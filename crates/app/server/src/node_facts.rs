@@ -1,11 +1,11 @@
 //! What a node tells `synod doctor` of its settings.
 
-use super::plan::Plan;
-use super::port_tls::PortTls;
+use crate::plan::Plan;
+use crate::port_tls::PortTls;
 use synod_admin_server::NodeFacts;
 use synod_mvcc::Retention;
 
-pub(super) fn node_facts(plan: &Plan, tls: &PortTls) -> NodeFacts {
+pub(crate) fn node_facts(plan: &Plan, tls: &PortTls) -> NodeFacts {
     NodeFacts {
         data_directory: plan.data_directory.clone(),
         election_timeout: plan.timing.election_timeout,

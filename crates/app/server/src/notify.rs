@@ -9,14 +9,14 @@ use tracing::warn;
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 
 /// Prints a line for the parent process. Errors are ignored, because stdout may be closed.
-pub(super) fn print_state(what: &str, client: &[String], peer: &[String]) {
+pub(crate) fn print_state(what: &str, client: &[String], peer: &[String]) {
     let mut out = io::stdout();
     let line = format!("{what} client={} peer={}\n", client.join(","), peer.join(","));
     let _ = out.write_all(line.as_bytes()).and_then(|()| out.flush());
 }
 
 /// Tells the service manager, if there is one, that the node is ready.
-pub(super) fn notify_ready() {
+pub(crate) fn notify_ready() {
     let Some(socket) = std::env::var_os(SOCKET_VARIABLE).filter(|socket| !socket.is_empty()) else {
         return;
     };

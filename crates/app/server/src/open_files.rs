@@ -1,7 +1,7 @@
 //! Divides the files that this process may open between the node and its clients. Each connection
 //! counts as one.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use synod_cli::process::raise_open_files;
 use synod_frontend::DescriptorLimit;
 use synod_storage::OPEN_FILES_DEFAULT;
 
@@ -15,19 +15,19 @@ const OTHER_FILES_MAX: usize = 128 + 48;
 
 /// The number of files that this process may open.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OpenFiles(usize);
+pub(crate) struct OpenFiles(usize);
 
 impl OpenFiles {
     /// Raises the soft limit to the hard one, as far as the system allows it.
     ///
     /// # Errors
     /// The limit is too low for a node.
-    pub(super) fn raise_limit() -> Result<Self, String> {
+    pub(crate) fn raise_limit() -> Result<Self, String> {
         Self::of_limit(raise_open_files())
     }
 
     /// Divides `limit` files.
-    pub(super) fn of_limit(limit: usize) -> Result<Self, String> {
+    pub(crate) fn of_limit(limit: usize) -> Result<Self, String> {
         if limit < OPEN_FILES_MIN {
             return Err(format!(
                 "this process may open only {limit} files, and a node needs {OPEN_FILES_MIN}: raise \
@@ -38,24 +38,15 @@ impl OpenFiles {
     }
 
     /// How many files the engine may keep open.
-    pub(super) fn of_engine(self) -> usize {
+    pub(crate) fn of_engine(self) -> usize {
         (self.0 / 4).min(OPEN_FILES_DEFAULT)
     }
 
     /// The descriptors that clients may use: at least half.
-    pub(super) fn of_clients(self) -> DescriptorLimit {
+    pub(crate) fn of_clients(self) -> DescriptorLimit {
         let others = (self.0 / 4).min(OTHER_FILES_MAX);
         DescriptorLimit::before(self.0 - self.of_engine() - others)
     }
-}
-
-/// Raises the soft limit of open files to the hard one, as far as the system allows it, and returns it.
-pub(crate) fn raise_open_files() -> usize {
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    // Some systems have a lower limit than the one that they report. Then this changes nothing.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    let current = getrlimit(Resource::Nofile).current;
-    current.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
 }
 
 #[cfg(test)]

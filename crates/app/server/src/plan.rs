@@ -1,14 +1,14 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
-use super::files::FilesFlags;
-use super::flags::{ClusterState, StartFlags};
-use super::members::{contradictions, unadvertised};
-use super::protocols::{NodeSettings, Offer};
-use super::retention::parse_retention;
-use super::sagas::SagaFlags;
-use super::timing::Timing;
-use super::tls::{TlsPlan, Urls};
-use super::url::{HostPort, Scheme};
+use crate::files::FilesFlags;
+use crate::flags::{ClusterState, StartFlags};
+use crate::members::{contradictions, unadvertised};
+use crate::protocols::{NodeSettings, Offer};
+use crate::retention::parse_retention;
+use crate::sagas::SagaFlags;
+use crate::timing::Timing;
+use crate::tls::{TlsPlan, Urls};
+use synod_cli::url::{HostPort, Scheme};
 use crate::compute::ComputeFlags;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ use synod_node::{PlaceSettings, Tuning};
 
 /// The checked settings of a node.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub struct Plan {
     pub(crate) name: String,
     pub(crate) data_directory: PathBuf,
     pub(crate) listen_client: Vec<HostPort>,
@@ -32,11 +32,11 @@ pub(crate) struct Plan {
     /// Additional listeners for `/metrics` and `/health`.
     pub(crate) listen_metrics: Vec<HostPort>,
     /// The protocols that are served on ports of their own.
-    pub(super) protocols: Vec<Offer<HostPort>>,
+    pub(crate) protocols: Vec<Offer<HostPort>>,
     /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
-    pub(super) advertise_kafka: Vec<HostPort>,
-    pub(super) files: FilesFlags,
-    pub(super) sagas: SagaFlags,
+    pub(crate) advertise_kafka: Vec<HostPort>,
+    pub(crate) files: FilesFlags,
+    pub(crate) sagas: SagaFlags,
     pub(crate) compute: ComputeFlags,
     /// Where to serve the key spaces of teams; the ports do not count.
     pub(crate) listen_key_spaces: Vec<HostPort>,
@@ -79,7 +79,7 @@ pub(crate) struct Plan {
     pub(crate) journal: Option<PathBuf>,
     pub(crate) exit_with_stdin: bool,
     /// Settings that only a node that already has data may have: earlier releases accepted them.
-    pub(crate) objections: Vec<String>,
+    pub objections: Vec<String>,
 }
 
 /// The largest request that every node accepts from another one, in bytes. Older nodes cannot take
@@ -98,13 +98,13 @@ impl Plan {
     ///
     /// # Errors
     /// Returns a message that names the invalid flag.
-    pub(crate) fn of_flags(flags: StartFlags) -> Result<Self, String> {
+    pub fn of_flags(flags: StartFlags) -> Result<Self, String> {
         let protocols = flags.protocols.clone();
         Self::with_protocols(flags, |node| protocols.offers(node))
     }
 
     /// Like [`Plan::of_flags`], for the protocols of `offers`.
-    pub(super) fn with_protocols(
+    pub(crate) fn with_protocols(
         flags: StartFlags,
         offers: impl FnOnce(&NodeSettings<'_>) -> Result<Vec<Offer>, String>,
     ) -> Result<Self, String> {
@@ -291,7 +291,7 @@ fn too_large(request_bytes: usize) -> Option<String> {
 }
 
 /// Checks the name of a node that was given with `flag`.
-pub(crate) fn check_name(flag: &str, name: &str) -> Result<(), String> {
+pub fn check_name(flag: &str, name: &str) -> Result<(), String> {
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(['=', ',']) {
         return Err(format!(
             "--{flag}: '{name}' is not a valid name: use 1 to {NAME_BYTES_MAX} bytes without '=' \
@@ -355,7 +355,7 @@ fn first_urls(members: &[(String, HostPort)]) -> BTreeMap<String, HostPort> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use clap::Parser;
 
@@ -366,7 +366,7 @@ pub(super) mod tests {
     }
 
     /// The plan of these arguments of `synod start`.
-    pub(in crate::server) fn plan(arguments: &[&str]) -> Result<Plan, String> {
+    pub(crate) fn plan(arguments: &[&str]) -> Result<Plan, String> {
         let line = Line::try_parse_from([&["synod"], arguments].concat()).unwrap();
         Plan::of_flags(line.flags)
     }

@@ -1,25 +1,25 @@
 //! Loads the TLS files of both ports and warns if they do not restrict access.
 
-use super::plan::Plan;
-use super::serve::Failed;
-use super::url::HostPort;
-use crate::exit::Exit;
+use crate::plan::Plan;
+use crate::serve::Failed;
+use synod_cli::url::HostPort;
+use synod_cli::exit::Exit;
 use synod_frontend::Metrics;
 use synod_node::PeerTls;
 use synod_tls::{FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};
 use tracing::warn;
 
 /// The TLS configuration of each port that has one.
-pub(super) struct PortTls {
-    pub(super) client: Option<ServerTls>,
+pub(crate) struct PortTls {
+    pub(crate) client: Option<ServerTls>,
     /// The same without client certificates, if a protocol waives them.
-    pub(super) anonymous: Option<ServerTls>,
-    pub(super) peer: Option<PeerTls>,
+    pub(crate) anonymous: Option<ServerTls>,
+    pub(crate) peer: Option<PeerTls>,
 }
 
 impl PortTls {
     /// Reads the files and generates self-signed certificates if the flags ask for them.
-    pub(super) fn load(plan: &Plan) -> Result<Self, Failed> {
+    pub(crate) fn load(plan: &Plan) -> Result<Self, Failed> {
         let client = plan.tls.client.clone().map(ServerTls::for_clients).transpose();
         let waived = plan
             .tls
@@ -39,7 +39,7 @@ impl PortTls {
     }
 
     /// The metrics of a new node, with the expiry of the certificates that are in use at each request.
-    pub(super) fn metrics(&self) -> Metrics {
+    pub(crate) fn metrics(&self) -> Metrics {
         let (metrics, expiries) = (Metrics::default(), self.expiries());
         metrics.add_families(move |text| {
             let name = "synod_certificate_expiry_timestamp_seconds";
@@ -50,7 +50,7 @@ impl PortTls {
     }
 
     /// Tells when the certificate and the trusted CA of each port expire that are in use at the time, in seconds since 1970.
-    pub(super) fn expiries(&self) -> impl Fn() -> Vec<(&'static str, i64)> + Send + Sync + use<> {
+    pub(crate) fn expiries(&self) -> impl Fn() -> Vec<(&'static str, i64)> + Send + Sync + use<> {
         let (client, peer) = (self.client.clone(), self.peer.clone());
         move || {
             let ports = [

@@ -4,10 +4,9 @@
 //! A node is either healthy or gone: a panic on a thread that the node needs ends the process.
 //! Requests run on other threads, where a panic ends one request.
 
-use crate::exit::Exit;
-use crate::server::print_error;
-use rustix::fs::Mode;
-use rustix::process::umask;
+use synod_cli::process::create_private_files;
+use synod_cli::exit::Exit;
+use synod_cli::logging::print_error;
 use std::panic::{set_hook, take_hook};
 use std::thread;
 
@@ -24,18 +23,13 @@ const NEEDED_THREADS: [&str; 7] = [
 
 /// Prepares this process for a node, before other threads start. The files that it creates are
 /// private, also those of libraries.
-pub(crate) fn prepare() {
+pub fn prepare() {
     end_with_needed_threads();
     // The results of MapReduce are files for other users, so builds with it rely on the permissions
     // of the data directory.
     if !cfg!(feature = "compute") {
         create_private_files();
     }
-}
-
-/// Makes the files private that this process creates, also those of libraries.
-pub(crate) fn create_private_files() {
-    umask(Mode::RWXG | Mode::RWXO);
 }
 
 /// Ends the process when a needed thread panics. Stopping in order could wait for that thread, and

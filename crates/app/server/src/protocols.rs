@@ -4,9 +4,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::timing::Timing;
-use super::url::HostPort;
-use super::zookeeper::ZookeeperFlags;
+use crate::timing::Timing;
+use synod_cli::url::HostPort;
+use crate::zookeeper::ZookeeperFlags;
 use clap::Args;
 use std::path::Path;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ pub(crate) struct ProtocolFlags {
         value_name = "URLS",
         requires = "listen_kafka_urls"
     )]
-    pub(super) advertise_kafka_urls: Vec<String>,
+    pub(crate) advertise_kafka_urls: Vec<String>,
 
     /// Ask Kafka's clients for no certificate, despite --trusted-ca-file: they log in by SASL instead.
     /// Enable authentication first, or anyone who can connect can read and write all topics
@@ -67,25 +67,25 @@ pub(crate) struct ProtocolFlags {
 }
 
 /// The settings of the node that those of a protocol may depend on.
-pub(super) struct NodeSettings<'a> {
-    pub(super) name: &'a str,
+pub(crate) struct NodeSettings<'a> {
+    pub(crate) name: &'a str,
     /// The URLs for clients and peers that it listens on or advertises.
-    pub(super) urls: &'a [HostPort],
-    pub(super) data_directory: &'a Path,
-    pub(super) timing: Timing,
+    pub(crate) urls: &'a [HostPort],
+    pub(crate) data_directory: &'a Path,
+    pub(crate) timing: Timing,
     /// Whether the node compacts history by itself.
-    pub(super) compacts: bool,
+    pub(crate) compacts: bool,
 }
 
 /// A protocol, and the URLs to serve it on.
 #[derive(Clone, Debug)]
-pub(super) struct Offer<Url = String> {
+pub(crate) struct Offer<Url = String> {
     /// The flag with the URLs, without dashes.
-    pub(super) flag: &'static str,
-    pub(super) urls: Vec<Url>,
-    pub(super) protocol: Arc<dyn Protocol>,
+    pub(crate) flag: &'static str,
+    pub(crate) urls: Vec<Url>,
+    pub(crate) protocol: Arc<dyn Protocol>,
     /// Whether its clients need no certificate, whatever those of the client port need.
-    pub(super) waives_certificates: bool,
+    pub(crate) waives_certificates: bool,
 }
 
 impl Offer {
@@ -99,7 +99,7 @@ impl ProtocolFlags {
     ///
     /// # Errors
     /// Returns a message that names the invalid flag.
-    pub(super) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
+    pub(crate) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
         let zookeeper = self.zookeeper.protocol(node)?;
         Ok(vec![
             Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),

@@ -1,6 +1,6 @@
 //! Reads how much history is kept from etcd's two flags. Pure.
 
-use super::duration::parse_duration;
+use synod_cli::duration::parse_duration;
 use std::time::Duration;
 use synod_mvcc::Retention;
 
@@ -11,7 +11,7 @@ const HOUR_SECONDS: u64 = 60 * 60;
 ///
 /// # Errors
 /// Returns a message that names the flag.
-pub(super) fn parse_retention(mode: &str, retention: &str) -> Result<Option<Retention>, String> {
+pub(crate) fn parse_retention(mode: &str, retention: &str) -> Result<Option<Retention>, String> {
     let text = if retention.is_empty() { "0" } else { retention };
     let number = text.parse::<i64>().ok().filter(|number| *number >= 0);
     match (mode, number) {

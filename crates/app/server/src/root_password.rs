@@ -5,9 +5,9 @@
 //! - It changes no existing account.
 //! - A node that knows that authentication was enabled once does not wait for other nodes.
 
-use super::serve::Failed;
-use crate::client::credentials::read_password;
-use crate::exit::Exit;
+use crate::serve::Failed;
+use synod_cli::credentials::read_password;
+use synod_cli::exit::Exit;
 use std::path::Path;
 use std::time::Duration;
 use synod_access::{Audit, AuditEvent, AuditResult, Backend, Context, Failure, Refused, draw};
@@ -33,10 +33,10 @@ const OLD_CLUSTER: &str = "--root-password-file cannot secure a cluster of versi
     run `synod cluster upgrade`, and see `synod auth enable --help`";
 
 /// The password in the file, or why there is none.
-pub(super) type RootPassword = Result<String, String>;
+pub(crate) type RootPassword = Result<String, String>;
 
 /// Reads the password of the first administrator.
-pub(super) fn read(file: &Path) -> RootPassword {
+pub(crate) fn read(file: &Path) -> RootPassword {
     let password = read_password(file).map_err(|text| format!("--root-password-file: {text}"))?;
     match password.len() {
         1..=PASSWORD_BYTES_MAX => Ok(password),
@@ -48,7 +48,7 @@ pub(super) fn read(file: &Path) -> RootPassword {
 }
 
 /// Hashes a password on a thread of its own.
-pub(crate) async fn hash(password: String, cost: HashCost) -> Result<Password, String> {
+pub async fn hash(password: String, cost: HashCost) -> Result<Password, String> {
     let salt = || draw().map_err(|failure| failure.to_string());
     let salts = [salt()?, salt()?];
     let hashed = spawn_blocking(move || Password::hash(&password, cost, salts)).await;
@@ -57,7 +57,7 @@ pub(crate) async fn hash(password: String, cost: HashCost) -> Result<Password, S
 }
 
 /// Completes once clients may be served: authentication is enabled, or an administrator has disabled it.
-pub(super) async fn secure(
+pub(crate) async fn secure(
     node: &NodeHandle,
     password: &RootPassword,
     cost: HashCost,
@@ -117,7 +117,7 @@ async fn found(node: &NodeHandle, password: Password, audit: &Audit) -> Result<(
 }
 
 /// The audit log's event for what an operator does to `root` without a login.
-pub(super) fn operator_event(request: &str, result: AuditResult) -> AuditEvent {
+pub(crate) fn operator_event(request: &str, result: AuditResult) -> AuditEvent {
     let (request, resource) = (request.to_owned(), format!("name={ROOT}"));
     AuditEvent { user: None, address: None, request, resource, result }
 }
@@ -140,7 +140,7 @@ fn was_enabled(node: &NodeHandle) -> Result<bool, String> {
 }
 
 /// Warns whenever the flag does not say what holds. Runs as long as the node.
-pub(super) async fn warn_if_unused(node: NodeHandle, password: RootPassword) {
+pub(crate) async fn warn_if_unused(node: NodeHandle, password: RootPassword) {
     tokio::join!(warn_while_disabled(&node), warn_of_other_password(&node, password));
 }
 

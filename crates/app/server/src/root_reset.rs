@@ -7,7 +7,7 @@
 //! - The process that deletes the request owns it: the node carries it out at most once, or the command has withdrawn it.
 //! - The request has hashes, never the password.
 
-use super::root_password::operator_event;
+use crate::root_password::operator_event;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -24,30 +24,33 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::warn;
 
-pub(crate) const REQUEST_FILE: &str = "reset-root-password.request";
-pub(crate) const OUTCOME_FILE: &str = "reset-root-password.outcome";
+/// The file in the data directory that has a [`ResetRequest`].
+pub const REQUEST_FILE: &str = "reset-root-password.request";
+/// The file in the data directory that has a request's id and its [`ResetOutcome`].
+pub const OUTCOME_FILE: &str = "reset-root-password.outcome";
 
 /// How long the command waits for the node. A node ignores older requests: their command was interrupted, and the
 /// password may have been set in another way since.
-pub(crate) const RESET_TIMEOUT: Duration = Duration::from_secs(30);
+pub const RESET_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How often a node looks for a request. An operator waits this long, and an idle node hardly notices it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the operator asks for.
 #[derive(Serialize, Deserialize, Debug)]
-pub(crate) struct ResetRequest {
+pub struct ResetRequest {
     /// Random. The outcome repeats it.
-    pub(crate) id: u64,
+    pub id: u64,
     /// The team's key space whose `root` is meant; `None` for the cluster's.
-    pub(crate) key_space: Option<String>,
+    pub key_space: Option<String>,
     /// See [`Password::encode`].
-    pub(crate) password: Vec<u8>,
+    pub password: Vec<u8>,
 }
 
 /// What has become of a request.
 #[derive(Serialize, Deserialize, Debug)]
-pub(crate) enum ResetOutcome {
+pub enum ResetOutcome {
+    /// The password is set.
     Done,
     /// It cannot be done so.
     Refused(String),
@@ -58,7 +61,7 @@ pub(crate) enum ResetOutcome {
 }
 
 /// Writes a file at once, for the owner of the directory alone: the command may run as another user than the node.
-pub(crate) fn leave(directory: &Path, name: &str, content: &impl Serialize) -> io::Result<()> {
+pub fn leave(directory: &Path, name: &str, content: &impl Serialize) -> io::Result<()> {
     let mut file = NamedTempFile::new_in(directory)?;
     file.write_all(&serde_json::to_vec(content)?)?;
     let owner = fs::metadata(directory)?.uid();
@@ -71,7 +74,7 @@ pub(crate) fn leave(directory: &Path, name: &str, content: &impl Serialize) -> i
 }
 
 /// Reads and deletes a file; `None` if there is none, or if it is older than [`RESET_TIMEOUT`].
-pub(crate) fn take<T: DeserializeOwned>(directory: &Path, name: &str) -> io::Result<Option<T>> {
+pub fn take<T: DeserializeOwned>(directory: &Path, name: &str) -> io::Result<Option<T>> {
     let path = directory.join(name);
     let read = || {
         let age = synod_clock::machine_system_time()
@@ -90,7 +93,7 @@ pub(crate) fn take<T: DeserializeOwned>(directory: &Path, name: &str) -> io::Res
 }
 
 /// Carries out the requests that operators leave. Runs as long as the node.
-pub(super) async fn serve_resets(node: NodeHandle, directory: PathBuf, audit: Audit) {
+pub(crate) async fn serve_resets(node: NodeHandle, directory: PathBuf, audit: Audit) {
     loop {
         sleep(POLL_INTERVAL).await;
         if let Err(error) = serve_once(&node, &directory, &audit).await {

@@ -1,7 +1,7 @@
 //! The flags for sagas, TCC, two-phase messages and XA.
 
-use super::duration::parse_duration;
-use super::serve::Failed;
+use synod_cli::duration::parse_duration;
+use crate::serve::Failed;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const SYSTEM_AUTHORITIES: [&str; 4] = [
 ];
 
 /// What the cluster's client port serves beside gRPC and etcd's pages: dtm's API, and the console.
-pub(super) const SITE: Site = Site(|frontend, calls, others| {
+pub(crate) const SITE: Site = Site(|frontend, calls, others| {
     synod_saga_server::before(&frontend, synod_console::SITE.0(frontend.clone(), calls, others))
 });
 
@@ -55,7 +55,7 @@ fn parse_keep(text: &str) -> Result<Duration, String> {
 
 impl SagaFlags {
     /// Reads the files of TLS.
-    pub(super) fn load(
+    pub(crate) fn load(
         &self,
         descriptors: DescriptorLimit,
         quota_bytes: Option<u64>,

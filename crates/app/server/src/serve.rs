@@ -1,20 +1,21 @@
 //! Starts a node and its client listeners, and stops them.
 
-use super::advertised;
-use super::audit;
-use super::bound::Bound;
-use super::clients::{ClientPorts, Services, serve_clients};
-use super::files::{FilesThreads, stop_on_failure};
-use super::node_config::node_config;
-use super::node_facts::node_facts;
-use super::notify::print_state;
-use super::open_files::OpenFiles;
-use super::plan::Plan;
-use super::port_tls::PortTls;
-use super::root_password;
-use super::signals::StopRequests;
+use crate::exit;
+use crate::advertised;
+use crate::audit;
+use crate::bound::Bound;
+use crate::clients::{ClientPorts, Services, serve_clients};
+use crate::files::{FilesThreads, stop_on_failure};
+use crate::node_config::node_config;
+use crate::node_facts::node_facts;
+use crate::notify::print_state;
+use crate::open_files::OpenFiles;
+use crate::plan::Plan;
+use crate::port_tls::PortTls;
+use crate::root_password;
+use synod_cli::signals::StopRequests;
 use crate::compute::ComputeEngine;
-use crate::exit::Exit;
+use synod_cli::exit::Exit;
 use std::net::TcpListener;
 use std::sync::Arc;
 use synod_access::AccessControl;
@@ -24,19 +25,19 @@ use tracing::info;
 
 /// The error that ended a node, with its exit code.
 #[derive(Debug)]
-pub(super) struct Failed {
-    pub(super) exit: Exit,
-    pub(super) text: String,
+pub(crate) struct Failed {
+    pub(crate) exit: Exit,
+    pub(crate) text: String,
 }
 
 impl Failed {
-    pub(super) fn cannot_start(text: String) -> Self {
+    pub(crate) fn cannot_start(text: String) -> Self {
         Self { exit: Exit::CannotStart, text }
     }
 }
 
 /// Runs a node until it is asked to stop or fails.
-pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
+pub(crate) async fn serve(plan: Plan) -> Result<(), Failed> {
     let requests = StopRequests::listen(plan.exit_with_stdin)
         .map_err(|error| Failed { exit: Exit::Other, text: format!("signals: {error}") })?;
     let files = OpenFiles::raise_limit().map_err(Failed::cannot_start)?;
@@ -44,7 +45,7 @@ pub(super) async fn serve(plan: Plan) -> Result<(), Failed> {
 }
 
 /// Like [`serve`], with what that takes from the process.
-pub(super) async fn serve_until(
+pub(crate) async fn serve_until(
     plan: Plan,
     files: OpenFiles,
     mut requests: StopRequests,
@@ -55,7 +56,7 @@ pub(super) async fn serve_until(
     let starting = Node::start(config, peer_listeners);
     let node = tokio::select! {
         started = starting => started.map_err(|error| Failed {
-            exit: Exit::of_start_error(&error),
+            exit: exit::of_start_error(&error),
             text: error.to_string(),
         })?,
         () = requests.next() => return Ok(()),
@@ -69,7 +70,7 @@ pub(super) async fn serve_until(
             info!("stopped");
             Ok(())
         }
-        reason => Err(Failed { exit: Exit::of_stop(&reason), text: reason.to_string() }),
+        reason => Err(Failed { exit: exit::of_stop(&reason), text: reason.to_string() }),
     }
 }
 

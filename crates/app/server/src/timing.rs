@@ -32,7 +32,7 @@ impl Timing {
     ///
     /// # Errors
     /// Returns a message that names the invalid flag.
-    pub(super) fn of_flags(
+    pub(crate) fn of_flags(
         heartbeat_interval: Option<&str>,
         election_timeout: Option<&str>,
     ) -> Result<Self, String> {
@@ -66,13 +66,13 @@ impl Timing {
     }
 
     /// How long clients should wait for a new leader: an election usually takes one to two timeouts.
-    pub(super) fn leader_wait(&self) -> Duration {
+    pub(crate) fn leader_wait(&self) -> Duration {
         self.election_timeout * 3
     }
 
     /// The shortest time to live of a lease, in seconds, that outlasts most elections: clients give
     /// up a lease that they could not renew in time. etcd's formula.
-    pub(super) fn lease_ttl_seconds_min(&self) -> i64 {
+    pub(crate) fn lease_ttl_seconds_min(&self) -> i64 {
         let milliseconds = (self.election_timeout * 3 / 2).as_millis();
         i64::try_from(milliseconds.div_ceil(1000)).expect("it is less than two minutes")
     }

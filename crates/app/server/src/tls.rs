@@ -4,7 +4,7 @@
 //! A port with an `https` URL has a certificate. The peer port uses TLS with every peer or with
 //! none.
 
-use super::url::{HostPort, Scheme};
+use synod_cli::url::{HostPort, Scheme};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use synod_tls::{AllowedNames, Identity, PeerFiles, SelfSigned, ServerFiles};
@@ -81,13 +81,13 @@ pub(crate) struct TlsFlags {
 }
 
 /// URLs of both ports, which the certificates must match.
-pub(super) struct Urls<'a> {
-    pub(super) listen_client: &'a [HostPort],
-    pub(super) advertise_client: &'a [HostPort],
-    pub(super) listen_peer: &'a [HostPort],
-    pub(super) advertise_peer: &'a [HostPort],
+pub(crate) struct Urls<'a> {
+    pub(crate) listen_client: &'a [HostPort],
+    pub(crate) advertise_client: &'a [HostPort],
+    pub(crate) listen_peer: &'a [HostPort],
+    pub(crate) advertise_peer: &'a [HostPort],
     /// Peer URLs of all nodes, including this one.
-    pub(super) cluster: &'a [HostPort],
+    pub(crate) cluster: &'a [HostPort],
 }
 
 /// The files of both ports.
@@ -102,7 +102,7 @@ impl TlsPlan {
     ///
     /// # Errors
     /// Returns a message that names the flags.
-    pub(super) fn of_flags(
+    pub(crate) fn of_flags(
         flags: &TlsFlags,
         data_directory: &Path,
         urls: &Urls<'_>,

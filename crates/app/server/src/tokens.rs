@@ -1,6 +1,6 @@
 //! `--auth-token`: what kind of token a login returns, with etcd's options.
 
-use super::duration::parse_duration;
+use synod_cli::duration::parse_duration;
 use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
@@ -14,14 +14,14 @@ const TTL: &str = "ttl";
 const OPTIONS: [&str; 4] = [METHOD, PUBLIC_KEY, PRIVATE_KEY, TTL];
 
 /// As in etcd.
-pub(super) const TTL_DEFAULT: Duration = Duration::from_secs(300);
+pub(crate) const TTL_DEFAULT: Duration = Duration::from_secs(300);
 const TTL_MIN: Duration = Duration::from_secs(1);
 
 /// Reads the value of the flag, and the files that it names. `ttl` is that of simple tokens.
 ///
 /// # Errors
 /// Returns what is wrong, and what would be right.
-pub(super) fn parse_tokens(value: &str, ttl: Duration) -> Result<TokenKind, String> {
+pub(crate) fn parse_tokens(value: &str, ttl: Duration) -> Result<TokenKind, String> {
     let (kind, options) = value.split_once(',').unwrap_or((value, ""));
     match kind {
         "simple" if options.is_empty() => Ok(TokenKind::Simple(ttl)),

@@ -1,6 +1,6 @@
 //! The flags of the port for ZooKeeper's clients.
 
-use super::protocols::NodeSettings;
+use crate::protocols::NodeSettings;
 use clap::Args;
 use std::time::Duration;
 use synod_zookeeper_rules::wire::FRAME_BYTES_MAX;
@@ -42,7 +42,7 @@ impl ZookeeperFlags {
     ///
     /// # Errors
     /// The shortest timeout is longer than the longest.
-    pub(super) fn protocol(&self, node: &NodeSettings<'_>) -> Result<Zookeeper, String> {
+    pub(crate) fn protocol(&self, node: &NodeSettings<'_>) -> Result<Zookeeper, String> {
         let (min, max) = (self.zookeeper_min_session_timeout, self.zookeeper_max_session_timeout);
         if min > max {
             return Err(format!(
@@ -92,8 +92,8 @@ fn digest(text: &str) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::server::flags::StartFlags;
-    use crate::server::plan::Plan;
+    use crate::flags::StartFlags;
+    use crate::plan::Plan;
     use clap::Parser;
 
     #[derive(Parser)]
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn the_start_lines_of_the_docs_are_accepted_as_written() {
-        let docs = include_str!("../../../../../docs/guides/zookeeper.md").replace("\\\n", " ");
+        let docs = include_str!("../../../../docs/guides/zookeeper.md").replace("\\\n", " ");
         let lines: Vec<_> = docs.lines().filter(|it| it.starts_with("    synod start ")).collect();
         assert!(!lines.is_empty());
         for line in lines {

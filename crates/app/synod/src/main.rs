@@ -1,37 +1,22 @@
 //! The `synod` binary: a server, a development cluster, a client, a benchmark and a simulator.
 //!
 //! Under the name `etcd`, or as `synod etcd`, it accepts the command line of an etcd member. This
-//! file selects the command; each command is a module.
+//! crate only selects the command: the crates beside it, in `crates/app`, have the commands.
 
-// First, so that its macros apply to all other modules.
-#[macro_use]
-mod stderr;
+#![deny(clippy::print_stderr)]
 
-mod bench;
-mod chaos;
-mod client;
-mod compute;
-mod demo;
-mod dev;
-mod etcd;
-mod exit;
 mod local_paths;
 mod manual;
-mod placement;
-mod process;
-mod recover;
-mod replay;
-mod result_file;
-mod scratch;
-mod server;
-mod sim;
-mod tune;
-mod workload;
 
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
+use synod_cli::Global;
+use synod_client_commands::EndOrphan;
+use synod_data_commands::{LocalDirectories, recover};
+use synod_lab_commands::{bench, chaos, demo, dev, placement, replay, sim, tune};
+use synod_server::{StartFlags, etcd, process};
 
 #[global_allocator]
 static ALLOCATOR: synod_allocator::Allocator = synod_allocator::ALLOCATOR;
@@ -39,14 +24,14 @@ static ALLOCATOR: synod_allocator::Allocator = synod_allocator::ALLOCATOR;
 /// The program name, or first argument, that selects the command line of an etcd member.
 const ETCD_NAME: &str = "etcd";
 
-const HELP: &str = client::EXIT_CODES;
+const HELP: &str = synod_cli::problem::EXIT_CODES;
 
 /// Replicated key-value store for clients of etcd and ZooKeeper: nodes, client commands and tools
 #[derive(Parser, Debug)]
 #[command(name = "synod", version, max_term_width = 100, after_long_help = HELP)]
 struct CommandLine {
     #[command(flatten)]
-    global: client::Global,
+    global: Global,
     #[command(subcommand)]
     command: Command,
 }
@@ -64,10 +49,10 @@ enum Command {
     DemoWork(demo::WorkFlags),
     /// End a command after the process that held its lock was killed
     #[command(hide = true)]
-    EndOrphan(client::EndOrphan),
+    EndOrphan(EndOrphan),
     /// Run one node of a cluster
-    #[command(after_long_help = server::HELP)]
-    Start(Box<server::StartFlags>),
+    #[command(after_long_help = synod_server::HELP)]
+    Start(Box<StartFlags>),
     /// Run one node with the command line of an etcd member
     #[command(disable_help_flag = true)]
     Etcd {
@@ -103,7 +88,11 @@ enum Command {
     #[command(after_help = manual::MANUAL_HELP)]
     Manual(manual::ManualFlags),
     #[command(flatten)]
-    Client(client::Command),
+    Client(synod_client_commands::Command),
+    #[command(flatten)]
+    Data(synod_data_commands::Command),
+    #[command(flatten)]
+    Compute(synod_compute_commands::Command),
 }
 
 /// Commands that do not connect to a running cluster. Their help omits the client flags.
@@ -130,7 +119,7 @@ fn cli() -> clap::Command {
 }
 
 fn hidden_client_flags() -> Vec<Arg> {
-    let client = client::Global::augment_args(clap::Command::new("synod"));
+    let client = Global::augment_args(clap::Command::new("synod"));
     client.get_arguments().map(|flag| flag.clone().hide(true)).collect()
 }
 
@@ -147,7 +136,7 @@ fn main() -> ExitCode {
         process::prepare();
         return etcd::run(arguments);
     }
-    let arguments = client::mapreduce::rename_output_flag(std::env::args_os());
+    let arguments = synod_compute_commands::rename_output_flag(std::env::args_os());
     let parsed = CommandLine::from_arg_matches(&cli().get_matches_from(arguments));
     let CommandLine { global, command } = parsed.unwrap_or_else(|error| error.exit());
     match command {
@@ -157,7 +146,7 @@ fn main() -> ExitCode {
         Command::EndOrphan(orphan) => orphan.run(),
         Command::Start(flags) => {
             process::prepare();
-            server::run(*flags, &[])
+            synod_server::run(*flags, &[])
         }
         Command::Etcd { arguments } => etcd::run(arguments),
         Command::Recover(flags) => recover::run(&flags),
@@ -169,7 +158,9 @@ fn main() -> ExitCode {
         Command::Chaos(flags) => chaos::run(&flags, global.output),
         Command::Completion(flags) => manual::complete(&flags, documented_cli()),
         Command::Manual(flags) => manual::write(&flags, documented_cli()),
-        Command::Client(command) => client::run(command, global),
+        Command::Client(command) => synod_cli::run(command.run(&global, &LocalDirectories), global.output),
+        Command::Data(command) => synod_cli::run(command.run(&global), global.output),
+        Command::Compute(command) => synod_cli::run(command.run(&global), global.output),
     }
 }
 

@@ -1,9 +1,9 @@
 //! `synod completion` and `synod manual`: shell completions and manual pages, generated from the
 //! definitions of the commands.
 
-use crate::client::output;
-use crate::exit::Exit;
-use crate::server::fail;
+use synod_cli::output;
+use synod_cli::exit::Exit;
+use synod_cli::exit::fail;
 use clap::{Args, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;

@@ -1,21 +1,21 @@
 //! What `synod produce` and `synod consume` share: finding the brokers, and delimiters.
 
-use super::Global;
-use super::connection::Cluster;
-use super::problem::Problem;
-use super::spark::ports_of_members;
-use crate::server::{HostPort, Scheme};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use synod_api::etcdserverpb::{AuthStatusRequest, auth_client::AuthClient};
 use synod_api::synod::cluster::v1::{self as pb, cluster_client::ClusterClient};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::ports::ports_of_members;
+use synod_cli::problem::Problem;
+use synod_cli::url::{HostPort, Scheme};
 use synod_client::{Call, Kind};
 use synod_kafka_client::{Client, Error, Login, Mechanism, Options};
 use synod_kafka_wire::records::Codec;
 
 /// How to reach the brokers.
 #[derive(Args, Clone, Debug)]
-pub(super) struct BrokerFlags {
+pub(crate) struct BrokerFlags {
     /// Addresses for Kafka's clients, of Synod or Kafka [default: ask --endpoints for them]
     #[arg(long, env = "SYNOD_BOOTSTRAP_SERVER", value_delimiter = ',', value_name = "HOST:PORT")]
     bootstrap_server: Vec<String>,
@@ -26,7 +26,7 @@ pub(super) struct BrokerFlags {
 
 /// A SASL mechanism.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, ValueEnum)]
-pub(crate) enum MechanismFlag {
+pub enum MechanismFlag {
     /// Never sends the password.
     #[default]
     #[value(name = "scram-sha-256")]
@@ -46,7 +46,7 @@ impl From<MechanismFlag> for Mechanism {
 
 /// What ends a message in the input or the output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, ValueEnum)]
-pub(super) enum Delimiter {
+pub(crate) enum Delimiter {
     /// A line feed.
     #[default]
     Newline,
@@ -57,7 +57,7 @@ pub(super) enum Delimiter {
 }
 
 impl Delimiter {
-    pub(super) fn byte(self) -> Option<u8> {
+    pub(crate) fn byte(self) -> Option<u8> {
         match self {
             Self::Newline => Some(b'\n'),
             Self::Nul => Some(0),
@@ -67,14 +67,14 @@ impl Delimiter {
 }
 
 /// Parses `--compression`.
-pub(crate) fn codec() -> impl TypedValueParser<Value = Codec> {
+pub fn codec() -> impl TypedValueParser<Value = Codec> {
     let by_name = |name: String| Codec::ALL.into_iter().find(|codec| codec.name() == name);
     PossibleValuesParser::new(Codec::ALL.map(Codec::name))
         .map(move |name| by_name(name).unwrap_or_default())
 }
 
 impl BrokerFlags {
-    pub(super) async fn client(
+    pub(crate) async fn client(
         &self,
         cluster: &Cluster,
         global: &Global,
@@ -87,7 +87,8 @@ impl BrokerFlags {
             }
             discover(cluster, global, tls.is_some()).await?
         } else {
-            let members = super::members(&self.bootstrap_server, global).map_err(Problem::Usage)?;
+            let members = synod_cli::global::members(&self.bootstrap_server, global)
+                .map_err(Problem::Usage)?;
             members.into_iter().map(|(address, _)| address).collect()
         };
         let mechanism = self.sasl_mechanism.into();
@@ -149,7 +150,7 @@ fn addresses(ports: &[pb::Port], has_tls: bool) -> Result<Vec<String>, Problem> 
 }
 
 /// Checks `--partition` against the number of a topic's partitions.
-pub(super) fn check_partition(asked: Option<i32>, topic: &str, count: i32) -> Result<(), Problem> {
+pub(crate) fn check_partition(asked: Option<i32>, topic: &str, count: i32) -> Result<(), Problem> {
     match asked {
         Some(partition) if partition >= count => Err(Problem::Absent(format!(
             "the topic `{topic}` has no partition {partition}; its last one is {}",

@@ -1,17 +1,19 @@
 //! `synod consume`.
 
-use super::brokers::{BrokerFlags, Delimiter, check_partition};
-use super::connection::Cluster;
-use super::output::{Format, Report};
-use super::problem::Problem;
-use super::{Global, message_json, text};
+use crate::brokers::{BrokerFlags, Delimiter, check_partition};
+use crate::message_json;
 use clap::Args;
 use std::io::{self, BufWriter, Write};
+use synod_cli::CommandFuture;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_kafka_client::{Client, Consumer, Edge, Error, Fetched, IfMissing, Offsets};
 use synod_kafka_wire::records::Record;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub const HELP: &str = "\
 Examples:
   synod consume orders                          new messages, until interrupted
   synod consume orders --to-end                 all that the topic has now
@@ -32,7 +34,7 @@ const OUTPUT_BYTES: usize = 64 << 10;
 
 /// Flags of `synod consume`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Consume {
+pub struct Consume {
     /// The topic
     topic: String,
     /// Read only this partition
@@ -82,7 +84,12 @@ enum Stop {
 }
 
 impl Consume {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    /// Runs the command.
+    pub fn run<'a>(self, cluster: &'a Cluster, global: &'a Global) -> CommandFuture<'a> {
+        Box::pin(self.consume(cluster, global))
+    }
+
+    async fn consume(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let client = self.brokers.client(cluster, global).await?;
         let id = client.topic_id(&self.topic).await?;
         let count = client.partitions(&self.topic, IfMissing::Fail).await?;

@@ -4,8 +4,7 @@ mod abandon_restore;
 mod download;
 mod get;
 mod health;
-#[cfg(feature = "compute")]
-pub(super) mod job_files;
+pub mod job_files;
 mod limits;
 mod location;
 mod ls;
@@ -19,21 +18,22 @@ mod target;
 mod upload;
 mod uploads;
 
-pub(super) use abandon_restore::{end_restore, lost_objects};
-pub(super) use health::warnings;
+pub use abandon_restore::{end_restore, lost_objects};
+pub use health::warnings;
 
-use super::connection::Cluster;
-use super::output::{Format, Report};
-use super::problem::Problem;
 use clap::Subcommand;
+use crc_fast::{CrcAlgorithm, Digest};
 use remote::Remote;
 use std::io;
-use synod_files_server::ChecksumHasher;
+use synod_cli::CommandFuture;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The subcommands of `synod files`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Files {
+pub enum Files {
     /// List the buckets, or the objects that begin with a prefix
     #[command(after_help = ls::HELP)]
     Ls(ls::Ls),
@@ -71,7 +71,12 @@ pub(crate) enum Files {
 }
 
 impl Files {
-    pub(super) async fn run(self, cluster: &Cluster, format: Format) -> Result<Report, Problem> {
+    /// Runs the subcommand.
+    pub fn run(self, cluster: &Cluster, format: Format) -> CommandFuture<'_> {
+        Box::pin(self.dispatch(cluster, format))
+    }
+
+    async fn dispatch(self, cluster: &Cluster, format: Format) -> Result<Report, Problem> {
         let remote = Remote(cluster);
         match self {
             Self::Ls(command) => command.run(remote, format).await,
@@ -113,6 +118,7 @@ fn local(subject: &str) -> impl Fn(io::Error) -> Problem {
     move |error| Problem::Usage(error.to_string()).about(subject)
 }
 
-fn crc64(hasher: ChecksumHasher) -> u64 {
-    hasher.finish().value.iter().fold(0, |crc, byte| crc << 8 | u64::from(*byte))
+/// Starts the checksum that every object has.
+fn new_crc64() -> Digest {
+    Digest::new(CrcAlgorithm::Crc64Nvme)
 }

@@ -1,11 +1,11 @@
 //! A message as JSON: what `synod consume -o json` prints, and `synod produce --from-json` reads.
 
-use super::text;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
+use synod_cli::text;
 use synod_kafka_wire::records::{Header, Record};
 
-pub(super) fn print(partition: i32, offset: i64, record: &Record) -> Value {
+pub(crate) fn print(partition: i32, offset: i64, record: &Record) -> Value {
     let pair = |key: Option<&Bytes>, value: Option<&Bytes>| {
         let mut object = Map::new();
         for (name, bytes) in [("key", key), ("value", value)] {
@@ -26,7 +26,7 @@ pub(super) fn print(partition: i32, offset: i64, record: &Record) -> Value {
 }
 
 /// Reads a message. It ignores the partition and the offset, which belong to another topic.
-pub(super) fn parse(line: &[u8], now_ms: i64) -> Result<Record, String> {
+pub(crate) fn parse(line: &[u8], now_ms: i64) -> Result<Record, String> {
     let message: Value =
         serde_json::from_slice(line).map_err(|error| format!("invalid JSON: {error}"))?;
     // Otherwise any other object would become a message that deletes its key.

@@ -3,23 +3,25 @@
 mod input;
 mod written;
 
-use super::brokers::{BrokerFlags, Delimiter, check_partition, codec};
-use super::connection::Cluster;
-use super::output::Report;
-use super::problem::Problem;
-use super::{Global, message_json, text};
+use crate::brokers::{BrokerFlags, Delimiter, check_partition, codec};
+use crate::message_json;
 use bytes::Bytes;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use input::Input;
 use std::collections::BTreeMap;
+use synod_cli::CommandFuture;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
 use synod_kafka_client::{Client, IfMissing, Producer, Receipt, partition_of};
 use synod_kafka_wire::records::{BatchBuilder, Codec, Header, Record};
 use tokio::sync::{Notify, mpsc};
 use written::Written;
 
 /// Examples for the help.
-pub(super) const HELP: &str = "\
+pub const HELP: &str = "\
 Examples:
   synod produce orders first second                 two messages
   tail -f app.log | synod produce logs              one message for each line
@@ -38,7 +40,7 @@ const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// Flags of `synod produce`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Produce {
+pub struct Produce {
     /// The topic
     topic: String,
     /// The messages [default: standard input]
@@ -104,7 +106,12 @@ struct Sender<'a> {
 }
 
 impl Produce {
-    pub(super) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+    /// Runs the command.
+    pub fn run<'a>(self, cluster: &'a Cluster, global: &'a Global) -> CommandFuture<'a> {
+        Box::pin(self.produce(cluster, global))
+    }
+
+    async fn produce(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let argument = |text: &String| text::bytes(text, global.hex).map(Bytes::from);
         let values: Vec<Bytes> = self.values.iter().map(argument).collect::<Result<_, _>>()?;
         let key = self.message_key.as_ref().map(argument).transpose()?;

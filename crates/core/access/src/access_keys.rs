@@ -3,7 +3,7 @@
 use crate::access::{Access, denied};
 use crate::limits::AUDITED_KEY_BYTES_MAX;
 use crate::{AccessControl, AuditEvent, AuditResult, Audited, Context, Failure};
-use synod_auth::{AccessKey, Caller, Denied};
+use synod_auth::{is_access_key_id, Caller, Denied};
 
 impl AccessControl {
     /// The access of a client that names an access key, [for the request](Access::for_request) `audited`.
@@ -29,7 +29,7 @@ impl AccessControl {
         let needs_confirmation = match found {
             Ok(_) => false,
             // This node may have missed both the key and that authentication was enabled.
-            Err(Denied::UnknownKey) if AccessKey::is_id(id) => true,
+            Err(Denied::UnknownKey) if is_access_key_id(id) => true,
             Err(_) => !is_open(),
         };
         if needs_confirmation {

@@ -2,10 +2,8 @@
 
 use bytes::Bytes;
 use std::fmt;
+pub use synod_contract::gossip::BROADCAST_BYTES_MAX;
 pub use synod_gossip::Route;
-
-/// The maximum length of a topic and a content together, in bytes.
-pub const BROADCAST_BYTES_MAX: usize = 1_000;
 
 /// A message to the listeners of a topic.
 #[derive(Clone, PartialEq, Eq, Debug)]

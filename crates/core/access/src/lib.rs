@@ -42,7 +42,6 @@ mod overview;
 mod peers;
 mod placement;
 mod problems;
-mod proxies;
 mod safety;
 mod status;
 mod time;
@@ -83,7 +82,7 @@ pub use overview::{
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use problems::{MemberProblem, MemberProblems};
-pub use proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
+pub use synod_contract::proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use safety::{Judge, SharedJudge};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,

@@ -1,5 +1,6 @@
 //! The cluster's members, and changes of them.
 
+use synod_contract::refusals::{HAND_OVER_IN_PROGRESS, HAND_OVER_NEEDED};
 use std::fmt;
 
 /// A member of the cluster.
@@ -95,14 +96,6 @@ pub enum HandOverRefusal {
     Needed,
 }
 
-impl HandOverRefusal {
-    /// Begins the text of a refusal that passes by itself, so that clients can recognize it.
-    pub const IN_PROGRESS: &str = "the member is handing its files over";
-
-    /// Begins the text of [`Self::Needed`].
-    pub const NEEDED: &str = "too few other members are known to have the member's data";
-}
-
 impl fmt::Display for HandOverRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = match self {
@@ -116,9 +109,9 @@ impl fmt::Display for HandOverRefusal {
             }
             Self::Needed => {
                 let advice = "see `synod member check`, and repeat the command later";
-                return write!(f, "{}: {advice}", Self::NEEDED);
+                return write!(f, "{HAND_OVER_NEEDED}: {advice}");
             }
         };
-        write!(f, "{} to the others, and {state}; repeat the command", Self::IN_PROGRESS)
+        write!(f, "{HAND_OVER_IN_PROGRESS} to the others, and {state}; repeat the command")
     }
 }

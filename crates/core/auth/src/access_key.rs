@@ -7,12 +7,6 @@ use crate::accounts::Accounts;
 use ring::hmac;
 use std::fmt;
 
-/// Every id begins with this, which tells it from the ids of other stores.
-const ID_PREFIX: &str = "SY";
-/// The alphabet of base32 (RFC 4648), which has no digit that looks like a letter.
-const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-/// With the prefix, an id has 20 characters, like those of AWS.
-const ID_RANDOM_CHARACTERS: usize = 18;
 /// In hexadecimal, a secret has 40 characters, like those of AWS.
 const SECRET_BYTES: usize = 20;
 
@@ -25,23 +19,6 @@ pub struct AccessKey {
     pub created_at: u64,
     /// Identifies the [`MasterSecret`], so that a restore notices a wrong one.
     pub(crate) fingerprint: [u8; 8],
-}
-
-impl AccessKey {
-    /// The id for these random bytes.
-    #[must_use]
-    pub fn new_id(random: [u8; ID_RANDOM_CHARACTERS]) -> String {
-        let character = |byte| char::from(ID_ALPHABET[usize::from(byte) % ID_ALPHABET.len()]);
-        ID_PREFIX.chars().chain(random.map(character)).collect()
-    }
-
-    /// Whether [`Self::new_id`] can return this text.
-    #[must_use]
-    pub fn is_id(text: &str) -> bool {
-        text.strip_prefix(ID_PREFIX).is_some_and(|rest| {
-            rest.len() == ID_RANDOM_CHARACTERS && rest.bytes().all(|it| ID_ALPHABET.contains(&it))
-        })
-    }
 }
 
 /// The secret from which those of all access keys of a cluster are derived.
@@ -119,21 +96,22 @@ impl Accounts {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{is_access_key_id, new_access_key_id};
 
     #[test]
     fn an_id_has_twenty_letters_and_digits() {
-        let id = AccessKey::new_id(std::array::from_fn(|at| u8::try_from(at * 15).unwrap()));
+        let id = new_access_key_id(std::array::from_fn(|at| u8::try_from(at * 15).unwrap()));
         assert_eq!(id, "SYAP6N4L2JYHWFUDSBQ7");
-        assert!(AccessKey::is_id(&id));
+        assert!(is_access_key_id(&id));
         for other in ["", "SY", &id[1..], &id.to_lowercase(), &format!("{id}A")] {
-            assert!(!AccessKey::is_id(other), "{other}");
+            assert!(!is_access_key_id(other), "{other}");
         }
     }
 
     /// Stored keys stop working if this changes. The value is from Python's `hmac`.
     #[test]
     fn a_secret_is_the_hmac_of_the_id_and_is_never_printed() {
-        let (id, master) = (AccessKey::new_id([0; 18]), MasterSecret([7; 32]));
+        let (id, master) = (new_access_key_id([0; 18]), MasterSecret([7; 32]));
         let key = AccessKey { user: "ann".into(), created_at: 0, fingerprint: [0; 8] };
         let mut accounts = Accounts::default();
         accounts.master_secret = Some(master);

@@ -85,7 +85,7 @@ pub enum Change {
     AddKey {
         /// The user.
         user: String,
-        /// An id of [`AccessKey::new_id`].
+        /// An id of [`crate::new_access_key_id`].
         id: String,
         /// The time, in seconds since 1970.
         created_at: u64,
@@ -381,7 +381,7 @@ impl Accounts {
         drawn: &MasterSecret,
     ) -> Result<Writes, ChangeRefusal> {
         self.expect_user(user)?;
-        if !AccessKey::is_id(id) || self.key(id).is_some() {
+        if !crate::is_access_key_id(id) || self.key(id).is_some() {
             return Err(ChangeRefusal::Invalid);
         }
         if self.keys_of(user).count() >= ACCESS_KEYS_MAX {
@@ -482,7 +482,7 @@ mod tests {
         }
 
         fn key(&mut self, user: &str, number: u8) -> Result<String, ChangeRefusal> {
-            let id = AccessKey::new_id(std::array::from_fn(|at| number >> at.min(7)));
+            let id = crate::new_access_key_id(std::array::from_fn(|at| number >> at.min(7)));
             self.change(Change::AddKey { user: user.into(), id: id.clone(), created_at: 1 })?;
             Ok(id)
         }

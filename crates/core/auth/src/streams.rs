@@ -2,6 +2,7 @@
 //!
 //! A grant has a *pattern*: a name, or a prefix followed by `*`.
 
+use synod_contract::refusals::MANAGE_NEEDS_TOPICS;
 use crate::limits::{GROUP_PATTERN_BYTES_MAX, TOPIC_NAME_BYTES_MAX};
 use crate::{Need, Permission};
 use std::fmt;
@@ -93,9 +94,7 @@ impl fmt::Display for StreamsRefusal {
                 f,
                 "a right names a consumer group by 1 to {GROUP_PATTERN_BYTES_MAX} bytes other than `*`; {WILDCARD}"
             ),
-            Self::ManageNeedsTopics => {
-                f.write_str("`manage` is a right to topics only: grant `readwrite` instead")
-            }
+            Self::ManageNeedsTopics => f.write_str(MANAGE_NEEDS_TOPICS),
         }
     }
 }

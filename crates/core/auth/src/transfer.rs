@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn access_keys_are_restored_only_with_their_master_secret() {
-        let (mut accounts, id) = (sample(), crate::AccessKey::new_id([1; 18]));
+        let (mut accounts, id) = (sample(), crate::new_access_key_id([1; 18]));
         let resource = Resource::Files { bucket: "photos".into(), prefix: "ann/".into() };
         let grant = Grant { resource, permission: Permission::Read };
         accounts.carry_out(&Change::GrantRight { role: "reader".into(), grant }).unwrap();

@@ -6,6 +6,7 @@ mod facts;
 mod proxies;
 mod silences;
 
+use synod_contract::gossip::load_percent;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::GOSSIP_PACKETS_MAX;
@@ -267,11 +268,3 @@ impl NodeHandle {
     }
 }
 
-/// How much the processors have had to do in the last minute, in percent of what they can; 0 if the system does not tell.
-#[must_use]
-pub fn load_percent() -> u32 {
-    let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let load: f64 = text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or_default();
-    let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    (load * 100.0 / processors as f64) as u32
-}

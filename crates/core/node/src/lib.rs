@@ -58,7 +58,6 @@ pub use bootstrap::create_cluster_without;
 pub use cluster_version::ClusterVersion;
 pub use config::{JoinTarget, NodeConfig};
 pub use error::{StartError, StartErrorCause};
-pub use gossip::load_percent;
 pub use groups::{CreateGroupError, Replicas};
 pub use handle::NodeHandle;
 pub use join::create_join_token;

@@ -1,6 +1,7 @@
 //! A server that answers every call with an empty message. Measuring it shows the limits of the
 //! load generator, the protocol and the machine.
 
+use std::pin::Pin;
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
@@ -20,7 +21,15 @@ const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 ///
 /// # Errors
 /// A connection cannot be accepted.
-pub async fn serve(listener: TcpListener, answered: Arc<AtomicU64>) -> io::Result<()> {
+pub fn serve(
+    listener: TcpListener,
+    answered: Arc<AtomicU64>,
+) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send>> {
+    // The box keeps the server's code in this crate, which is optimized whatever its caller is.
+    Box::pin(accept(listener, answered))
+}
+
+async fn accept(listener: TcpListener, answered: Arc<AtomicU64>) -> io::Result<()> {
     loop {
         let (socket, _) = listener.accept().await?;
         socket.set_nodelay(true)?;

@@ -1,14 +1,7 @@
 //! Files that people type: certificates and keys, etcd's configuration, workloads.
 
-// The binary has no library through which these could be reached.
-#[path = "../../../app/synod/src/etcd/config_file.rs"]
-mod config_file;
-#[path = "../../../app/synod/src/server/duration.rs"]
-mod duration;
-#[allow(dead_code, reason = "only its parser is used")]
-#[path = "../../../app/synod/src/server/url.rs"]
-mod url;
-
+use synod_cli::{duration, url};
+use synod_server::etcd::config_file;
 use crate::Target;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

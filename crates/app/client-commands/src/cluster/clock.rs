@@ -1,16 +1,16 @@
 //! `synod cluster clock`.
 
-use super::super::connection::Cluster as Endpoints;
-use super::super::output::Report;
-use super::super::problem::Problem;
-use super::super::text::time;
 use super::{call_or, report};
-use crate::server::parse_duration;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use std::time::Duration;
 use synod_api::synod::clock::v1::clock_client::ClockClient;
 use synod_api::synod::clock::v1::{AcceptRequest, StatusRequest, StepRequest};
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::duration::parse_duration;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::time;
 use synod_client::Kind;
 
 /// Notes for the help of `synod cluster clock`.

@@ -1,18 +1,18 @@
 //! `synod cluster events` and `nodes`.
 
-use super::super::connection::Cluster as Endpoints;
-use super::super::output::Report;
-use super::super::problem::Problem;
-use super::super::text::time;
 use super::{call, report};
 use clap::Args;
 use serde_json::json;
 use std::time::Duration;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Event, EventsRequest, Node, NodesRequest};
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::time;
 use synod_client::Kind;
 
-use crate::server::parse_duration;
+use synod_cli::duration::parse_duration;
 
 /// Notes for the help of `synod cluster events`.
 pub(super) const EVENTS_HELP: &str = "\

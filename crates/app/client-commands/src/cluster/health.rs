@@ -1,16 +1,16 @@
 //! `synod cluster health`.
 
-use super::super::connection::Cluster as Endpoints;
-use super::super::member::check;
-use super::super::output::{Format, Report, print_best_effort, table};
-use super::super::problem::Problem;
-use super::super::text::{readable, time};
 use super::monitoring::{ask, client};
+use crate::member::check;
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
 use synod_api::synod::monitoring::v1::{
     Finding, GroupState, HealthRequest, HealthResponse, MemberReport, MemberState,
 };
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::output::{Format, Report, print_best_effort, table};
+use synod_cli::problem::Problem;
+use synod_cli::text::{readable, time};
 use synod_text::quote;
 
 /// Notes for the help.

@@ -1,15 +1,15 @@
 //! `synod cluster traffic`, `slow` and `backups`.
 
-use super::super::connection::Cluster as Endpoints;
-use super::super::output::Report;
-use super::super::problem::Problem;
-use super::super::text::{readable, time};
 use super::{call_or, report};
 use clap::Args;
 use serde_json::{Value, json};
 use synod_api::synod::monitoring::v1::backup_records_client::BackupRecordsClient;
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{self as pb, SlowRequest, TrafficPoint};
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::{readable, time};
 use synod_client::{Kind, UserChannel};
 use tonic::{Response, Status};
 
@@ -41,12 +41,12 @@ pub(crate) struct Slow {
     id: Option<String>,
 }
 
-pub(in crate::client) fn client(channel: UserChannel) -> MonitoringClient<UserChannel> {
+pub(crate) fn client(channel: UserChannel) -> MonitoringClient<UserChannel> {
     MonitoringClient::new(channel)
 }
 
 /// Sends a read that released members do not know.
-pub(in crate::client) async fn ask<T, F>(
+pub(crate) async fn ask<T, F>(
     endpoints: &Endpoints,
     call: impl Fn(UserChannel) -> F,
 ) -> Result<T, Problem>

@@ -1,14 +1,14 @@
 //! `synod cluster plan` and `apply`.
 
-use super::super::connection::Cluster as Endpoints;
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::call;
 use serde_json::{Value, json};
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{
     ApplyRequest, KeySpaceMove, MemberShare, PlanRequest, PlanResponse,
 };
+use synod_cli::connection::Cluster as Endpoints;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// How fast replicas are copied, in bytes per second: less than half of the rate in

@@ -1,8 +1,5 @@
 //! The file of `synod doctor --bundle`.
 
-use super::super::connection::Cluster;
-use super::super::problem::Problem;
-use super::super::text::time;
 use super::{anonymous_object, document, patiently};
 use serde_json::{Map, Value, json};
 use std::fs::{File, remove_file};
@@ -12,6 +9,9 @@ use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Event, EventsRequest};
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{DescribeRequest, DiagnoseResponse, MemberDescription};
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
+use synod_cli::text::time;
 
 /// The largest description of a cluster, in bytes: 64 members with the longest metrics.
 const DESCRIPTION_BYTES_MAX: usize = 256 << 20;

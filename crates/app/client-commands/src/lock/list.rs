@@ -1,14 +1,14 @@
 //! `synod lock --list`.
 
-use crate::client::connection::Cluster;
-use crate::client::lease::leased_keys;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::text;
+use crate::lease::leased_keys;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text;
 use synod_client::Get;
-use synod_mvcc::{ClaimQueue, LeaseId, LockName, Revision};
+use synod_lock::{Claim, LeaseId, LockName, Revision, Standing, standing};
 
 /// Lists the claims of one lock, or of all.
 pub(super) async fn list(cluster: &Cluster, name: Option<Vec<u8>>) -> Result<Report, Problem> {
@@ -27,9 +27,11 @@ pub(super) async fn list(cluster: &Cluster, name: Option<Vec<u8>>) -> Result<Rep
         let claims = keys.iter().filter_map(|it| {
             lock.claim_of(&it.key, Revision(it.create_revision), LeaseId(it.lease))
         });
-        let queue = ClaimQueue::of(claims);
-        let holders = queue.holders().count();
-        for (at, claim) in queue.claims.iter().enumerate() {
+        let mut claims: Vec<Claim> = claims.collect();
+        claims.sort_by(|one, other| one.place().cmp(&other.place()));
+        let holders = claims
+            .partition_point(|it| standing(&claims, &it.key, it.generation) == Standing::Holds);
+        for (at, claim) in claims.iter().enumerate() {
             let state = if at < holders { "holds" } else { "waits" };
             let (mode, lease) = (claim.mode.to_string(), format!("{:x}", claim.lease.0));
             let mut object = Map::new();

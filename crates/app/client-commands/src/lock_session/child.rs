@@ -57,7 +57,7 @@ pub(super) async fn run(guard: &Guard, request: &HoldRequest, signals: &mut Sign
 }
 
 /// Says why a command did not start, and returns the exit code that shells use for it.
-pub(crate) fn report_unstarted(program: &OsStr, error: &std::io::Error) -> u8 {
+pub fn report_unstarted(program: &OsStr, error: &std::io::Error) -> u8 {
     eprintln!("synod: cannot run `{}`: {error}", program.to_string_lossy());
     if error.kind() == ErrorKind::NotFound { EXIT_NOT_FOUND } else { EXIT_CANNOT_RUN }
 }
@@ -91,7 +91,7 @@ async fn end(child: &mut Child, group: &Group, request: &HoldRequest) {
 }
 
 /// Returns the command's exit code or, if a signal ended it, 128 plus its number, as shells do.
-pub(crate) fn code_of(status: std::io::Result<ExitStatus>) -> u8 {
+pub fn code_of(status: std::io::Result<ExitStatus>) -> u8 {
     let Ok(status) = status else { return EXIT_CANNOT_RUN };
     let own = status.code().and_then(|code| u8::try_from(code).ok());
     let signal = status.signal().and_then(Signal::from_named_raw);

@@ -6,19 +6,19 @@ use rustix::process::{
 use tokio::process::Child;
 
 /// A command and its process group.
-pub(in crate::client) struct Group {
+pub(crate) struct Group {
     pub(super) leader: Option<Pid>,
     pub(super) foreground: bool,
 }
 
 impl Group {
-    pub(in crate::client) fn of(child: &Child, foreground: bool) -> Self {
+    pub(crate) fn of(child: &Child, foreground: bool) -> Self {
         let leader = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         Self { leader, foreground }
     }
 
     /// Forwards a signal, unless the terminal has sent it to the foreground command, too.
-    pub(in crate::client) fn forward(&self, signal: Signal) {
+    pub(crate) fn forward(&self, signal: Signal) {
         let from_terminal = signal == Signal::INT || signal == Signal::QUIT;
         if !(self.foreground && from_terminal) {
             self.send(signal);
@@ -26,7 +26,7 @@ impl Group {
     }
 
     /// Sends a signal to the command alone.
-    pub(in crate::client) fn send_to_leader(&self, signal: Signal) {
+    pub(crate) fn send_to_leader(&self, signal: Signal) {
         Self { leader: self.leader, foreground: true }.send(signal);
     }
 

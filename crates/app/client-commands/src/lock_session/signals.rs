@@ -5,7 +5,7 @@ use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Receives SIGINT, SIGTERM, SIGHUP and SIGQUIT.
-pub(crate) struct Signals {
+pub struct Signals {
     interrupt: tokio::signal::unix::Signal,
     terminate: tokio::signal::unix::Signal,
     hang_up: tokio::signal::unix::Signal,
@@ -17,7 +17,7 @@ impl Signals {
     ///
     /// # Errors
     /// Returns an error if a signal handler cannot be installed.
-    pub(crate) fn listen() -> io::Result<Self> {
+    pub fn listen() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
@@ -27,7 +27,7 @@ impl Signals {
     }
 
     /// Waits for the next signal.
-    pub(crate) async fn next(&mut self) -> Signal {
+    pub async fn next(&mut self) -> Signal {
         tokio::select! {
             _ = self.interrupt.recv() => Signal::INT,
             _ = self.terminate.recv() => Signal::TERM,
@@ -38,6 +38,6 @@ impl Signals {
 }
 
 /// Returns the exit code that shells use for a process that a signal ended.
-pub(crate) fn exit_code(signal: Signal) -> u8 {
+pub fn exit_code(signal: Signal) -> u8 {
     128u8.wrapping_add(u8::try_from(signal.as_raw()).unwrap_or(0))
 }

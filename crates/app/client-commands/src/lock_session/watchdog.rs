@@ -5,7 +5,7 @@
 //! command as the holder would have.
 
 use super::group::Group;
-use crate::client::lock::seconds_or_zero;
+use crate::lock::seconds_or_zero;
 use clap::Args;
 use rustix::process::{Pid, Signal};
 use std::io;
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Arguments of the watchdog process.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct EndOrphan {
+pub struct EndOrphan {
     /// Process id of the command, which leads a process group
     process: i32,
     /// Seconds between SIGTERM and SIGKILL
@@ -32,7 +32,7 @@ pub(crate) struct EndOrphan {
 
 impl EndOrphan {
     /// Waits until the holder has gone, and ends the command.
-    pub(crate) fn run(&self) -> ExitCode {
+    pub fn run(&self) -> ExitCode {
         let group = Group { leader: Pid::from_raw(self.process), foreground: self.alone };
         // The holder writes nothing, so this returns when the pipe closes.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
@@ -49,12 +49,12 @@ impl EndOrphan {
 }
 
 /// The holder's handle of the watchdog process, which is killed when this is dropped.
-pub(in crate::client) struct Watchdog(Child);
+pub(crate) struct Watchdog(Child);
 
 impl Watchdog {
     /// Starts a watchdog. Returns `None` on failure: the command can run without one, and resources
     /// that check the sequencer stay protected.
-    pub(in crate::client) fn start(group: &Group, kill_after: Duration) -> Option<Self> {
+    pub(crate) fn start(group: &Group, kill_after: Duration) -> Option<Self> {
         let process = group.leader?.as_raw_nonzero().to_string();
         let mut command = Command::new(std::env::current_exe().ok()?);
         command.args(["end-orphan", &process, &kill_after.as_secs_f64().to_string()]);

@@ -1,14 +1,9 @@
 //! `synod member add`, `promote`, `drain`, `remove`, `replace` and `update`.
 
-use super::super::connection::Cluster;
-use super::super::output::Report;
-use super::super::problem::Problem;
-use super::super::text::readable;
 use super::check::verdict_on;
 use super::{find, members};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use synod_access::HandOverRefusal;
 use synod_api::FORCE_KEY;
 use synod_api::etcdserverpb::cluster_client::ClusterClient;
 use synod_api::etcdserverpb::{
@@ -17,8 +12,14 @@ use synod_api::etcdserverpb::{
 };
 use synod_api::synod::cluster::v1::DrainRequest;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient as PlacementClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::Kind;
-use synod_etcd_server::errors::Error;
+use synod_contract::refusals::{
+    HAND_OVER_IN_PROGRESS, HAND_OVER_NEEDED, TOO_FEW_STARTED, UNHEALTHY,
+};
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
@@ -165,7 +166,7 @@ async fn order_removal(cluster: &Cluster, id: u64, force: bool) -> Result<(), Pr
                 (shown, shown_at) = (progress.to_owned(), Instant::now());
             }
             Some(_) if shown_at.elapsed() < HAND_OVER_STALL_TIMEOUT => {}
-            None if problem.to_string().contains(HandOverRefusal::NEEDED) => {
+            None if problem.to_string().contains(HAND_OVER_NEEDED) => {
                 let risk = risk_of_removal(cluster, id).await;
                 return Err(risk.map_or(problem, |risk| still_needed(&risk)));
             }
@@ -190,23 +191,22 @@ fn still_needed(risk: &str) -> Problem {
 }
 
 /// What a refusal says of a hand-over that goes on, without its advice.
-fn hand_over_progress(problem: &Problem) -> Option<&str> {
+pub fn hand_over_progress(problem: &Problem) -> Option<&str> {
     let Problem::Refused(text) = problem else { return None };
-    text[text.find(HandOverRefusal::IN_PROGRESS)?..].split(';').next()
+    text[text.find(HAND_OVER_IN_PROGRESS)?..].split(';').next()
 }
 
 /// Says what to do about the refusals that etcd's texts leave unexplained.
 fn explain_removal(problem: Problem) -> Problem {
     let text = problem.to_string();
-    let is = |error: Error| text.contains(error.parts().1);
-    if is(Error::Unhealthy) {
+    if text.contains(UNHEALTHY) {
         return Problem::Refused(
             "too few of the other members can be reached for a majority: start those that are down, \
              or remove them first"
                 .into(),
         );
     }
-    if is(Error::TooFewStarted) {
+    if text.contains(TOO_FEW_STARTED) {
         return Problem::Refused(
             "the last member that votes cannot be removed: to end the cluster, stop its node"
                 .into(),
@@ -262,28 +262,5 @@ fn report(id: u64, name: &str) -> Report {
         json: json!({ "member": id, "name": name }),
         rows: vec![vec![id, name.to_owned()]],
         ..Report::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use synod_access::{Failure, MemberRefusal, Refused};
-
-    fn problem(reason: MemberRefusal) -> Problem {
-        let status = synod_etcd_server::errors::failure(Failure::Refused(Refused::Members(reason)));
-        Problem::refused_with(status.message())
-    }
-
-    #[test]
-    fn a_removal_is_repeated_only_while_a_hand_over_goes_on() {
-        let lacking = problem(MemberRefusal::HandOver(HandOverRefusal::Unconfirmed(7)));
-        assert!(hand_over_progress(&lacking).unwrap().ends_with("lack 7 of its chunks"));
-        let comparing = problem(MemberRefusal::HandOver(HandOverRefusal::Comparing));
-        assert!(hand_over_progress(&comparing).is_some());
-        let interrupted = MemberRefusal::HandOver(HandOverRefusal::Interrupted);
-        for reason in [interrupted, MemberRefusal::QuorumAtRisk] {
-            assert_eq!(hand_over_progress(&problem(reason)), None);
-        }
     }
 }

@@ -1,12 +1,12 @@
 //! `synod member check`.
 
-use super::super::cluster::monitoring::{ask, client};
-use super::super::connection::Cluster;
-use super::super::output::Report;
-use super::super::problem::Problem;
-use super::super::text::readable;
+use crate::cluster::monitoring::{ask, client};
 use serde_json::{Value, json};
 use synod_api::synod::monitoring::v1::{HealthRequest, MemberState, Verdict};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
@@ -72,7 +72,7 @@ pub(super) async fn verdict_on(
     }
 }
 
-pub(in crate::client) fn object(verdict: &Verdict) -> Value {
+pub(crate) fn object(verdict: &Verdict) -> Value {
     json!({
         "complete": verdict.gaps.is_empty(),
         "may_stop": verdict.against_stop.is_empty(),

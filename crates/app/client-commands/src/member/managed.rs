@@ -1,13 +1,13 @@
 //! The members of a cluster that this program runs itself.
 
-use super::super::Global;
-use super::super::connection::Cluster;
-use super::super::problem::Problem;
 use super::change::order_addition;
 use super::members;
 use std::time::Duration;
 use synod_api::etcdserverpb::StatusRequest;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 use tokio::time::sleep;
 
@@ -18,7 +18,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// The cluster refuses it.
-pub(crate) async fn expect(global: &Global, peer_url: &str) -> Result<(), String> {
+pub async fn expect(global: &Global, peer_url: &str) -> Result<(), String> {
     loop {
         match try_expect(global, peer_url).await {
             Ok(()) => return Ok(()),
@@ -38,7 +38,7 @@ async fn try_expect(global: &Global, peer_url: &str) -> Result<(), Problem> {
 }
 
 /// Waits until the member at the endpoints votes.
-pub(crate) async fn wait_for_vote(global: &Global) {
+pub async fn wait_for_vote(global: &Global) {
     while !votes(global).await.unwrap_or(false) {
         sleep(RETRY_DELAY).await;
     }
@@ -51,7 +51,7 @@ async fn votes(global: &Global) -> Result<bool, Problem> {
 }
 
 /// Returns whether the cluster says that it has no member with this name.
-pub(crate) async fn is_gone(global: &Global, name: &str) -> bool {
+pub async fn is_gone(global: &Global, name: &str) -> bool {
     let Ok(cluster) = Cluster::new(global) else { return false };
     let members = members(&cluster).await;
     members.is_ok_and(|members| members.iter().all(|member| member.name != name))

@@ -1,12 +1,12 @@
 //! The rights of roles to files.
 
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
 use clap::{Arg, Args};
 use synod_api::authpb::permission::Type;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::access_client::AccessClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 use tonic::{Code, Response};
 

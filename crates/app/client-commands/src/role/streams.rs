@@ -1,15 +1,15 @@
 //! The rights of roles to topics and consumer groups.
 
 use super::Allowed;
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::text::readable;
 use clap::Args;
 use serde_json::{Value, json};
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::access_client::AccessClient;
 use synod_api::synod::access::v1::stream_right::{self, Kind as Selected};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::Kind;
 
 /// The flags that select topics or consumer groups instead of keys.

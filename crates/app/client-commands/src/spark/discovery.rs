@@ -1,26 +1,18 @@
 //! Asks the members where they serve files.
 
-use crate::client::Global;
-use crate::client::connection::Cluster;
-use crate::client::hadoop_token::FileSystem;
-use crate::client::problem::Problem;
-use crate::server::{HostPort, Scheme};
-use futures::future::join_all;
-use std::time::Duration;
+use crate::hadoop_token::FileSystem;
+use synod_api::etcdserverpb as etcd;
 use synod_api::etcdserverpb::auth_client::AuthClient;
-use synod_api::etcdserverpb::{self as etcd, cluster_client::ClusterClient as MembersClient};
-use synod_api::synod::cluster::v1::{self as pb, cluster_client::ClusterClient};
-use synod_client::{Call, Error, Kind};
-use tokio::time::{Instant, sleep};
-use tonic::Code;
+use synod_api::synod::cluster::v1 as pb;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::ports::{ports_of_members, without_scheme};
+use synod_cli::problem::Problem;
+use synod_cli::url::{HostPort, Scheme};
+use synod_client::{Call, Kind};
 
 /// The name of the cluster in Hadoop's URLs.
 const NAME_SERVICE: &str = "synod";
-
-/// A new member publishes its client URLs soon after it serves. One that has never run delays a command by this much.
-const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(3);
-
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What Spark has to know about the cluster.
 #[derive(Debug, Default)]
@@ -93,81 +85,6 @@ fn best_ports<'a>(members: &'a [Vec<pb::Port>], protocol: &str) -> Vec<(&'a str,
     let fewest = ports.iter().map(|(_, drawbacks)| *drawbacks).min();
     ports.retain(|(_, drawbacks)| Some(*drawbacks) == fewest);
     ports
-}
-
-fn without_scheme(url: &str) -> &str {
-    url.split_once("://").map_or(url, |(_, rest)| rest)
-}
-
-/// Lists the members. In a cluster that has just started, it waits briefly for their client URLs.
-async fn members(cluster: &Cluster) -> Result<Vec<etcd::Member>, Problem> {
-    let list = |call: Call| async move {
-        MembersClient::new(call.user_channel())
-            .member_list(etcd::MemberListRequest::default())
-            .await
-    };
-    let deadline = Instant::now() + PUBLICATION_WAIT_MAX;
-    loop {
-        let members = cluster.client().call(Kind::Read, list).await?.members;
-        if members.iter().all(|it| !it.client_ur_ls.is_empty()) || Instant::now() >= deadline {
-            return Ok(members);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// The ports of each member that responds, those of the endpoints first.
-pub(in crate::client) async fn ports_of_members(
-    cluster: &Cluster,
-    global: &Global,
-) -> Result<Vec<Vec<pb::Port>>, Problem> {
-    let members = members(cluster).await?;
-    let mut addresses: Vec<&String> = global.endpoints.iter().collect();
-    for url in members.iter().flat_map(|member| &member.client_ur_ls) {
-        if !addresses.iter().any(|known| without_scheme(known) == without_scheme(url)) {
-            addresses.push(url);
-        }
-    }
-    let responses = join_all(addresses.iter().map(|address| ask(cluster, global, address))).await;
-    let (mut responded, mut ports, mut failure) = (Vec::new(), Vec::new(), None);
-    for response in responses {
-        match response {
-            Ok((member, _)) if responded.contains(&member) => {}
-            Ok((member, its_ports)) => {
-                responded.push(member);
-                ports.push(its_ports);
-            }
-            Err(problem) => failure = failure.or(Some(problem)),
-        }
-    }
-    if let Some(problem) = failure.filter(|_| ports.is_empty()) {
-        return Err(problem);
-    }
-    for silent in members.iter().filter(|member| !responded.contains(&member.id)) {
-        eprintln!("synod: member `{}` does not respond; Spark will use the others", silent.name);
-    }
-    Ok(ports)
-}
-
-/// Returns the id and the ports of the member at an address.
-async fn ask(
-    cluster: &Cluster,
-    global: &Global,
-    address: &str,
-) -> Result<(u64, Vec<pb::Port>), Problem> {
-    let ports = |call: Call| async move {
-        ClusterClient::new(call.user_channel()).ports(pb::PortsRequest {}).await
-    };
-    match cluster.client_of(address, global)?.try_call(Kind::Read, ports).await {
-        Ok(response) => Ok((response.header.unwrap_or_default().member_id, response.ports)),
-        Err(Error::Refused(refusal)) if refusal.code == Code::Unimplemented => {
-            Err(Problem::Usage(format!(
-                "found no member with WebHDFS: {address} is an etcd, or runs a release without \
-                 --listen-webhdfs-urls"
-            )))
-        }
-        Err(error) => Err(error.into()),
-    }
 }
 
 #[cfg(test)]

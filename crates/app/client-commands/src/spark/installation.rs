@@ -1,11 +1,11 @@
 //! Finds Spark and Java.
 
-use crate::client::problem::Problem;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
+use synod_cli::problem::Problem;
 
 /// The program, in Spark's directory.
 const SUBMIT: &str = "bin/spark-submit";

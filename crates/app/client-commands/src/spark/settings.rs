@@ -2,7 +2,7 @@
 
 use super::discovery::Storage;
 use super::properties::Setting;
-use synod_s3_server::REGION;
+use synod_contract::files::REGION;
 
 /// All cores, and four attempts for a task, as on a cluster. With Spark's default of one, a job fails if the node that
 /// it is writing to dies.

@@ -8,10 +8,7 @@ use super::properties::{self, Setting};
 use super::trust_store::{self, DRIVER_CLASS_PATH, EXECUTOR_CLASS_PATH};
 use super::user_settings::UserSettings;
 use super::{HdfsHosts, settings};
-use crate::client::Global;
-use crate::client::connection::Cluster;
-use crate::client::hadoop_token::{Credential, TOKEN_VARIABLE};
-use crate::client::problem::Problem;
+use crate::hadoop_token::{Credential, TOKEN_VARIABLE};
 use clap::Args;
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -19,6 +16,9 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::{env, io};
 use synod_api::synod::access::v1::{ListKeysRequest, access_client::AccessClient};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
 use synod_client::{Call, Kind};
 
 /// Notes for the help.

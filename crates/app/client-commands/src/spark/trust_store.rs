@@ -5,8 +5,8 @@
 
 use super::core_site;
 use super::properties::Setting;
-use crate::client::problem::Problem;
 use std::path::Path;
+use synod_cli::problem::Problem;
 
 pub(super) const STORE_FILE: &str = "synod-trust-store.jks";
 

@@ -2,9 +2,9 @@
 
 use super::arguments::Arguments;
 use super::properties;
-use crate::client::problem::Problem;
 use std::collections::BTreeMap;
 use std::path::Path;
+use synod_cli::problem::Problem;
 
 /// Replaces spark-defaults.conf. Spark reads only the last one.
 const MAIN_FILE: &str = "--properties-file";

@@ -1,12 +1,12 @@
 //! Who sends a commit or a read: a user in each key space, and a digest for znodes.
 
-use crate::client::connection::Cluster;
-use crate::client::credentials::read_password;
-use crate::client::key_space_users::KeySpaceUserFlags;
-use crate::client::problem::Problem;
 use clap::Args;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use synod_cli::connection::Cluster;
+use synod_cli::credentials::read_password;
+use synod_cli::key_space_users::KeySpaceUserFlags;
+use synod_cli::problem::Problem;
 use synod_client::transactions::Transactions;
 
 /// Credentials besides `--user`.

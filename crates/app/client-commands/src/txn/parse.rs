@@ -1,12 +1,12 @@
 //! Parses conditions and operations.
 
 use super::token::{Token, syntax_error, tokens};
-use crate::client::problem::Problem;
-use crate::client::range::after_prefix;
-use crate::client::text::id;
+use crate::range::after_prefix;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::request_op::Request;
 use synod_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RangeRequest};
+use synod_cli::problem::Problem;
+use synod_cli::text::id;
 use synod_client::transactions::{File, Key};
 
 /// How the name of a file begins.
@@ -157,7 +157,7 @@ fn file(text: &str, word: &[u8]) -> Result<File, Problem> {
     let path = str::from_utf8(word).ok().and_then(|word| word.strip_prefix(FILE_SCHEME));
     let names = path.and_then(|path| path.split_once('/')).filter(|(_, key)| !key.is_empty());
     let (bucket, key) = names.ok_or_else(|| syntax_error(text, "a file is s3://BUCKET/KEY"))?;
-    synod_files_server::check_bucket_name(bucket)
+    synod_contract::files::check_bucket_name(bucket)
         .map_err(|why| syntax_error(text, &why.to_string()))?;
     Ok((bucket, key).into())
 }

@@ -2,11 +2,12 @@
 
 use super::credentials::CredentialFlags;
 use super::parse;
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::{get, text};
+use crate::get;
 use serde_json::{Map, Value, json};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text;
 use synod_client::KeyValue;
 use synod_client::transactions::Key;
 

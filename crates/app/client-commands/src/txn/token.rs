@@ -1,6 +1,6 @@
 //! Splits a condition or an operation into words and signs.
 
-use crate::client::problem::Problem;
+use synod_cli::problem::Problem;
 
 /// A token.
 #[derive(Clone, PartialEq, Eq, Debug)]

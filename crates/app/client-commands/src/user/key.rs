@@ -1,10 +1,6 @@
 //! `synod user key`.
 
-use crate::client::connection::Cluster;
-use crate::client::hadoop_token::{Credential, FileSystem, TOKEN_VARIABLE};
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::text::{self, readable};
+use crate::hadoop_token::{Credential, FileSystem, TOKEN_VARIABLE};
 use clap::Subcommand;
 use jiff::Timestamp;
 use serde_json::json;
@@ -14,8 +10,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::access_client::AccessClient;
-use synod_auth::{AccessKey, MasterSecret};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::text;
+use synod_cli::text::readable;
 use synod_client::Kind;
+use synod_contract::access_key::is_access_key_id;
 
 /// Notes for the help of `synod user key create`.
 const CREATE_HELP: &str = "\
@@ -84,7 +85,7 @@ impl Key {
 }
 
 /// Returns the id and the secret of a new access key.
-pub(in crate::client) async fn create_access_key(
+pub(crate) async fn create_access_key(
     cluster: &Cluster,
     user: &str,
 ) -> Result<(String, String), Problem> {
@@ -148,7 +149,7 @@ fn created(key: &pb::Key) -> String {
 
 async fn delete(cluster: &Cluster, id: String) -> Result<Report, Problem> {
     // A secret in this place must not reach the audit log.
-    if !AccessKey::is_id(&id) {
+    if !is_access_key_id(&id) {
         let text = "this is not the id of an access key: `synod user key list` shows the ids";
         return Err(Problem::Usage(text.into()));
     }
@@ -191,17 +192,4 @@ fn write_private(path: &Path, text: &str) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
-}
-
-/// Reads a file of `synod user key export-secret`.
-pub(in crate::client) fn read_master_secret(file: &Path) -> Result<MasterSecret, Problem> {
-    let unusable = |why: String| {
-        Problem::Usage(format!("cannot read the master secret from {}: {why}", file.display()))
-    };
-    let digits = synod_text::read_secret(file).map_err(|error| unusable(error.to_string()))?;
-    // The error of the conversion would show the file's content.
-    let secret = text::bytes(digits.trim(), true).ok().and_then(|bytes| bytes.try_into().ok());
-    let malformed =
-        || unusable("`synod user key export-secret` writes 64 hexadecimal digits".into());
-    secret.map(MasterSecret).ok_or_else(malformed)
 }

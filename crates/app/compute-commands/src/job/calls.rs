@@ -1,10 +1,10 @@
 //! The calls of the service `Jobs`.
 
 use super::waiting::{Waiting, printable};
-use crate::client::connection::Cluster;
-use crate::client::problem::Problem;
 use futures::FutureExt;
 use std::time::Duration;
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
 use synod_compute::wire::jobs_client::JobsClient;
 use synod_compute::wire::{Job, JobName, ListJobsRequest, Progress};

@@ -1,10 +1,10 @@
 //! Prints jobs. Descriptions, errors and counters come from users, so all but JSON escape them.
 
 use super::waiting;
-use crate::client::output::{Format, Report};
-use crate::client::text::{readable, time};
 use serde_json::{Map, Value, json};
 use std::io::{Write, stderr};
+use synod_cli::output::{Format, Report};
+use synod_cli::text::{readable, time};
 use synod_compute::wire::job::Kind;
 use synod_compute::wire::{Job, MapReduceDone};
 
@@ -52,7 +52,7 @@ pub(super) fn of_end(job: &Job) -> Report {
 }
 
 /// The totals of a job that has succeeded. Its counters are in the JSON, or go to stderr now.
-pub(in crate::client) fn of_result(job: &Job, format: Format) -> Report {
+pub(crate) fn of_result(job: &Job, format: Format) -> Report {
     if format != Format::Json {
         let counters = job.done.as_ref().map(counter_lines).unwrap_or_default();
         // A closed stderr must not fail a job that has succeeded.

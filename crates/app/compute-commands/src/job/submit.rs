@@ -7,14 +7,14 @@
 
 use super::calls::{self, Until};
 use super::waiting::Waiting;
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
 use serde_json::json;
 use std::io::{IsTerminal, stderr};
 use std::pin::pin;
 use synod_api::synod::cluster::v1::StatusRequest;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
 use synod_compute::limits::CLUSTER_VERSION;
 use synod_compute::wire::compute_client::ComputeClient;
@@ -27,7 +27,7 @@ use tokio::sync::watch;
 use tonic::{Response, Status, Streaming};
 
 /// A request that runs as a job.
-pub(in crate::client) trait Submission: Clone {
+pub(crate) trait Submission: Clone {
     type Reply;
 
     /// Asks for a durable job, and returns its id, which may be empty.
@@ -111,24 +111,18 @@ enum Stage {
 }
 
 /// Returns a random id for a job.
-pub(in crate::client) fn random_id() -> Result<String, Problem> {
+pub(crate) fn random_id() -> Result<String, Problem> {
     let id = synod_compute::jobs::new_id();
     id.map_err(|_| Problem::Usage("the system has no random bytes for the job's id".into()))
 }
 
 /// Runs a job, and returns it if it has succeeded.
-pub(in crate::client) async fn run(
-    cluster: &Cluster,
-    request: impl Submission,
-) -> Result<Job, Problem> {
+pub(crate) async fn run(cluster: &Cluster, request: impl Submission) -> Result<Job, Problem> {
     Submitted::new(cluster, request)?.follow_or_cancel(Until::End).await
 }
 
 /// Starts a job, and prints its id once it has passed its checks.
-pub(in crate::client) async fn detach(
-    cluster: &Cluster,
-    request: impl Submission,
-) -> Result<Report, Problem> {
+pub(crate) async fn detach(cluster: &Cluster, request: impl Submission) -> Result<Report, Problem> {
     let ask = |channel| async move { ClusterClient::new(channel).status(StatusRequest {}).await };
     if cluster.call(Kind::Read, ask).await?.version < CLUSTER_VERSION {
         return Err(Problem::Refused(format!(

@@ -13,18 +13,18 @@ const TICK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The state of stderr during one request. Dropping it removes the bar.
 #[derive(Default)]
-pub(in crate::client) struct Waiting {
+pub(crate) struct Waiting {
     bar: Option<ProgressBar>,
     noticed: BTreeSet<String>,
 }
 
 impl Waiting {
-    pub(in crate::client) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Shows the bar, if stderr is a terminal.
-    pub(in crate::client) fn progress(&mut self, progress: &Progress) {
+    pub(crate) fn progress(&mut self, progress: &Progress) {
         let bar = self.bar();
         // A bar without a length would be full.
         bar.set_length(progress.partitions.max(1).into());
@@ -38,7 +38,7 @@ impl Waiting {
     }
 
     /// Prints a line, unless an earlier attempt has sent the same one.
-    pub(in crate::client) fn notice(&mut self, text: &str) {
+    pub(crate) fn notice(&mut self, text: &str) {
         if !self.noticed.insert(text.to_owned()) {
             return;
         }
@@ -51,7 +51,7 @@ impl Waiting {
     }
 
     /// Removes the bar, so that results can be printed.
-    pub(in crate::client) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         if let Some(bar) = self.bar.take() {
             bar.finish_and_clear();
         }

@@ -1,20 +1,20 @@
 //! Sends the files of `--file` and `--archive` with a job: small ones in its request, and the others
 //! through its staging directory, which the cluster removes when the job ends.
 
-use crate::client::connection::Cluster;
-use crate::client::files::job_files;
-use crate::client::job::random_id;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
+use crate::job::random_id;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_compute::mapreduce::limits::INLINE_BYTES_MAX;
 use synod_compute::mapreduce::needs_version_3;
 use synod_compute::storage::{Output, is_stored};
 use synod_compute::wire::job_file::Source;
 use synod_compute::wire::{JobFile, MapReduceRequest};
+use synod_transfer_commands::files::job_files;
 
 /// The files of a job.
 #[derive(Debug, Default)]

@@ -1,8 +1,6 @@
 //! Prints rows as a table, CSV or JSON.
 
 use super::table::Table;
-use crate::client::output::Format;
-use crate::client::problem::Problem;
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::arrow::csv;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -11,6 +9,8 @@ use datafusion::arrow::json::writer::{JsonArray, Writer, WriterBuilder};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use std::io::{self, Write};
 use std::sync::Arc;
+use synod_cli::output::Format;
+use synod_cli::problem::Problem;
 
 /// Prints rows as they arrive. Tables are printed at the end, when the widths of the columns are
 /// known.

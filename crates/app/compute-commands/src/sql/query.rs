@@ -5,14 +5,14 @@
 //! long as nothing was printed.
 
 use super::print::Printer;
-use crate::client::connection::Cluster;
-use crate::client::job::{Waiting, random_id};
-use crate::client::output::Format;
-use crate::client::problem::Problem;
+use crate::job::{Waiting, random_id};
 use bytes::Bytes;
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc::reader::StreamDecoder;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Format;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 use synod_compute::sql::Effect;
 use synod_compute::wire::compute_client::ComputeClient;

@@ -1,13 +1,13 @@
 //! Sends the statements of a script or a shell as requests, each of which continues the session of the last.
 
 use super::query;
-use crate::client::connection::Cluster;
-use crate::client::job;
-use crate::client::key_space_users::KeySpaceUser;
-use crate::client::output::{Format, Report};
-use crate::client::problem::Problem;
+use crate::job;
 use synod_api::synod::transactions::v1::AuthenticateRequest;
 use synod_api::synod::transactions::v1::transactions_client::TransactionsClient;
+use synod_cli::connection::Cluster;
+use synod_cli::key_space_users::KeySpaceUser;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 use synod_compute::sql::{requests, split_last, writes};
 use synod_compute::wire::{KeySpaceToken, SqlRequest, SqlSession};

@@ -1,12 +1,12 @@
 //! The interactive shell of `synod sql`.
 
 use super::session::Session;
-use crate::client::output::print_best_effort;
-use crate::client::problem::Problem;
 use rustyline::error::ReadlineError;
 use rustyline::{Config, DefaultEditor};
 use std::env::{home_dir, var_os};
 use std::path::PathBuf;
+use synod_cli::output::print_best_effort;
+use synod_cli::problem::Problem;
 use synod_compute::sql::{complete_statements, writes};
 
 /// The number of statements in the history. The file is read at every start.

@@ -10,14 +10,14 @@ pub(super) use running::cluster_id;
 
 use super::export::NotStored;
 use super::{files_json, lacks, lines, missing, refused, saved};
-use crate::client::Global;
-use crate::client::connection;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
 use clap::Args;
 use serde_json::json;
 use std::path::PathBuf;
 use synod_backup::{Backup, BackupDirectory, BackupWriter, Cluster, Format, Missing};
+use synod_cli::Global;
+use synod_cli::connection;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_node::ClusterVersion;
 
 /// Notes for the help.

@@ -1,7 +1,6 @@
 //! Stores one exported state as a part of a backup.
 
 use super::refused;
-use crate::client::problem::Problem;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{BoxStream, unfold};
@@ -10,6 +9,7 @@ use synod_access::{KeySpaceSettings, StateChunks, chunks_of};
 use synod_api::synod::backup::v1::{self as pb, AccountsRecord, ExportResponse};
 use synod_auth::Accounts;
 use synod_backup::{BackupWriter, KeySpace, Record, Source};
+use synod_cli::problem::Problem;
 use synod_mvcc::{Reader, SnapshotChunk, SnapshotState};
 use tokio::time::timeout;
 use tonic::Streaming;

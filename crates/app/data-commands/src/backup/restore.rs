@@ -7,12 +7,8 @@ mod key_space;
 mod streams;
 
 use super::{lacks, lines, origin, refused, saved};
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::user::read_master_secret;
-use crate::client::{Global, etcd_data};
-use crate::process::create_private_files;
-use crate::server::{HostPort, check_name, has_etcd_member};
+use crate::backup::master_secret::read_master_secret;
+use crate::etcd_data;
 use clap::{ArgAction, Args};
 use files::{Only, Verified};
 use serde_json::json;
@@ -20,6 +16,11 @@ use std::path::PathBuf;
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
 use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
+use synod_cli::Global;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::process::create_private_files;
+use synod_cli::url::HostPort;
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_etcd_file::{FileError, Member};
 use synod_etcd_server::accounts_of_etcd;
@@ -29,6 +30,7 @@ use synod_node::{
     ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredServices,
     RestoredState,
 };
+use synod_server::{check_name, has_etcd_member};
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\

@@ -1,8 +1,6 @@
 //! Sends one key space of a backup to a running cluster.
 
 use super::refused;
-use crate::client::connection::Cluster;
-use crate::client::problem::Problem;
 use std::time::Duration;
 use synod_api::etcdserverpb::StatusRequest;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -11,6 +9,8 @@ use synod_api::synod::backup::v1::{
     AccountsRecord, RecordPiece, RestoreKeySpaceRequest as Request, RestoreStart,
 };
 use synod_backup::{Backup, BackupError, Part, Record, Records};
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
 use synod_client::{Fate, UserChannel};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::sync::oneshot;

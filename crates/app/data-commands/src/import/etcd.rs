@@ -3,11 +3,7 @@
 mod replay;
 mod source;
 
-use crate::client::Global;
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::{etcd_data, get};
+use crate::etcd_data;
 use serde_json::json;
 use source::Source;
 use std::collections::BTreeSet;
@@ -21,7 +17,12 @@ use synod_api::etcdserverpb::{
     LeaseGrantRequest, LeaseLeasesRequest, PutRequest, RequestOp, SnapshotRequest, TxnRequest,
 };
 use synod_api::mvccpb::KeyValue;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::{Call, Client, Error, Get, Keys, Kind};
+use synod_client_commands::get;
 use synod_etcd_file::{Database, FileError, Lease};
 use tonic::Status;
 

@@ -5,8 +5,6 @@ mod ensemble;
 mod findings;
 mod session;
 
-use crate::client::output::Report;
-use crate::client::problem::Problem;
 use clap::Args;
 use copy::Copy;
 use ensemble::check_no_clients;
@@ -14,6 +12,8 @@ use serde_json::json;
 use session::Session;
 use std::path::PathBuf;
 use std::time::Duration;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Client;
 use tokio::sync::oneshot;
 

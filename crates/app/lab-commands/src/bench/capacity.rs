@@ -4,12 +4,12 @@ use super::Failed;
 use super::cluster::{Measured, print};
 use super::flags::LoadFlags;
 use super::runner::{Runner, SATURATING_PACE};
-use crate::client::output::{Format, print_best_effort};
 use serde_json::json;
 use std::time::Duration;
 use synod_bench::Bench;
 use synod_bench::capacity::{self, HEADING, Search, Step, Trial};
 use synod_bench::report::{self, Report, capacity_html, number};
+use synod_cli::output::{Format, print_best_effort};
 
 /// Searches the highest rate whose p99 is within `limit`.
 pub(super) async fn search(

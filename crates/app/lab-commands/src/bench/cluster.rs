@@ -5,8 +5,6 @@ use super::flags::ClusterFlags;
 use super::interrupt::Interrupt;
 use super::runner::{Runner, SATURATING_PACE, describe, half};
 use super::{Failed, capacity};
-use crate::client::Global;
-use crate::client::output::{Format, print_best_effort, write};
 use crate::workload;
 use serde_json::Value;
 use std::time::Duration;
@@ -14,6 +12,8 @@ use synod_bench::capacity::Threshold;
 use synod_bench::merge::save;
 use synod_bench::report::{Report, html, json, summary, threshold_html};
 use synod_bench::{Bench, Pace};
+use synod_cli::Global;
+use synod_cli::output::{Format, print_best_effort, write};
 use synod_workload::Spacing;
 
 /// Default duration of a run with a given load.

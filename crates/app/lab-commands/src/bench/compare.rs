@@ -4,12 +4,12 @@ use super::Failed;
 use super::flags::CompareFlags;
 use super::interrupt::Interrupt;
 use super::runner::{Runner, SATURATING_PACE, describe, half};
-use crate::client::Global;
-use crate::client::output::{Format, print_best_effort};
 use serde_json::json;
 use std::time::Duration;
 use synod_bench::compare::{self, Block, Figures, figures};
 use synod_bench::{Bench, Pace, report};
+use synod_cli::Global;
+use synod_cli::output::{Format, print_best_effort};
 use synod_workload::Spacing;
 
 /// Default duration of a run.

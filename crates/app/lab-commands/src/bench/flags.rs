@@ -2,20 +2,20 @@
 
 use super::kafka::KafkaFlags;
 use super::s3::S3Flags;
-use crate::client::seconds;
-use crate::server::parse_duration;
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_bench::Pace;
+use synod_cli::duration::parse_duration;
+use synod_cli::duration::seconds;
 use synod_workload::Spacing;
 
 pub(super) const DEFAULT_WORKLOAD: &str = "mixed";
 
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(crate) struct BenchFlags {
+pub struct BenchFlags {
     #[command(subcommand)]
     pub(super) command: Option<BenchCommand>,
     #[command(flatten)]

@@ -1,11 +1,11 @@
 //! The flags of `synod bench --protocol kafka`.
 
-use crate::client::brokers::{MechanismFlag, codec};
-use crate::client::keyspace::bytes;
 use clap::Args;
 use std::time::Duration;
 use synod_bench::KafkaLoad;
+use synod_cli::size::parse_size;
 use synod_kafka_wire::records::Codec;
+use synod_transfer_commands::brokers::{MechanismFlag, codec};
 use synod_workload::{Sizes, Workload, presets};
 
 /// The most bytes of values in a batch. Brokers accept 1 MiB unless they are configured otherwise.
@@ -23,7 +23,7 @@ pub(super) struct KafkaFlags {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
     /// Size of each message's value, such as 100 or 64KiB [default: 1KiB]
-    #[arg(long, value_name = "BYTES", value_parser = bytes)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_size)]
     message_size: Option<u64>,
     /// Number of messages in a batch, which is one operation [default: 16]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100_000))]

@@ -3,11 +3,11 @@
 use super::Failed;
 use super::cluster::print_judged;
 use super::flags::MergeFlags;
-use crate::client::output::Format;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 use synod_bench::merge::{Saved, merge};
+use synod_cli::output::Format;
 
 /// Prints the merged result. Returns whether every run was valid, or the latency limit was kept.
 pub(super) fn run(flags: &MergeFlags, format: Format) -> Result<bool, Failed> {

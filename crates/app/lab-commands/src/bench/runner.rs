@@ -5,11 +5,12 @@ use super::flags::{DEFAULT_WORKLOAD, LoadFlags, ProtocolFlag};
 use super::kafka::KafkaFlags;
 use super::progress::ProgressLine;
 use super::s3::S3Flags;
-use crate::client::{Global, login, members};
 use crate::workload;
 use std::time::Duration;
 use synod_bench::report::{Report, number};
 use synod_bench::{Bench, Endpoint, Login, Machine, Pace, Protocol, Settings, Target};
+use synod_cli::Global;
+use synod_cli::global::{login, members};
 use synod_workload::Workload;
 
 /// The load that measures maximum throughput: enough clients to fill the syncs of a small cluster,

@@ -1,8 +1,8 @@
 //! The flags and variables of `synod bench --protocol s3`.
 
-use crate::client::keyspace::bytes;
 use clap::Args;
 use synod_bench::S3Bucket;
+use synod_cli::size::parse_size;
 use synod_workload::{KEYS_MAX, Sizes, Workload};
 
 /// The largest object that S3 accepts in one put.
@@ -65,7 +65,7 @@ impl S3Flags {
 }
 
 fn object_size(text: &str) -> Result<usize, String> {
-    let size = Some(bytes(text)?).filter(|size| *size <= OBJECT_BYTES_MAX);
+    let size = Some(parse_size(text)?).filter(|size| *size <= OBJECT_BYTES_MAX);
     size.and_then(|size| size.try_into().ok()).ok_or_else(|| "one put has at most 5GiB".into())
 }
 

@@ -1,11 +1,11 @@
 //! Runs the user's command with the addresses of the cluster in its environment.
 
-use crate::client::output::Format;
-use crate::client::{code_of, report_unstarted};
 use crate::scratch::{ScratchCluster, ScratchDirectory};
 use std::ffi::OsString;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use synod_cli::output::Format;
+use synod_client_commands::{code_of, report_unstarted};
 use synod_s3_server::REGION;
 
 /// The time between SIGTERM and SIGKILL when the run is interrupted.

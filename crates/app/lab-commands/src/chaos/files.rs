@@ -2,7 +2,6 @@
 
 use super::flags::{ChaosFlags, usage};
 use crate::dev::Failed;
-use crate::exit::Exit;
 use crate::result_file::{check_file, check_parent};
 use crate::scratch::ScratchCluster;
 use std::fs::{self, File};
@@ -10,6 +9,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use synod_chaos::Topology;
 use synod_chaos::report::{Report, html, json};
+use synod_cli::exit::Exit;
 
 /// Refuses paths that cannot be written, before a run is wasted. Creates nothing.
 pub(super) fn check(flags: &ChaosFlags) -> Result<(), Failed> {

@@ -1,9 +1,7 @@
 //! The flags of `synod chaos`.
 
 use crate::dev::Failed;
-use crate::exit::Exit;
 use crate::scratch::ScratchFlags;
-use crate::server::parse_duration;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use std::ffi::OsString;
@@ -11,9 +9,11 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_chaos::{FaultKind, OPERATIONS_MAX, Topology};
+use synod_cli::duration::parse_duration;
+use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 
-pub(crate) const HELP: &str = "\
+pub const HELP: &str = "\
 Starts a new cluster on free loopback ports, and deletes it at the end. It never touches a running
 one, and needs no privileges. Its clients use keys below `synod-chaos/`.
 
@@ -52,7 +52,7 @@ const FAULT_DURATIONS: RangeInclusive<Duration> =
 const NO_FAULTS: &str = "none";
 
 #[derive(Args, Debug)]
-pub(crate) struct ChaosFlags {
+pub struct ChaosFlags {
     /// Time in which faults occur, in seconds [default: 30, or until COMMAND ends]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=SECONDS_MAX))]
     seconds: Option<u64>,

@@ -3,11 +3,8 @@
 use super::command::UserCommand;
 use super::files;
 use super::flags::ChaosFlags;
-use crate::client::output::Format;
 use crate::dev::Failed;
-use crate::exit::Exit;
 use crate::scratch::{ScratchCluster, ScratchDirectory};
-use crate::server::raise_open_files;
 use rustix::process::Signal;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
@@ -17,6 +14,9 @@ use synod_chaos::{
     Fault, FaultKind, History, Load, Network, PlannedFault, Rule, Schedule, Topology, Violation,
     check, find_leader,
 };
+use synod_cli::exit::Exit;
+use synod_cli::output::Format;
+use synod_cli::process::raise_open_files;
 use synod_text::quote;
 use tokio::runtime::{Builder, Runtime};
 

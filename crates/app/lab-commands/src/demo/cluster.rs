@@ -2,12 +2,12 @@
 
 use super::Failed;
 use crate::dev::nodes::{Event, NodePlan, RunningNode, start_arguments};
-use crate::exit::Exit;
 use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use synod_api::etcdserverpb::StatusRequest;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};

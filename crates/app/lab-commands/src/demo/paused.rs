@@ -2,10 +2,10 @@
 
 use super::Failed;
 use super::printer::Printer;
-use crate::exit::Exit;
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
+use synod_cli::exit::Exit;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;

@@ -4,13 +4,13 @@
 use super::cluster::Cluster;
 use super::printer::Printer;
 use super::{Failed, workers};
-use crate::exit::Exit;
 use std::cell::Cell;
 use std::fmt::Display;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
+use synod_cli::exit::Exit;
 use synod_client::transactions::{Commit, Key, Outcome, Transactions};
 use synod_client::{Client, Compare, KeyValue, Options};
 use tokio::time::sleep;

@@ -2,13 +2,13 @@
 
 use super::printer::Printer;
 use super::{Failed, lock_file, shared_work};
-use crate::exit::Exit;
 use clap::{Args, ValueEnum};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::Duration;
+use synod_cli::exit::Exit;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
@@ -22,7 +22,7 @@ const WORK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Flags of a worker process. Only `synod demo` starts it.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct WorkFlags {
+pub struct WorkFlags {
     /// What the worker does
     #[arg(value_enum)]
     kind: Kind,
@@ -41,14 +41,14 @@ enum Kind {
 }
 
 /// Runs a worker.
-pub(crate) fn run(flags: &WorkFlags) -> ExitCode {
+pub fn run(flags: &WorkFlags) -> ExitCode {
     let done = match flags.kind {
         Kind::LockFile => lock_file::work(&flags.number, flags.turns),
         Kind::AddOne => shared_work::add_one(&flags.number, flags.turns),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => crate::server::fail(Exit::Other, &format!("a worker failed: {error}")),
+        Err(error) => synod_cli::exit::fail(Exit::Other, &format!("a worker failed: {error}")),
     }
 }
 

@@ -4,12 +4,12 @@
 use super::Failed;
 use super::cluster::Cluster;
 use super::printer::Printer;
-use crate::exit::Exit;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use synod_api::etcdserverpb::kv_client::KvClient;
 use synod_api::etcdserverpb::{PutRequest, RangeRequest};
+use synod_cli::exit::Exit;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Endpoint};

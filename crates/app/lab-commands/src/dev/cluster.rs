@@ -6,15 +6,17 @@ use super::nodes::{
     start_arguments, stop_all,
 };
 use super::{DevFlags, Failed, s3, text, tls};
-use crate::client::Global;
-use crate::client::credentials::UserFlags;
-use crate::client::member::managed;
-use crate::client::output::Format;
-use crate::client::tls::TlsFlags;
-use crate::exit::Exit;
-use crate::server::{StopRequests, has_cluster, print_line};
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
+use synod_cli::Global;
+use synod_cli::credentials::UserFlags;
+use synod_cli::exit::Exit;
+use synod_cli::logging::print_line;
+use synod_cli::output::Format;
+use synod_cli::signals::StopRequests;
+use synod_cli::tls::TlsFlags;
+use synod_client_commands::member::managed;
+use synod_server::has_cluster;
 use synod_tls::Identity;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -2,10 +2,10 @@
 
 use super::settings::ClusterSettings;
 use super::{DEFAULT_PORT, DevFlags, Failed};
-use crate::exit::Exit;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use synod_cli::exit::Exit;
 use synod_storage::{DirectoryLock, LockError};
 
 /// The file that marks a directory of `synod dev` and holds its settings.

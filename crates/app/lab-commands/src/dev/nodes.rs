@@ -1,12 +1,12 @@
 //! Starts and stops the processes of nodes, and forwards their output.
 
 use super::Failed;
-use crate::exit::Exit;
 use rustix::process::{Pid, Signal, kill_process};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
+use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};

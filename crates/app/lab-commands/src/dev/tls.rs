@@ -2,8 +2,8 @@
 
 use super::Failed;
 use super::directory::tls_directory;
-use crate::exit::Exit;
 use std::path::Path;
+use synod_cli::exit::Exit;
 use synod_tls::{Identity, SelfSigned};
 
 /// Creates the certificate, unless there is a valid one, and returns its files.

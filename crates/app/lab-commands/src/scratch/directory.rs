@@ -1,15 +1,15 @@
 //! Claims a directory for scratch clusters, and cleans up when it is dropped or a signal arrives.
 
 use super::processes::Processes;
-use crate::client::{Signals, signal_exit_code};
 use crate::dev::Failed;
-use crate::exit::Exit;
 use rustix::process::Signal;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
+use synod_cli::exit::Exit;
+use synod_client_commands::{Signals, signal_exit_code};
 use tokio::runtime::{Builder, Handle};
 
 /// The directory within that of the user. Only one process can create it.

@@ -1,12 +1,12 @@
 //! The flags of commands that start scratch clusters.
 
 use crate::dev::Failed;
-use crate::exit::Exit;
-use crate::server::parse_duration;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_chaos::Topology;
+use synod_cli::duration::parse_duration;
+use synod_cli::exit::Exit;
 
 /// More than the round trip between any two data centres. Longer ones need other election timeouts.
 const ZONE_DELAY_MAX: Duration = Duration::from_millis(400);

@@ -1,12 +1,12 @@
 //! The flags of `synod tune`.
 
 use crate::bench::{SATURATING_PACE, rate};
-use crate::client::seconds;
 use crate::scratch::ScratchFlags;
-use crate::server::parse_duration;
 use clap::{Args, ValueEnum, value_parser};
 use std::time::Duration;
 use synod_bench::Pace;
+use synod_cli::duration::parse_duration;
+use synod_cli::duration::seconds;
 use synod_tune::{Goal, Options};
 use synod_workload::Spacing;
 
@@ -14,7 +14,7 @@ use synod_workload::Spacing;
 const BUDGET_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 #[derive(Args, Clone, Debug)]
-pub(crate) struct TuneFlags {
+pub struct TuneFlags {
     /// Operations to send: a preset of `synod bench`, or a TOML file
     #[arg(long, default_value = "mixed", value_name = "NAME|FILE")]
     pub(super) workload: String,

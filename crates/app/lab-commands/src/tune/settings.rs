@@ -4,11 +4,11 @@
 //! Nodes get no flag besides those of the two tables. So no search weakens durability, and no
 //! scratch node gets the address or the directory of a real one.
 
-use crate::server::{Plan, StartFlags};
 use clap::{Args, Command, FromArgMatches};
 use std::collections::BTreeMap;
 use synod_consensus::Protocol;
 use synod_node::Tuning;
+use synod_server::{Plan, StartFlags};
 use synod_tune::{Choice, Setting};
 
 const CONSENSUS: &str = "consensus";

@@ -1,7 +1,7 @@
 //! Placeholder for the compute engine in builds without it.
 
 use super::ComputeFlags;
-use crate::server::Plan;
+use crate::Plan;
 use synod_access::AccessControl;
 use synod_files_server::Files;
 use synod_frontend::Metrics;

@@ -29,7 +29,7 @@ type Document = Option<BTreeMap<String, Spanned<Value>>>;
 ///
 /// # Errors
 /// Returns a message that names the line or the key.
-pub(super) fn read(text: &str) -> Result<Vec<(String, String)>, String> {
+pub fn read(text: &str) -> Result<Vec<(String, String)>, String> {
     let text = indented_with_spaces(text);
     let mut flags = Vec::new();
     for (key, value) in parse(&text)?.into_iter().flatten().flatten() {

@@ -9,9 +9,11 @@ mod authority;
 mod lines;
 
 use super::Offer;
-use crate::server::open_files::{OpenFiles, raise_open_files};
-use crate::server::serve::serve_until;
-use crate::server::{Plan, StartFlags, StopRequests};
+use crate::open_files::OpenFiles;
+use synod_cli::process::raise_open_files;
+use crate::serve::serve_until;
+use crate::{Plan, StartFlags};
+use synod_cli::signals::StopRequests;
 use authority::{Authority, Pair};
 use clap::Parser;
 use std::fs;

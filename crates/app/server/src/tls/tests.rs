@@ -1,6 +1,6 @@
 //! Valid and invalid combinations of TLS flags and URLs, and their error messages.
 
-use crate::server::{Plan, StartFlags};
+use crate::{Plan, StartFlags};
 use clap::Parser;
 use synod_tls::PeerFiles;
 

@@ -1,15 +1,17 @@
 //! Runs every command against the etcd API on loopback, from its arguments to its exit code.
 
-use super::connection::Cluster;
-use super::output::{Format, Report};
-use super::problem::Problem;
-use super::{Command, Global, dispatch};
-use clap::Parser;
+use clap::{Parser, Subcommand};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
+use synod_client_commands::member::hand_over_progress;
+use synod_data_commands::LocalDirectories;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::time::Duration;
 use synod_access::MemoryBackend;
-use synod_access::{Failure, Refused, Unknown};
+use synod_access::{Failure, HandOverRefusal, MemberRefusal, Refused, Unknown};
 use synod_admin_server::serve;
 use synod_api::mvccpb::KeyValue;
 use synod_etcd_file::{Accounts, Lease, Moment, SnapshotWriter};
@@ -23,6 +25,14 @@ struct CommandLine {
     global: Global,
     #[command(subcommand)]
     command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    #[command(flatten)]
+    Client(synod_client_commands::Command),
+    #[command(flatten)]
+    Data(synod_data_commands::Command),
 }
 
 /// A server of the etcd API on loopback, and its address.
@@ -58,7 +68,10 @@ impl Shell {
 async fn run_at(endpoints: &str, arguments: &[&str]) -> Result<Report, Problem> {
     let line = [&["synod", "--endpoints", endpoints], arguments].concat();
     let line = CommandLine::try_parse_from(line).unwrap();
-    dispatch(line.command, &line.global).await
+    match line.command {
+        Command::Client(command) => command.run(&line.global, &LocalDirectories).await,
+        Command::Data(command) => command.run(&line.global).await,
+    }
 }
 
 fn outcome(result: Result<Report, Problem>) -> (String, u8) {
@@ -403,3 +416,20 @@ async fn access_keys_are_created_listed_and_deleted() {
     assert_eq!(shell.plain(&["user", "key", "list"]).await, said("", 0));
     assert_eq!(shell.plain(&["user", "key", "list", "bob"]).await.1, 5);
 }
+
+    fn refusal(reason: MemberRefusal) -> Problem {
+        let status = synod_etcd_server::errors::failure(Failure::Refused(Refused::Members(reason)));
+        Problem::refused_with(status.message())
+    }
+
+    #[test]
+    fn a_removal_is_repeated_only_while_a_hand_over_goes_on() {
+        let lacking = refusal(MemberRefusal::HandOver(HandOverRefusal::Unconfirmed(7)));
+        assert!(hand_over_progress(&lacking).unwrap().ends_with("lack 7 of its chunks"));
+        let comparing = refusal(MemberRefusal::HandOver(HandOverRefusal::Comparing));
+        assert!(hand_over_progress(&comparing).is_some());
+        let interrupted = MemberRefusal::HandOver(HandOverRefusal::Interrupted);
+        for reason in [interrupted, MemberRefusal::QuorumAtRisk] {
+            assert_eq!(hand_over_progress(&refusal(reason)), None);
+        }
+    }

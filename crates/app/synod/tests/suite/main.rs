@@ -5,6 +5,7 @@ mod common;
 mod backup;
 mod broadcast;
 mod chaos;
+mod commands;
 mod console;
 mod demo;
 mod dev;

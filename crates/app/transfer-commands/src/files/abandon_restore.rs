@@ -1,11 +1,11 @@
 //! `synod files abandon-restore`.
 
-use super::super::connection::Cluster;
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::remote::{Client, Remote};
 use serde_json::json;
 use synod_api::synod::files::v1::{EndRestoreRequest, LostRequest, Name};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help.
@@ -27,13 +27,13 @@ pub(super) async fn run(cluster: &Cluster) -> Result<Report, Problem> {
 }
 
 /// Returns whether a restore was pending.
-pub(in crate::client) async fn end_restore(cluster: &Cluster) -> Result<bool, Problem> {
+pub async fn end_restore(cluster: &Cluster) -> Result<bool, Problem> {
     let end = |mut client: Client, request| async move { client.end_restore(request).await };
     Ok(Remote(cluster).call(Kind::Repeatable, EndRestoreRequest {}, end).await?.was_pending)
 }
 
 /// The first objects that the members know to be lost.
-pub(in crate::client) async fn lost_objects(cluster: &Cluster) -> Result<Vec<Name>, Problem> {
+pub async fn lost_objects(cluster: &Cluster) -> Result<Vec<Name>, Problem> {
     let call = async |mut client: Client| client.lost(LostRequest {}).await;
     Ok(Remote(cluster).long_call(call).await?.names)
 }

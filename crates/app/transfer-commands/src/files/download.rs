@@ -1,13 +1,13 @@
 //! Receives one object, through as many members as it takes.
 
-use super::super::problem::Problem;
-use super::crc64;
 use super::location::Location;
+use super::new_crc64;
 use super::progress::Progress;
 use super::remote::{Remote, without_effect};
 use super::target::Target;
+use crc_fast::Digest;
 use synod_api::synod::files::v1 as pb;
-use synod_files_server::{Algorithm, ChecksumHasher};
+use synod_cli::problem::Problem;
 
 /// A download, and how far it has come.
 pub(super) struct Download<'a> {
@@ -18,12 +18,12 @@ pub(super) struct Download<'a> {
     /// Known from the first response on.
     object: pb::Object,
     offset: u64,
-    hasher: ChecksumHasher,
+    hasher: Digest,
 }
 
 impl<'a> Download<'a> {
     pub(super) fn new(target: Target, progress: &'a Progress, is_alone: bool) -> Self {
-        let (object, hasher) = (pb::Object::default(), ChecksumHasher::new(Algorithm::Crc64Nvme));
+        let (object, hasher) = (pb::Object::default(), new_crc64());
         Self { target, progress, is_alone, object, offset: 0, hasher }
     }
 
@@ -71,7 +71,7 @@ impl<'a> Download<'a> {
     }
 
     async fn finish(self) -> Result<(), Problem> {
-        if (self.offset, crc64(self.hasher)) != (self.object.size, self.object.crc64) {
+        if (self.offset, self.hasher.finalize()) != (self.object.size, self.object.crc64) {
             let text = "the received bytes do not have the object's checksum: download it again";
             return Err(Problem::Refused(text.into()));
         }

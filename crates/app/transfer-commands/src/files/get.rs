@@ -1,7 +1,5 @@
 //! `synod files get`.
 
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::download::Download;
 use super::location::Location;
 use super::progress::Progress;
@@ -13,6 +11,8 @@ use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\

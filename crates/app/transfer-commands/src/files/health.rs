@@ -1,14 +1,14 @@
 //! `synod files status`, `check` and `lost`, and what `synod status` says of files.
 
-use super::super::output::{Format, Report, table};
-use super::super::problem::Problem;
-use super::super::text::readable;
 use super::remote::{Client, Remote};
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
 use synod_api::synod::files::v1::store::Condition;
 use synod_api::synod::files::v1::{self as pb, Store};
-use synod_files_server::limits::REPORTED_NAMES_MAX;
+use synod_cli::output::{Format, Report, table};
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
+use synod_contract::files::REPORTED_NAMES_MAX;
 
 /// Notes for the help of `synod files status`.
 pub(super) const STATUS_HELP: &str = "\
@@ -120,7 +120,7 @@ fn truncation(lost: &[pb::Name]) -> Option<String> {
 }
 
 /// The warnings of `synod status` for one endpoint.
-pub(in crate::client) fn warnings(endpoint: &str, health: &pb::HealthResponse) -> Vec<String> {
+pub fn warnings(endpoint: &str, health: &pb::HealthResponse) -> Vec<String> {
     let pb::HealthResponse { missing, damaged, lost, is_restore_pending, .. } = *health;
     let store = Store { name: endpoint.to_owned(), missing, damaged, lost, ..Store::default() };
     let mut warnings = findings(&[store], [&LOST, &MISSING]);

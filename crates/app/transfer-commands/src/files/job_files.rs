@@ -1,7 +1,5 @@
 //! Stores and removes the large files of a job for `synod mapreduce`.
 
-use super::super::connection::Cluster;
-use super::super::problem::Problem;
 use super::location::Location;
 use super::progress::Progress;
 use super::put::create_bucket;
@@ -10,10 +8,12 @@ use super::rm::delete_all;
 use super::source::Source;
 use super::upload::Uploader;
 use std::fs::File;
-use synod_files_server::limits::PART_BYTES_MIN;
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
+use synod_contract::files::PART_BYTES_MIN;
 
 /// Stores a file, which errors call `label`, and creates its bucket if necessary.
-pub(in crate::client) async fn upload(
+pub async fn upload(
     cluster: &Cluster,
     file: File,
     label: String,
@@ -30,7 +30,7 @@ pub(in crate::client) async fn upload(
 }
 
 /// Deletes everything below a URL that ends with a slash.
-pub(in crate::client) async fn remove(cluster: &Cluster, url: &str) -> Result<(), Problem> {
+pub async fn remove(cluster: &Cluster, url: &str) -> Result<(), Problem> {
     let directory = Location::parse(url).map_err(Problem::Usage)?;
     delete_all(Remote(cluster), &directory, &Progress::hidden()).await
 }

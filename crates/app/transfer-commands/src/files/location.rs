@@ -1,10 +1,10 @@
 //! Names of buckets, objects and directories on the command line.
 
-use super::super::problem::Problem;
-use super::super::text::readable;
 use std::fmt;
 use synod_api::synod::files::v1::Name;
-use synod_files_server::check_bucket_name;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
+use synod_contract::files::{check_bucket_name, check_object_name};
 
 /// `BUCKET[/KEY]`. It is displayed with control characters escaped.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,8 +73,7 @@ impl Location {
         if key.is_empty() {
             return Err(Problem::Usage("this is a bucket: add a key, or --recursive".into()));
         }
-        synod_files_server::Name::new(&bucket, &key)
-            .map_err(|why| Problem::Usage(why.to_string()))?;
+        check_object_name(&bucket, &key).map_err(|why| Problem::Usage(why.to_string()))?;
         Ok(Name { bucket, key })
     }
 }

@@ -1,7 +1,5 @@
 //! `synod files ls`. It prints each page as it arrives.
 
-use super::super::output::{self, Format, Report};
-use super::super::problem::Problem;
 use super::location::Location;
 use super::remote::Remote;
 use clap::Args;
@@ -10,6 +8,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use std::pin::pin;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::output;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\

@@ -1,12 +1,12 @@
 //! `synod files mv`.
 
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::location::Location;
 use super::progress::Progress;
 use super::remote::{Client, Remote};
 use clap::Args;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help.

@@ -1,7 +1,5 @@
 //! Counts what a command has done, shows it on a terminal, and derives the outcome of a command with many objects.
 
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::limits::CONCURRENT_OBJECTS_MAX;
 use super::location::Location;
 use futures::{Stream, StreamExt};
@@ -9,6 +7,8 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::json;
 use std::cell::{Cell, RefCell};
 use std::future::ready;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 
 const WITH_TOTAL: &str = "{wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
 const WITHOUT_TOTAL: &str = "{spinner} {msg}{bytes}, {bytes_per_sec}";

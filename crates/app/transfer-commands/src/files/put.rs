@@ -1,8 +1,5 @@
 //! `synod files put`.
 
-use super::super::keyspace::bytes;
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::location::Location;
 use super::progress::Progress;
 use super::remote::{Client, Remote};
@@ -17,8 +14,11 @@ use std::io;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use synod_api::synod::files::v1 as pb;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::size::parse_size;
 use synod_client::Kind;
-use synod_files_server::limits::{PART_BYTES_MIN, PIECE_BYTES_MAX};
+use synod_contract::files::{PART_BYTES_MIN, PIECE_BYTES_MAX};
 use walkdir::{DirEntry, WalkDir};
 
 /// Notes for the help.
@@ -56,7 +56,7 @@ pub(crate) struct Put {
 
 fn part_size(text: &str) -> Result<u64, String> {
     let is_allowed = |size: &u64| (PART_BYTES_MIN..=PIECE_BYTES_MAX).contains(size);
-    Some(bytes(text)?).filter(is_allowed).ok_or_else(|| "a part has 5MiB to 5GiB".into())
+    Some(parse_size(text)?).filter(is_allowed).ok_or_else(|| "a part has 5MiB to 5GiB".into())
 }
 
 impl Put {

@@ -1,7 +1,5 @@
 //! The calls of the Files service. Short ones have `--timeout`; transfers last for as long as their member responds.
 
-use super::super::connection::Cluster;
-use super::super::problem::Problem;
 use super::limits::{ATTEMPTS_MIN, PROBE_INTERVAL, PROBE_TIMEOUT_MIN, RETRY_DELAY};
 use super::location::Location;
 use futures::stream::{self, Stream, TryStreamExt};
@@ -10,6 +8,8 @@ use std::time::Duration;
 use synod_api::etcdserverpb::StatusRequest;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::connection::Cluster;
+use synod_cli::problem::Problem;
 use synod_client::{Error, Fate, Kind, UserChannel};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Response, Status};

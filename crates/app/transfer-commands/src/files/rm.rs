@@ -1,7 +1,5 @@
 //! `synod files rm`.
 
-use super::super::output::Report;
-use super::super::problem::Problem;
 use super::limits::DELETED_KEYS_MAX;
 use super::location::Location;
 use super::progress::Progress;
@@ -11,6 +9,8 @@ use futures::TryStreamExt;
 use serde_json::json;
 use std::pin::pin;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help.

@@ -1,6 +1,5 @@
 //! The local bytes of an upload, in parts that can be read again for a retry.
 
-use super::super::problem::Problem;
 use super::limits::MESSAGE_BYTES_MAX;
 use super::{blocking, local};
 use bytes::Bytes;
@@ -9,7 +8,8 @@ use std::io::{self, Read};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
-use synod_files_server::limits::PARTS_MAX;
+use synod_cli::problem::Problem;
+use synod_contract::files::PARTS_MAX;
 
 /// A file or a pipe.
 pub(super) struct Source {

@@ -4,8 +4,6 @@
 //! - A regular file is replaced only by a whole object that was verified and synced.
 //! - No key leads out of the directory that the user has named, not even through a symbolic link.
 
-use super::super::problem::Problem;
-use super::super::text::readable;
 use super::{blocking, local};
 use bytes::Bytes;
 use std::fs::{self, File, Permissions};
@@ -14,6 +12,8 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use tempfile::TempPath;
 
 /// An open file, pipe or device.

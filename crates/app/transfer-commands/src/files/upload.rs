@@ -4,10 +4,9 @@
 //! - The member verifies each put and part against the checksum of the bytes that were read here, before it has any effect.
 //! - What makes an object visible is sent again only if that cannot undo the write of another client.
 
-use super::super::problem::Problem;
-use super::crc64;
 use super::limits::CONCURRENT_PARTS_MAX;
 use super::location::Location;
+use super::new_crc64;
 use super::progress::Progress;
 use super::remote::{Client, Remote, without_effect};
 use super::source::{Part, Source};
@@ -18,9 +17,9 @@ use std::collections::BTreeMap;
 use std::future::ready;
 use synod_api::synod::files::v1 as pb;
 use synod_api::synod::files::v1::put_request::{End, Start, Step};
+use synod_cli::problem::Problem;
 use synod_client::Kind;
-use synod_files_server::limits::PARTS_MAX;
-use synod_files_server::{Algorithm, ChecksumHasher};
+use synod_contract::files::{NameError, PARTS_MAX};
 use tokio::sync::mpsc::{self, Sender};
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -165,7 +164,7 @@ impl<'a> Uploader<'a> {
 
     /// Reads a part into a call. If the call ends early, its response says why.
     async fn feed(&self, call: Sender<Step>, part: &Part, sent: &Sent) -> Result<(), Problem> {
-        let mut hasher = ChecksumHasher::new(Algorithm::Crc64Nvme);
+        let mut hasher = new_crc64();
         while sent.bytes.get() < part.size() {
             let data = part.read(sent.bytes.get()).await?;
             let length = data.len() as u64;
@@ -176,7 +175,7 @@ impl<'a> Uploader<'a> {
             sent.bytes.set(sent.bytes.get() + length);
             self.progress.bar.inc(length);
         }
-        sent.has_end.set(call.send(Step::End(End { crc64: crc64(hasher) })).await.is_ok());
+        sent.has_end.set(call.send(Step::End(End { crc64: hasher.finalize() })).await.is_ok());
         Ok(())
     }
 }
@@ -184,7 +183,7 @@ impl<'a> Uploader<'a> {
 /// For an upload, a missing bucket is a refusal, not a negative answer.
 fn explain_absence(problem: Problem) -> Problem {
     match problem {
-        Problem::Absent(text) if text == synod_files_server::Refusal::NoSuchBucket.to_string() => {
+        Problem::Absent(text) if text == NameError::NoSuchBucket.to_string() => {
             Problem::Refused(format!("{text}: add --create-bucket"))
         }
         Problem::Absent(text) => Problem::Refused(text),

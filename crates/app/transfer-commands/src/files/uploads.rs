@@ -1,17 +1,17 @@
 //! `synod files uploads`.
 
-use super::super::output::{Format, Report};
-use super::super::problem::Problem;
 use super::location::Location;
 use super::ls::{Line, print, time};
 use super::progress::Progress;
 use super::remote::{Client, Remote};
-use crate::server::parse_duration;
 use clap::Args;
 use futures::stream;
 use serde_json::json;
 use std::time::Duration;
 use synod_api::synod::files::v1 as pb;
+use synod_cli::duration::parse_duration;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
 use synod_client::Kind;
 
 /// Notes for the help.

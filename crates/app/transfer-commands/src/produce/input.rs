@@ -1,9 +1,9 @@
 //! Splits standard input into messages.
 
-use crate::client::problem::Problem;
 use bytes::{Bytes, BytesMut};
 use std::io::{self, Read};
 use std::time::Duration;
+use synod_cli::problem::Problem;
 use tokio::sync::mpsc;
 
 /// The longest message. Brokers accept 1 MiB unless they are configured otherwise.

@@ -1,9 +1,9 @@
 //! What `synod produce` has written, and how it reports that.
 
-use crate::client::output::Report;
-use crate::client::problem::Problem;
 use serde_json::json;
 use std::collections::BTreeMap;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_kafka_client::Error;
 
 #[derive(Default)]

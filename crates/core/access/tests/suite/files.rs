@@ -6,7 +6,7 @@ use synod_access::{
     AuditedRequest, Backend, Failure, LoginOptions, MemoryBackend, Refused,
 };
 use synod_auth::{
-    AccessKey, Caller, Change, Denied, FileNeed, Grant, Need, Permission, ROOT, Resource,
+    new_access_key_id, Caller, Change, Denied, FileNeed, Grant, Need, Permission, ROOT, Resource,
 };
 use synod_mvcc::{Command, Put};
 
@@ -37,7 +37,7 @@ fn denied(reason: Denied) -> Failure {
 
 impl World {
     async fn new() -> Self {
-        let (backend, id) = (MemoryBackend::start(), AccessKey::new_id([1; 18]));
+        let (backend, id) = (MemoryBackend::start(), new_access_key_id([1; 18]));
         let grant = Grant { resource: photos(), permission: Permission::ReadWrite };
         for change in [
             Change::AddUser { name: ROOT.into(), password: None },

@@ -9,7 +9,7 @@ use synod_access::{
     AuditedRequest, Backend, Context, Credentials, Failure, Refused,
 };
 use synod_auth::{
-    AccessKey, Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password,
+    new_access_key_id, Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password,
     Permission, ROOT, Resource, StreamsRefusal,
 };
 use synod_catalog::Service;
@@ -114,7 +114,7 @@ async fn files_group(node: &Node) -> Context {
 
 /// An access key for `root`, and its id.
 pub(crate) fn add_key() -> (Change, String) {
-    let id = AccessKey::new_id([1; 18]);
+    let id = new_access_key_id([1; 18]);
     (Change::AddKey { user: ROOT.into(), id: id.clone(), created_at: 0 }, id)
 }
 

@@ -6,7 +6,7 @@ use synod_access::draw;
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
-use synod_auth::{AccessKey, Accounts, Change, FilesRefusal, Grant, Permission, Resource};
+use synod_auth::{AccessKey, new_access_key_id, Accounts, Change, FilesRefusal, Grant, Permission, Resource};
 use synod_etcd_server::errors::{Error, failure, files_refused};
 use synod_etcd_server::extension::{Call, ServiceBase, allowed_by, header, type_allowing};
 use tonic::{Request, Response, Status};
@@ -21,7 +21,7 @@ impl pb::access_server::Access for Access {
         request: Request<pb::CreateKeyRequest>,
     ) -> Result<Response<pb::CreateKeyResponse>, Status> {
         let (call, pb::CreateKeyRequest { user }) = self.0.admit(request)?;
-        let id = AccessKey::new_id(draw().map_err(failure)?);
+        let id = new_access_key_id(draw().map_err(failure)?);
         let created_at = call.access.environment().clock.now_ms() / 1000;
         let header = change(&call, Change::AddKey { user, id: id.clone(), created_at }).await?;
         // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.

@@ -1,21 +1,11 @@
 //! The versions of etcd that clients read: that of this member, and that of the cluster.
 
 use synod_access::Member;
-
-/// The etcd release whose behaviour the API has. Clients read it in `Status`.
-pub const ETCD_VERSION: &str = "3.7.4";
-
-/// Separates Synod's release from [`ETCD_VERSION`] in [`published_release`].
-const SEPARATOR: &str = "+etcd.";
+use synod_contract::release::SEPARATOR;
+pub use synod_contract::release::{ETCD_VERSION, published_release};
 
 /// The version of members whose release names none: they are older than [`published_release`].
 const UNNAMED: (u32, u32) = (3, 5);
-
-/// The text that a member publishes as its release, so that the others know its [`ETCD_VERSION`].
-#[must_use]
-pub fn published_release(synod: &str) -> String {
-    format!("{synod}{SEPARATOR}{ETCD_VERSION}")
-}
 
 /// The version whose features all members have. Like etcd's, it has no patch level. Members that
 /// have not published their release yet do not count.

@@ -1,5 +1,6 @@
 //! Why a request is not carried out. Protocols have their own codes for these.
 
+use synod_contract::files::NameError;
 use crate::limits::*;
 use std::fmt;
 use synod_mvcc::ReadError;
@@ -73,25 +74,33 @@ pub enum Refusal {
     StreamTooLong,
 }
 
+impl From<NameError> for Refusal {
+    fn from(error: NameError) -> Self {
+        match error {
+            NameError::InvalidBucketName => Self::InvalidBucketName,
+            NameError::NoSuchBucket => Self::NoSuchBucket,
+            NameError::InvalidKey => Self::InvalidKey,
+            NameError::KeyTooLong => Self::KeyTooLong,
+        }
+    }
+}
+
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::InvalidBucketName => write!(
-                f,
-                "the name of a bucket, or top-level directory, has 1 to {BUCKET_BYTES_MAX} ASCII letters, digits, dots, hyphens and underscores"
-            ),
+            Self::InvalidBucketName => NameError::InvalidBucketName.fmt(f),
             Self::InvalidS3BucketName => f.write_str(
                 "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, begins and ends with a letter or digit, and is no IP address",
             ),
-            Self::InvalidKey => f.write_str("a key is not empty and contains no zero byte"),
-            Self::KeyTooLong => write!(f, "a key has at most {KEY_BYTES_MAX} bytes"),
+            Self::InvalidKey => NameError::InvalidKey.fmt(f),
+            Self::KeyTooLong => NameError::KeyTooLong.fmt(f),
             Self::MetadataTooLarge => write!(
                 f,
                 "an object has at most {HEADERS_BYTES_MAX} bytes of headers, and a CORS configuration {CORS_BYTES_MAX} bytes"
             ),
             Self::TooLarge => f.write_str("a put or part has at most 5 GiB: use a multipart upload with smaller parts"),
             Self::TooManyBuckets => write!(f, "a cluster has at most {BUCKETS_MAX} buckets: use prefixes instead"),
-            Self::NoSuchBucket => f.write_str("the bucket does not exist"),
+            Self::NoSuchBucket => NameError::NoSuchBucket.fmt(f),
             Self::NoSuchKey => f.write_str("the object does not exist"),
             Self::NoSuchUpload => f.write_str("the upload does not exist: it may have been completed or aborted"),
             Self::BucketNotEmpty => f.write_str("the bucket has objects: delete them first"),

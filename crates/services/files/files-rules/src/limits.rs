@@ -1,13 +1,9 @@
 //! The limits of names, objects and entries, each with its reason.
 
-/// The longest key of an object, in bytes, as in S3.
-pub const KEY_BYTES_MAX: usize = 1024;
+pub use synod_contract::files::{BUCKET_BYTES_MAX, KEY_BYTES_MAX, PARTS_MAX, PART_BYTES_MIN, PIECE_BYTES_MAX, REPORTED_NAMES_MAX};
 
 /// The number of buckets of a cluster, as in S3. They are listed in one response.
 pub const BUCKETS_MAX: u64 = 10_000;
-
-/// The longest name of a bucket, in bytes: that of a directory in HDFS.
-pub const BUCKET_BYTES_MAX: usize = 255;
 
 /// The number of objects in a directory that is renamed. One entry moves them all, and delays other groups meanwhile.
 pub const RENAMED_OBJECTS_MAX: u64 = 10_000;
@@ -36,15 +32,6 @@ pub const CORS_BYTES_MAX: usize = 64 << 10;
 /// The largest object that is stored with its metadata, in bytes. Every member stores those, in both log and tables.
 pub const INLINE_BYTES_MAX: usize = 4 << 10;
 
-/// The largest single put or part, in bytes, as in S3.
-pub const PIECE_BYTES_MAX: u64 = 5 << 30;
-
-/// The smallest part except for the last one, in bytes, as in S3.
-pub const PART_BYTES_MIN: u64 = 5 << 20;
-
-/// The highest part number, as in S3.
-pub const PARTS_MAX: u16 = 10_000;
-
 /// The number of results of one page of a listing, as in S3.
 pub const PAGE_RESULTS_MAX: usize = 1000;
 
@@ -58,9 +45,6 @@ pub const LEASE_TTL_SECONDS: i64 = 60;
 
 /// The number of chunks that a store compares with the pieces at a time. It bounds the memory of a walk.
 pub const COMPARED_CHUNKS_MAX: usize = 2048;
-
-/// The number of names in the report of a check. More would not help its reader.
-pub const REPORTED_NAMES_MAX: usize = 1000;
 
 /// The size of the keys and values that are read at a time, in bytes.
 pub(crate) const PAGE_BYTES_MAX: usize = 1 << 20;

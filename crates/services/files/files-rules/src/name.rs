@@ -1,8 +1,8 @@
 //! The names that clients give to buckets and objects.
 
 use crate::Refusal;
-use crate::limits::{BUCKET_BYTES_MAX, KEY_BYTES_MAX};
 use std::fmt;
+use synod_contract::files::{self, check_object_name};
 
 /// The bucket and key of an object. Both are valid.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -16,13 +16,7 @@ impl Name {
     /// The key is invalid, or no bucket can have this name ([`Refusal::NoSuchBucket`]).
     pub fn new(bucket: impl Into<String>, key: impl Into<String>) -> Result<Self, Refusal> {
         let (bucket, key) = (bucket.into(), key.into());
-        check_bucket_name(&bucket).map_err(|_| Refusal::NoSuchBucket)?;
-        if key.len() > KEY_BYTES_MAX {
-            return Err(Refusal::KeyTooLong);
-        }
-        if key.is_empty() || key.contains('\0') {
-            return Err(Refusal::InvalidKey);
-        }
+        check_object_name(&bucket, &key)?;
         Ok(Self { bucket, key })
     }
 
@@ -45,16 +39,12 @@ impl fmt::Display for Name {
     }
 }
 
-/// Checks that a bucket can have this name. Buckets are also the top-level directories of Hadoop's users.
+/// Checks that a bucket can have this name.
 ///
 /// # Errors
 /// [`Refusal::InvalidBucketName`].
 pub fn check_bucket_name(name: &str) -> Result<(), Refusal> {
-    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b".-_".contains(&it);
-    let is_valid = !matches!(name, "" | "." | "..")
-        && name.len() <= BUCKET_BYTES_MAX
-        && name.bytes().all(is_allowed);
-    if is_valid { Ok(()) } else { Err(Refusal::InvalidBucketName) }
+    Ok(files::check_bucket_name(name)?)
 }
 
 /// Checks the name of a new bucket by S3's rules, which make it a valid host name.

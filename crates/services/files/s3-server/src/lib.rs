@@ -54,12 +54,10 @@ pub use hosts::Domain;
 use hosts::Hosts;
 use service::Service;
 use synod_access::Failure;
+pub use synod_contract::files::REGION;
 use synod_files_server::Files;
 use synod_frontend::http::serve_transfers;
 use synod_frontend::{ClientPort, Opened, Protocol};
-
-/// The region that clients should use. Any other works too, but boto3 signs presigned URLs with version 2 for old AWS regions.
-pub const REGION: &str = "synod";
 
 /// The protocol's name in metrics and in the audit log.
 const PROTOCOL: &str = "s3";

@@ -5,7 +5,7 @@ use crate::error::{Exception, Result};
 use crate::head::Head;
 use crate::token::Token;
 use synod_access::{Access, AuditedRequest, Credentials};
-use synod_auth::AccessKey;
+use synod_auth::{is_access_key_id};
 use synod_frontend::{Frontend, Peer};
 
 pub(crate) async fn authenticate(frontend: &Frontend, peer: &Peer, head: &Head) -> Result<Access> {
@@ -21,7 +21,7 @@ pub(crate) async fn authenticate(frontend: &Frontend, peer: &Peer, head: &Head) 
             let id = token
                 .as_ref()
                 .map(|it| it.key_id.as_str())
-                .filter(|it| AccessKey::is_id(it))
+                .filter(|it| is_access_key_id(it))
                 .unwrap_or("(invalid)");
             let verify = |secret: &str| token.as_ref().is_some_and(|it| it.has_secret(secret));
             control.admit_key(context, id, verify, audited).await?

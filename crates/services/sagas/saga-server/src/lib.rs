@@ -34,4 +34,4 @@ pub use allow_list::{AllowList, AllowedUrl};
 pub use dtm::{before, parses};
 pub use error::Error;
 pub use sagas::{Health, Sagas, SagasOptions};
-pub use token::password_of;
+pub use synod_contract::sagas::password_of;

@@ -5,19 +5,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use ring::hmac;
-
-const PURPOSE: &[u8] = b"synod sagas";
-
-fn key(secret: &str) -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes())
-}
-
-/// The password of the token for the access key with this secret. A URL can have it as it is.
-#[must_use]
-pub fn password_of(secret: &str) -> String {
-    URL_SAFE_NO_PAD.encode(hmac::sign(&key(secret), PURPOSE))
-}
+use synod_contract::sagas::is_password_of;
 
 /// What a client claims.
 #[derive(Default)]
@@ -41,13 +29,14 @@ impl Token {
 
     /// Takes the same time for every wrong password.
     pub(crate) fn is_of(&self, secret: &str) -> bool {
-        hmac::verify(&key(secret), PURPOSE, &self.password).is_ok()
+        is_password_of(secret, &self.password)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use synod_contract::sagas::password_of;
 
     fn token(password: &str) -> Token {
         Token::parse(format!("Basic {}", STANDARD.encode(format!("SY:{password}"))).as_bytes())

@@ -2,14 +2,14 @@
 
 use super::cluster::ClusterExport;
 use super::without_origin;
-use crate::client::backup::export::NotStored;
-use crate::client::backup::{file_name, refused};
-use crate::client::problem::Problem;
+use crate::backup::export::NotStored;
+use crate::backup::{file_name, refused};
 use std::time::Duration;
 use synod_api::synod::backup::v1::export_cluster_response::Kind as Part;
 use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
 use synod_api::synod::backup::v1::{ExportClusterRequest, FilePage, FileRecord};
 use synod_backup::{BackupWriter, FilesWriter, Record};
+use synod_cli::problem::Problem;
 use synod_files_server::{Object, Saved};
 
 /// How long the command waits for the member at least. That may itself wait for a member that has failed.

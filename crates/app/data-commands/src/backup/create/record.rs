@@ -1,11 +1,11 @@
 //! Tells the cluster of a complete backup, for `synod cluster backups` and the metrics.
 
-use crate::client::connection::Cluster;
 use std::path::Path;
 use std::time::Duration;
 use synod_api::synod::monitoring::v1::backup_records_client::BackupRecordsClient;
 use synod_api::synod::monitoring::v1::{AddBackupRequest, BackupRecord};
 use synod_backup::Backup;
+use synod_cli::connection::Cluster;
 use synod_client::{Error, Kind};
 use tokio::time::timeout;
 use tonic::Code;

@@ -3,19 +3,20 @@
 use super::cluster::ClusterExport;
 use super::files::Read;
 use super::{Create, Written, go_on_without, without_origin};
-use crate::client::backup::export::{Export, NotStored, Sender};
-use crate::client::backup::refused;
-use crate::client::connection::Cluster;
-use crate::client::credentials::UserFlags;
-use crate::client::problem::Problem;
-use crate::client::{Global, keyspace};
+use crate::backup::export::{Export, NotStored, Sender};
+use crate::backup::refused;
 use synod_api::CONSENSUS_KEY;
 use synod_api::etcdserverpb::StatusRequest;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
 use synod_api::synod::backup::v1::backup_client::BackupClient;
 use synod_api::synod::backup::v1::{self as pb, ExportKeySpaceRequest, ExportRequest};
 use synod_backup::{BackupDirectory, BackupWriter, KeySpace, Origin};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::credentials::UserFlags;
+use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
+use synod_client_commands::keyspace;
 use synod_node::ClusterVersion;
 use tonic::{Code, Response, Status};
 
@@ -177,7 +178,7 @@ async fn export_own_port(
 }
 
 /// The id that clients of the endpoints see.
-pub(in crate::client::backup) async fn cluster_id(cluster: &Cluster) -> Result<u64, Problem> {
+pub(in crate::backup) async fn cluster_id(cluster: &Cluster) -> Result<u64, Problem> {
     Ok(status(cluster).await?.0)
 }
 

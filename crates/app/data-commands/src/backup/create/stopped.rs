@@ -1,14 +1,14 @@
 //! Backs up the data directory of a stopped member.
 
 use super::{Create, Written, go_on_without, note_messages, without_origin};
-use crate::client::backup::export::{Export, NotStored};
-use crate::client::backup::refused;
-use crate::client::problem::Problem;
+use crate::backup::export::{Export, NotStored};
+use crate::backup::refused;
 use std::path::Path;
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
 use synod_backup::{BackupDirectory, BackupWriter, Cluster};
 use synod_catalog::Service;
+use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
 use synod_node::recovery::StoppedMember;
 use synod_node::{StartError, StartErrorCause};

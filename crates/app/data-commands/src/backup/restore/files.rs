@@ -1,9 +1,9 @@
 //! Reads the files of a backup for a restore.
 
-use crate::client::backup::file_name;
-use crate::client::problem::Problem;
+use crate::backup::file_name;
 use bytes::Bytes;
 use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Verifier};
+use synod_cli::problem::Problem;
 use synod_files_server::{RestoreItem, Saved};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;

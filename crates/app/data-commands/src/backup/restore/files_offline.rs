@@ -1,10 +1,10 @@
 //! Writes the files of a backup to the data directory of a new cluster, through a node without ports.
 
 use super::files::Verified;
-use crate::client::problem::Problem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
+use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
 use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, Restored};
 use synod_node::{FirstMember, NodeHandle};

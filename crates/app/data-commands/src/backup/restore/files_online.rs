@@ -2,14 +2,9 @@
 
 use super::Restore;
 use super::files::Verified;
-use crate::client::Global;
-use crate::client::backup::create::cluster_id;
-use crate::client::backup::refused;
-use crate::client::backup::upload::until_silent;
-use crate::client::connection::Cluster;
-use crate::client::files::{end_restore, lost_objects};
-use crate::client::output::Report;
-use crate::client::problem::Problem;
+use crate::backup::create::cluster_id;
+use crate::backup::refused;
+use crate::backup::upload::until_silent;
 use serde_json::json;
 use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
 use synod_api::synod::backup::v1::restore_files_request::Kind as Sent;
@@ -17,9 +12,14 @@ use synod_api::synod::backup::v1::{
     FileRecord, RestoreFilesRequest, RestoreFilesResponse, RestoreFilesStart,
 };
 use synod_backup::{Backup, BackupDirectory};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
 use synod_files_server::RestoreItem;
 use synod_files_server::limits::REPORTED_NAMES_MAX;
+use synod_transfer_commands::files::{end_restore, lost_objects};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};

@@ -1,15 +1,16 @@
 //! `synod backup restore --keyspace`.
 
 use super::Restore;
-use crate::client::backup::upload::upload;
-use crate::client::backup::{lines, refused};
-use crate::client::connection::Cluster;
-use crate::client::output::Report;
-use crate::client::problem::Problem;
-use crate::client::{Global, keyspace};
+use crate::backup::upload::upload;
+use crate::backup::{lines, refused};
 use serde_json::json;
 use synod_api::synod::backup::v1::{KeySpace, RestoreStart};
 use synod_backup::{Backup, BackupDirectory, Part};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_client_commands::keyspace;
 
 impl Restore {
     /// Creates the key space `name` of a backup in the running cluster.

@@ -1,6 +1,6 @@
 //! Completes the database of an etcd with the writes that only its log has.
 
-use crate::client::etcd_data;
+use crate::etcd_data;
 use std::error::Error;
 use std::fs::File;
 use std::io::Write;

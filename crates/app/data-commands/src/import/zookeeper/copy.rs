@@ -2,12 +2,12 @@
 
 use super::findings::{Finding, Findings};
 use super::session::{Answer, Session, named};
-use crate::client::problem::Problem;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_api::etcdserverpb::AuthStatusRequest;
 use synod_api::etcdserverpb::auth_client::AuthClient;
 use synod_api::synod::tree::v1 as pb;
 use synod_api::synod::tree::v1::tree_client::TreeClient;
+use synod_cli::problem::Problem;
 use synod_client::{Call, Client, Get, Keys, Kind};
 use synod_mvcc::TREE_PREFIX;
 use synod_zookeeper_rules::wire::{

@@ -1,9 +1,9 @@
 //! A client of ZooKeeper that reads many znodes at a time.
 
-use crate::client::problem::Problem;
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use synod_cli::problem::Problem;
 use synod_zookeeper_rules::wire::{
     AddWatch, Auth, ConnectRequest, ConnectResponse, ErrorCode, Event, EventKind, Field, Request,
     RequestHead, ResponseHead, frame, read_all,

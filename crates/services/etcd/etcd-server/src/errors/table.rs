@@ -1,5 +1,6 @@
 //! The errors with fixed texts, as a table, and which failure leads to which of them.
 
+use synod_contract::refusals::{TOO_FEW_STARTED, UNHEALTHY};
 use super::status;
 use synod_access::{MemberRefusal, Refused, Unknown};
 use synod_auth::{ChangeRefusal, Denied};
@@ -263,9 +264,9 @@ impl Error {
             // The only refusal of a change for which etcd has no better code.
             Self::TooFewStarted => (
                 Code::Unknown,
-                "etcdserver: re-configuration failed due to not enough started members",
+                TOO_FEW_STARTED,
             ),
-            Self::Unhealthy => (Code::Unavailable, "etcdserver: unhealthy cluster"),
+            Self::Unhealthy => (Code::Unavailable, UNHEALTHY),
             Self::NotLearner => {
                 (Code::FailedPrecondition, "etcdserver: can only promote a learner member")
             }

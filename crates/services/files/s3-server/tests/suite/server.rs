@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use synod_access::{
     AccessControl, Audit, AuditEvents, Backend, ClusterKind, Failure, LoginOptions, MemberProblem,
 };
-use synod_auth::{AccessKey, Caller, Change, Grant, Permission, ROOT, Resource};
+use synod_auth::{new_access_key_id, Caller, Change, Grant, Permission, ROOT, Resource};
 use synod_files_server::{FilesOptions, FilesService};
 use synod_frontend::{ClientPort, Dialect, Frontend, Pages, Protocol};
 use synod_node::{Node, NodeConfig};
@@ -111,7 +111,7 @@ impl Server {
 
     /// Enables authentication, and returns the key of a user who may read and write `bucket/ann/`.
     pub(crate) fn enable_authentication(&self) -> Key {
-        let (node, id) = (self.running.as_ref().unwrap().0.handle(), AccessKey::new_id([1; 18]));
+        let (node, id) = (self.running.as_ref().unwrap().0.handle(), new_access_key_id([1; 18]));
         let resource = Resource::Files { bucket: "bucket".into(), prefix: "ann/".into() };
         for change in [
             Change::AddUser { name: ROOT.into(), password: None },

@@ -1,6 +1,6 @@
 //! What proxies tell the members, and each other. They are no members, so it travels as broadcasts.
 
-use crate::broadcasts::BROADCAST_BYTES_MAX;
+use crate::gossip::BROADCAST_BYTES_MAX;
 use bytes::Bytes;
 use std::time::Duration;
 use synod_codec::{DecodeError, Reader, Writer};

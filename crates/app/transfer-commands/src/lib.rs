@@ -1,0 +1,20 @@
+//! The client commands through which bulk data flows: `synod files`, `produce` and `consume`.
+//!
+//! Unlike `synod-client-commands`, which lists them, this crate is fully optimized. `produce` and `consume` use Kafka's protocol.
+//!
+//! # Invariants
+//! This crate depends on no server crate, and not on `synod-mvcc`.
+//!
+//! # Tests
+//! `files_commands.rs` and `streams.rs` in `tests/suite/` of the crate `synod` run the commands against nodes.
+
+#![deny(clippy::print_stderr)]
+
+#[macro_use]
+extern crate synod_cli;
+
+pub mod brokers;
+pub mod consume;
+pub mod files;
+mod message_json;
+pub mod produce;
