@@ -3,7 +3,9 @@
 use std::io::Write;
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::records::{RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
+use kafka_protocol::records::{
+    Compression, RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions,
+};
 use lz4_flex::frame::{BlockMode, FrameEncoder, FrameInfo};
 use synod_random::SplitMix64 as Random;
 
@@ -89,14 +91,31 @@ fn each_side_reads_what_the_other_writes() {
         assert_eq!(all(&ours, usize::MAX).unwrap(), records);
         assert_eq!(read(&ours, usize::MAX).unwrap().next_offset, i64::from(count));
 
-        let set = RecordBatchDecoder::decode(&mut ours.clone()).unwrap();
+        // The oracle is built without zstd; the workspace's manifest says why.
+        let is_zstd = codec == Codec::Zstd;
+        let unpack = |packed: &mut Bytes, _: Compression| Ok(zstd::decode_all(&packed[..])?.into());
+        let set = RecordBatchDecoder::decode_with_custom_compression(
+            &mut ours.clone(),
+            is_zstd.then_some(unpack),
+        )
+        .unwrap();
         assert_eq!(set.compression as u8, codec as u8);
         let first = &set.records[0];
         assert_eq!((first.producer_id, first.producer_epoch, first.sequence), (1 << 40, 3, 17));
         assert_eq!((&first.key, &first.value), (&records[0].key, &records[0].value));
         let mut theirs = BytesMut::new();
         let options = RecordEncodeOptions { version: 2, compression: set.compression };
-        RecordBatchEncoder::encode(&mut theirs, &set.records, &options).unwrap();
+        let pack = |plain: &mut BytesMut, out: &mut BytesMut, _: Compression| {
+            out.extend_from_slice(&zstd::encode_all(&plain[..], zstd::DEFAULT_COMPRESSION_LEVEL)?);
+            Ok(())
+        };
+        RecordBatchEncoder::encode_with_custom_compression(
+            &mut theirs,
+            &set.records,
+            &options,
+            is_zstd.then_some(pack),
+        )
+        .unwrap();
         assert_eq!(theirs[35..61], ours[35..61], "largest timestamp, producer and count");
         assert_eq!(all(&theirs.freeze(), usize::MAX).unwrap(), records, "{codec:?}");
     }
