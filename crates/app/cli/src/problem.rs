@@ -186,6 +186,18 @@ impl From<synod_client::Error> for Problem {
     }
 }
 
+impl From<synod_kafka_client::Error> for Problem {
+    fn from(error: synod_kafka_client::Error) -> Self {
+        use synod_kafka_client::Error;
+        match error {
+            Error::Absent(text) => Self::Absent(text),
+            Error::Unavailable(text) => Self::Unavailable(text),
+            Error::Unknown(text) => Self::Unknown(text),
+            Error::Refused(text) => Self::Refused(text),
+        }
+    }
+}
+
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -34,7 +34,7 @@ const SEED: u64 = 1;
 
 /// How a message travels between the members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-pub(crate) enum Via {
+pub enum Via {
     /// Each member passes it to some random others
     Gossip,
     /// Each member passes it to the next one

@@ -15,7 +15,7 @@ pub(crate) const TOKEN_VARIABLE: &str = "HADOOP_TOKEN";
 
 /// A WebHDFS file system, as Hadoop's URLs name it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct FileSystem {
+pub struct FileSystem {
     pub(crate) has_tls: bool,
     /// `HOST:PORT`, or the name of an HA name service.
     pub(crate) authority: String,

@@ -6,7 +6,7 @@ use synod_cli::text;
 
 /// One key, a prefix, or a range.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Keys {
+pub struct Keys {
     /// The key; with --prefix, the prefix of the keys
     #[arg(required_unless_present = "all")]
     key: Option<String>,

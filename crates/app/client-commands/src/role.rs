@@ -30,7 +30,7 @@ Examples:
 
 /// What a right allows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-pub(crate) enum Allowed {
+pub enum Allowed {
     /// To read and watch keys, to read and list files, to consume topics, or to see consumer groups.
     Read,
     /// To write and delete keys or files, to produce to topics, or to consume in consumer groups.

@@ -12,11 +12,10 @@ use signals::{Request, ServerSignals};
 use std::ffi::OsString;
 use std::io::Write;
 use std::time::Duration;
-use synod_cli::Global;
 use synod_cli::connection::{Cluster, connect};
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
-use synod_cli::text;
+use synod_cli::{Global, text};
 use synod_client::{Client, Error, Get, Instance, Registration, SessionOptions};
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
@@ -61,7 +60,7 @@ pub enum Service {
 
 /// `synod service register`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Register {
+pub struct Register {
     /// Name of the service
     service: String,
     /// Where clients reach the server

@@ -56,7 +56,7 @@ pub enum Spark {
 
 /// The name nodes that the cluster replaces.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct HdfsHosts {
+pub struct HdfsHosts {
     /// Make hdfs://NAME/PATH, with any port, another name of /PATH; can be repeated
     #[arg(long = "hdfs-host", value_name = "NAME", value_parser = host_name)]
     names: Vec<String>,

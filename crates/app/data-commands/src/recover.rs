@@ -4,7 +4,6 @@ use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use synod_cli::exit::Exit;
 use synod_cli::exit::fail;
 use synod_consensus::GroupId;
 use synod_node::recovery::{
@@ -14,6 +13,7 @@ use synod_node::recovery::{
 use synod_node::{StartError, StartErrorCause};
 use synod_server::exit;
 
+/// Notes for the help of `synod recover`.
 pub const HELP: &str = "\
 Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
 on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
@@ -82,6 +82,7 @@ pub struct RecoverFlags {
     drop_messages: bool,
 }
 
+/// Runs `synod recover`, and returns its exit code.
 pub fn run(flags: &RecoverFlags) -> ExitCode {
     let outcome = recover(flags)
         .map_err(|cause| StartError { data_directory: flags.data_dir.clone(), cause });

@@ -22,6 +22,7 @@ use std::process::ExitCode;
 use synod_cli::Global;
 use synod_cli::output::Format;
 
+/// Notes for the help of `synod bench`.
 pub const HELP: &str = "\
 Examples:
   synod bench                           maximum throughput, then latency at half of it

@@ -12,8 +12,7 @@ use crate::dev::Failed;
 use std::process::ExitCode;
 use synod_chaos::report::{Report, json, text};
 use synod_chaos::{KEY_PREFIX, Rule};
-use synod_cli::exit::Exit;
-use synod_cli::exit::fail;
+use synod_cli::exit::{Exit, fail};
 use synod_cli::output::{Format, print_best_effort};
 
 /// Runs the cluster, prints the report, and returns the exit code.

@@ -23,12 +23,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use std::{fs, io, thread};
-use synod_cli::exit::Exit;
-use synod_cli::exit::fail;
+use synod_cli::exit::{Exit, fail};
 use synod_cli::signals::StopRequests;
 use tempfile::TempDir;
 use tokio::runtime::Builder;
 
+/// Notes for the help of `synod demo`.
 pub const HELP: &str = "\
 Starts three clusters of three nodes, one after the other, on free ports of loopback, with their data
 in a temporary directory, and removes everything at the end. Takes less than a minute.

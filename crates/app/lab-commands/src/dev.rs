@@ -16,10 +16,10 @@ use clap::Args;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use synod_cli::credentials::UserFlags;
-use synod_cli::exit::Exit;
-use synod_cli::exit::fail;
+use synod_cli::exit::{Exit, fail};
 use synod_consensus::Protocol;
 
+/// Notes for the help of `synod dev`.
 pub const HELP: &str = "\
 Node 1 uses port 2379 for clients and 2380 for other nodes, node 2 uses 2381 and 2382, and so on;
 --base-port changes the first of them. The ports for S3 (9000, 9002, ...), Kafka (9092, 9094, ...)

@@ -27,6 +27,7 @@ const EXCESS_PERCENT: u64 = 25;
 /// Slots of the planned table.
 const SLOTS: usize = 4096;
 
+/// Subcommands of `synod placement`.
 #[derive(Subcommand, Clone, Debug)]
 pub enum PlacementCommand {
     /// Compare schemes of consistent hashing
@@ -35,7 +36,7 @@ pub enum PlacementCommand {
 }
 
 #[derive(Args, Clone, Debug)]
-pub(crate) struct CompareFlags {
+pub struct CompareFlags {
     /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(2..=10_000))]
     nodes: u32,
@@ -59,6 +60,7 @@ enum Kind {
     Slots,
 }
 
+/// Runs `synod placement`, and returns its exit code.
 pub fn run(command: &PlacementCommand) -> ExitCode {
     let PlacementCommand::Compare(flags) = command;
     let kinds = if flags.scheme.is_empty() { Kind::value_variants() } else { &flags.scheme };

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use synod_group::recording::replay;
 
+/// Notes for the help of `synod replay`.
 pub const HELP: &str = "\
 A node that is started with `--journal DIRECTORY` writes one recording for each of its groups. It
 holds every input of the group and, at intervals, a fingerprint of the group's output. The replay
@@ -15,6 +16,7 @@ Exit codes:
   1  a replay differs from its recording, or a recording cannot be read
   2  the command line is wrong";
 
+/// Flags of `synod replay`.
 #[derive(Args, Debug)]
 pub struct ReplayFlags {
     /// Recordings to replay
@@ -22,6 +24,7 @@ pub struct ReplayFlags {
     files: Vec<PathBuf>,
 }
 
+/// Runs `synod replay`, and returns its exit code.
 pub fn run(flags: &ReplayFlags) -> ExitCode {
     let failed = flags.files.iter().filter(|path| !replay_file(path)).count();
     ExitCode::from(u8::from(failed > 0))

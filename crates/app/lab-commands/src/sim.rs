@@ -13,6 +13,7 @@ use synod_sim::{FilesScenario, Scenario, SetupFault};
 use synod_workload::{Kind, Workload};
 use total::Total;
 
+/// Notes for the help of `synod sim`.
 pub const HELP: &str = "\
 On the same commit, a seed repeats a run byte for byte.
 
@@ -37,6 +38,7 @@ Exit codes:
   1  a guarantee was violated: the output says which, and how to repeat the run
   2  the command line is wrong";
 
+/// Flags of `synod sim`.
 #[derive(Args, Debug)]
 pub struct SimFlags {
     /// Consensus protocol, raft or paxos [default: both]
@@ -116,6 +118,7 @@ fn workload(name: &str) -> Result<NamedWorkload, String> {
     Ok(NamedWorkload { name: name.into(), workload })
 }
 
+/// Runs `synod sim`, and returns its exit code.
 pub fn run(flags: &SimFlags) -> ExitCode {
     // The simulator reports panics as violations, in one line each; omit their default output.
     std::panic::set_hook(Box::new(|_| {}));

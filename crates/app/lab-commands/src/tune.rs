@@ -21,6 +21,7 @@ use synod_cli::output::{Format, print_best_effort};
 use synod_tune::{Conclusion, Options, Sample, Tuner, Verdict, report, run_duration};
 use trial::Trials;
 
+/// Notes for the help of `synod tune`.
 pub const HELP: &str = "\
 Examples:
   synod tune --workload mine.toml --dir /data/scratch    ten minutes on the disk of /data
@@ -39,6 +40,7 @@ Exit codes:
   2  the command line or the workload file is wrong, or the directory is not empty
   3  a cluster with the starting settings does not run the workload";
 
+/// Runs `synod tune`, and returns its exit code.
 pub fn run(flags: &TuneFlags, global: &Global) -> ExitCode {
     let conclusion = match tune(flags, global) {
         Ok(conclusion) => conclusion,

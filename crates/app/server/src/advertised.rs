@@ -2,9 +2,9 @@
 
 use crate::bound::Bound;
 use crate::plan::Plan;
-use synod_cli::url::{HostPort, Scheme};
 use synod_admin_server::ProtocolPorts;
 use synod_api::synod::cluster::v1::Port;
+use synod_cli::url::{HostPort, Scheme};
 use synod_kafka_rules::brokers::Address;
 
 const KAFKA: &str = "kafka";

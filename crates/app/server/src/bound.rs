@@ -2,10 +2,10 @@
 
 use crate::listen::listen;
 use crate::serve::Failed;
-use synod_cli::url::{HostPort, Scheme};
-use synod_cli::exit::Exit;
 use std::io;
 use std::net::TcpListener;
+use synod_cli::exit::Exit;
+use synod_cli::url::{HostPort, Scheme};
 use synod_frontend::{ClientPort, DescriptorLimit};
 use synod_tls::ServerTls;
 

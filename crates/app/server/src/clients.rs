@@ -1,6 +1,7 @@
 //! Serves the clients of a node that has started, until it stops.
 
 use crate::advertised::kafka_addresses;
+use crate::compute::ComputeEngine;
 use crate::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use crate::logins::log_state;
 use crate::notify::{notify_ready, print_state};
@@ -9,12 +10,11 @@ use crate::root_password;
 use crate::root_password::RootPassword;
 use crate::root_reset::serve_resets;
 use crate::serve::Failed;
-use synod_cli::signals::StopRequests;
-use crate::compute::ComputeEngine;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{AccessControl, Backend, Context};
 use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, StreamsMonitor};
+use synod_cli::signals::StopRequests;
 use synod_consensus::GroupId;
 use synod_files_server::Files;
 use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};

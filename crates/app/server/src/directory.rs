@@ -6,8 +6,8 @@
 
 use crate::plan::Plan;
 use crate::serve::Failed;
-use synod_cli::exit::Exit;
 use std::path::Path;
+use synod_cli::exit::Exit;
 use synod_node::identity::{IDENTITY_FILE, Identity};
 use tracing::warn;
 

@@ -11,16 +11,15 @@ mod flags;
 mod objection;
 mod settings;
 
-use crate::directory::node_in;
-use synod_cli::exit::fail;
-use synod_cli::exit::{EXIT_CODES, Exit};
 use crate::StartFlags;
+use crate::directory::node_in;
 use clap::{Args, Parser};
 use settings::{Setting, Translated};
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use synod_cli::exit::{EXIT_CODES, Exit, fail};
 
 const HELP: &str = "\
 Runs one Synod node with the command line of an etcd member. A flag has one or two dashes

@@ -5,47 +5,47 @@ use synod_node::identity::IdentityError;
 use synod_node::{StartError, StartErrorCause, StopReason};
 use synod_storage::OpenError;
 
-    /// Returns the exit code of a node that did not start.
-    pub fn of_start_error(error: &StartError) -> Exit {
-        match &error.cause {
-            StartErrorCause::Directory(_)
-            | StartErrorCause::Lock(_)
-            | StartErrorCause::Recording(_)
-            | StartErrorCause::Listener(_) => Exit::CannotStart,
-            StartErrorCause::Identity(IdentityError::Io { .. })
-            | StartErrorCause::Log(OpenError::Io { .. })
-            | StartErrorCause::LogWrite(_)
-            | StartErrorCause::Engine(_) => Exit::Disk,
-            StartErrorCause::Identity(IdentityError::Format(_))
-            | StartErrorCause::Identity(IdentityError::DataWithoutIdentity)
-            | StartErrorCause::Log(_)
-            | StartErrorCause::LogLost(_)
-            | StartErrorCause::EngineLost { .. }
-            | StartErrorCause::Unreadable(_)
-            | StartErrorCause::State(_) => Exit::Data,
-            StartErrorCause::Identity(_)
-            | StartErrorCause::NothingToContinue
-            | StartErrorCause::MajorityAnswers(_)
-            | StartErrorCause::KeySpaceElsewhere(_)
-            | StartErrorCause::KeySpacesWouldBeLost(_)
-            | StartErrorCause::FilesWouldBeLost
-            | StartErrorCause::SagasWouldBeLost
-            | StartErrorCause::MessagesWouldBeLost
-            | StartErrorCause::NoMessagesToContinue
-            | StartErrorCause::ChunksWouldBeFreed
-            | StartErrorCause::KeySpaceShared(_) => Exit::CannotStart,
-            StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Exit::Refused,
-            StartErrorCause::Stopped | StartErrorCause::System(_) => Exit::Other,
-        }
+/// Returns the exit code of a node that did not start.
+pub fn of_start_error(error: &StartError) -> Exit {
+    match &error.cause {
+        StartErrorCause::Directory(_)
+        | StartErrorCause::Lock(_)
+        | StartErrorCause::Recording(_)
+        | StartErrorCause::Listener(_) => Exit::CannotStart,
+        StartErrorCause::Identity(IdentityError::Io { .. })
+        | StartErrorCause::Log(OpenError::Io { .. })
+        | StartErrorCause::LogWrite(_)
+        | StartErrorCause::Engine(_) => Exit::Disk,
+        StartErrorCause::Identity(IdentityError::Format(_))
+        | StartErrorCause::Identity(IdentityError::DataWithoutIdentity)
+        | StartErrorCause::Log(_)
+        | StartErrorCause::LogLost(_)
+        | StartErrorCause::EngineLost { .. }
+        | StartErrorCause::Unreadable(_)
+        | StartErrorCause::State(_) => Exit::Data,
+        StartErrorCause::Identity(_)
+        | StartErrorCause::NothingToContinue
+        | StartErrorCause::MajorityAnswers(_)
+        | StartErrorCause::KeySpaceElsewhere(_)
+        | StartErrorCause::KeySpacesWouldBeLost(_)
+        | StartErrorCause::FilesWouldBeLost
+        | StartErrorCause::SagasWouldBeLost
+        | StartErrorCause::MessagesWouldBeLost
+        | StartErrorCause::NoMessagesToContinue
+        | StartErrorCause::ChunksWouldBeFreed
+        | StartErrorCause::KeySpaceShared(_) => Exit::CannotStart,
+        StartErrorCause::Bootstrap(_) | StartErrorCause::CannotJoin(_) => Exit::Refused,
+        StartErrorCause::Stopped | StartErrorCause::System(_) => Exit::Other,
     }
+}
 
-    /// Returns the exit code of a node that has stopped.
-    pub(crate) fn of_stop(reason: &StopReason) -> Exit {
-        match reason {
-            StopReason::Requested => Exit::Requested,
-            StopReason::Disk(_) => Exit::Disk,
-            StopReason::State(_) | StopReason::Outdated(_) => Exit::Data,
-            StopReason::Bootstrap(_) | StopReason::Removed => Exit::Refused,
-            StopReason::Panicked(_) => Exit::Panicked,
-        }
+/// Returns the exit code of a node that has stopped.
+pub(crate) fn of_stop(reason: &StopReason) -> Exit {
+    match reason {
+        StopReason::Requested => Exit::Requested,
+        StopReason::Disk(_) => Exit::Disk,
+        StopReason::State(_) | StopReason::Outdated(_) => Exit::Data,
+        StopReason::Bootstrap(_) | StopReason::Removed => Exit::Refused,
+        StopReason::Panicked(_) => Exit::Panicked,
     }
+}

@@ -1,7 +1,6 @@
 //! Runs the node's store of chunks. Every node has one, whether or not it has a port for S3.
 
 use crate::client_threads;
-use synod_cli::duration::parse_duration;
 use crate::serve::Failed;
 use clap::Args;
 use std::convert::Infallible;
@@ -10,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::AccessControl;
+use synod_cli::duration::parse_duration;
 use synod_files_server::{DIRECTORY, FilesOptions, FilesService};
 use synod_node::{NodeHandle, StopReason};
 use tokio::runtime::{Builder, Runtime};

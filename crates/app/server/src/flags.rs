@@ -1,25 +1,26 @@
 //! The flags of `synod start`. They have etcd's names where etcd has such a flag.
 
-use synod_cli::logging::LogLevel;
-use synod_cli::duration::parse_duration;
+use crate::compute::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::logins::LoginFlags;
 use crate::protocols::ProtocolFlags;
 use crate::sagas::SagaFlags;
 use crate::tls::TlsFlags;
 use crate::tuning::TuningFlags;
-use crate::compute::ComputeFlags;
-use synod_cli::exit::EXIT_CODES;
 use clap::{Args, ValueEnum};
 use std::num::ParseIntError;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
+use synod_cli::duration::parse_duration;
+use synod_cli::exit::EXIT_CODES;
+use synod_cli::logging::LogLevel;
 use synod_consensus::Protocol;
 use synod_etcd_server::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
 use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
 
+/// Notes for the help of `synod start`.
 pub const HELP: &str = EXIT_CODES;
 
 /// Checks the name of a zone.

@@ -4,11 +4,11 @@
 use crate::bound::to_tokio;
 use crate::listen::listen;
 use crate::plan::Plan;
-use synod_cli::url::{HostPort, Scheme};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{AccessControl, Audit, Context, LoginOptions};
+use synod_cli::url::{HostPort, Scheme};
 use synod_consensus::{GroupId, StoreId};
 use synod_etcd_server::Limits;
 use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Origins, RelayedClient};

@@ -47,10 +47,10 @@ pub use directory::{has_cluster, has_etcd_member};
 pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 
-use synod_cli::exit::{Exit, fail};
-use synod_cli::logging;
 use std::num::NonZero;
 use std::process::ExitCode;
+use synod_cli::exit::{Exit, fail};
+use synod_cli::logging;
 use tokio::runtime::Builder;
 
 /// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
@@ -80,4 +80,3 @@ fn client_threads() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
     (processors - 1).max(1)
 }
-

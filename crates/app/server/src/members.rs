@@ -1,8 +1,8 @@
 //! Checks that the list of members agrees with the URLs of this node. Pure.
 
 use crate::tls::Urls;
-use synod_cli::url::HostPort;
 use std::net::IpAddr;
+use synod_cli::url::HostPort;
 
 /// Returns what contradicts itself in `--initial-cluster`: names or URLs that occur twice, and a URL
 /// of this node that it does not advertise.

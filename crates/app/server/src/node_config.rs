@@ -2,9 +2,9 @@
 
 use crate::plan::Plan;
 use crate::serve::Failed;
-use synod_cli::exit::Exit;
 use std::path::PathBuf;
 use synod_access::ClusterKind;
+use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 use synod_node::identity::{IDENTITY_FILE, IdentityFile};
 use synod_node::{JoinTarget, NodeConfig};

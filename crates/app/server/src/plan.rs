@@ -1,5 +1,6 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
+use crate::compute::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
 use crate::members::{contradictions, unadvertised};
@@ -8,13 +9,12 @@ use crate::retention::parse_retention;
 use crate::sagas::SagaFlags;
 use crate::timing::Timing;
 use crate::tls::{TlsPlan, Urls};
-use synod_cli::url::{HostPort, Scheme};
-use crate::compute::ComputeFlags;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_access::LoginOptions;
 use synod_balance::Policy;
+use synod_cli::url::{HostPort, Scheme};
 use synod_consensus::Protocol;
 use synod_etcd_server::Limits;
 use synod_mvcc::Retention;

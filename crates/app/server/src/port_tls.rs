@@ -2,8 +2,8 @@
 
 use crate::plan::Plan;
 use crate::serve::Failed;
-use synod_cli::url::HostPort;
 use synod_cli::exit::Exit;
+use synod_cli::url::HostPort;
 use synod_frontend::Metrics;
 use synod_node::PeerTls;
 use synod_tls::{FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};

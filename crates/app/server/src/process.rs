@@ -4,11 +4,11 @@
 //! A node is either healthy or gone: a panic on a thread that the node needs ends the process.
 //! Requests run on other threads, where a panic ends one request.
 
-use synod_cli::process::create_private_files;
-use synod_cli::exit::Exit;
-use synod_cli::logging::print_error;
 use std::panic::{set_hook, take_hook};
 use std::thread;
+use synod_cli::exit::Exit;
+use synod_cli::logging::print_error;
+use synod_cli::process::create_private_files;
 
 /// The threads that a node needs. The links to other nodes run on the core thread, too.
 const NEEDED_THREADS: [&str; 7] = [

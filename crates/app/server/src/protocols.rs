@@ -5,11 +5,11 @@
 mod tests;
 
 use crate::timing::Timing;
-use synod_cli::url::HostPort;
 use crate::zookeeper::ZookeeperFlags;
 use clap::Args;
 use std::path::Path;
 use std::sync::Arc;
+use synod_cli::url::HostPort;
 use synod_frontend::Protocol;
 use synod_s3_server::{Domain, S3};
 

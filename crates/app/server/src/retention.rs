@@ -1,7 +1,7 @@
 //! Reads how much history is kept from etcd's two flags. Pure.
 
-use synod_cli::duration::parse_duration;
 use std::time::Duration;
+use synod_cli::duration::parse_duration;
 use synod_mvcc::Retention;
 
 const HOUR_SECONDS: u64 = 60 * 60;

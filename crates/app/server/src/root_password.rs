@@ -6,8 +6,6 @@
 //! - A node that knows that authentication was enabled once does not wait for other nodes.
 
 use crate::serve::Failed;
-use synod_cli::credentials::read_password;
-use synod_cli::exit::Exit;
 use std::path::Path;
 use std::time::Duration;
 use synod_access::{Audit, AuditEvent, AuditResult, Backend, Context, Failure, Refused, draw};
@@ -15,6 +13,8 @@ use synod_auth::{
     Accounts, Caller, Change, ChangeRefusal, HashCost, PASSWORD_BYTES_MAX, Password, ROOT,
     settings_key,
 };
+use synod_cli::credentials::read_password;
+use synod_cli::exit::Exit;
 use synod_consensus::GroupId;
 use synod_mvcc::{KeyRange, Range, Revision};
 use synod_node::NodeHandle;

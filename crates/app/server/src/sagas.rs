@@ -1,10 +1,10 @@
 //! The flags for sagas, TCC, two-phase messages and XA.
 
-use synod_cli::duration::parse_duration;
 use crate::serve::Failed;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
+use synod_cli::duration::parse_duration;
 use synod_frontend::{DescriptorLimit, Site};
 use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
 use synod_tls::{ClientFiles, ClientTls, Identity, Trust};

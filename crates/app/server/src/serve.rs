@@ -1,10 +1,8 @@
 //! Starts a node and its client listeners, and stops them.
 
-use crate::exit;
-use crate::advertised;
-use crate::audit;
 use crate::bound::Bound;
 use crate::clients::{ClientPorts, Services, serve_clients};
+use crate::compute::ComputeEngine;
 use crate::files::{FilesThreads, stop_on_failure};
 use crate::node_config::node_config;
 use crate::node_facts::node_facts;
@@ -12,13 +10,12 @@ use crate::notify::print_state;
 use crate::open_files::OpenFiles;
 use crate::plan::Plan;
 use crate::port_tls::PortTls;
-use crate::root_password;
-use synod_cli::signals::StopRequests;
-use crate::compute::ComputeEngine;
-use synod_cli::exit::Exit;
+use crate::{advertised, audit, exit, root_password};
 use std::net::TcpListener;
 use std::sync::Arc;
 use synod_access::AccessControl;
+use synod_cli::exit::Exit;
+use synod_cli::signals::StopRequests;
 use synod_node::identity::IDENTITY_FILE;
 use synod_node::{Node, NodeConfig, NodeHandle, StopReason};
 use tracing::info;

@@ -4,9 +4,9 @@
 //! A port with an `https` URL has a certificate. The peer port uses TLS with every peer or with
 //! none.
 
-use synod_cli::url::{HostPort, Scheme};
 use clap::Args;
 use std::path::{Path, PathBuf};
+use synod_cli::url::{HostPort, Scheme};
 use synod_tls::{AllowedNames, Identity, PeerFiles, SelfSigned, ServerFiles};
 
 /// Directory, in the data directory, of self-signed certificates.

@@ -1,11 +1,11 @@
 //! `--auth-token`: what kind of token a login returns, with etcd's options.
 
-use synod_cli::duration::parse_duration;
 use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{JwtKey, TokenKind};
+use synod_cli::duration::parse_duration;
 
 const METHOD: &str = "sign-method";
 const PUBLIC_KEY: &str = "pub-key";

@@ -158,7 +158,9 @@ fn main() -> ExitCode {
         Command::Chaos(flags) => chaos::run(&flags, global.output),
         Command::Completion(flags) => manual::complete(&flags, documented_cli()),
         Command::Manual(flags) => manual::write(&flags, documented_cli()),
-        Command::Client(command) => synod_cli::run(command.run(&global, &LocalDirectories), global.output),
+        Command::Client(command) => {
+            synod_cli::run(command.run(&global, &LocalDirectories), global.output)
+        }
         Command::Data(command) => synod_cli::run(command.run(&global), global.output),
         Command::Compute(command) => synod_cli::run(command.run(&global), global.output),
     }

@@ -1,9 +1,6 @@
 //! `synod completion` and `synod manual`: shell completions and manual pages, generated from the
 //! definitions of the commands.
 
-use synod_cli::output;
-use synod_cli::exit::Exit;
-use synod_cli::exit::fail;
 use clap::{Args, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
@@ -11,6 +8,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use synod_cli::exit::{Exit, fail};
+use synod_cli::output;
 
 pub(crate) const COMPLETION_HELP: &str = "\
 For bash, once the package bash-completion is installed:

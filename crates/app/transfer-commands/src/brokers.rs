@@ -10,7 +10,7 @@ use synod_cli::ports::ports_of_members;
 use synod_cli::problem::Problem;
 use synod_cli::url::{HostPort, Scheme};
 use synod_client::{Call, Kind};
-use synod_kafka_client::{Client, Error, Login, Mechanism, Options};
+use synod_kafka_client::{Client, Login, Mechanism, Options};
 use synod_kafka_wire::records::Codec;
 
 /// How to reach the brokers.
@@ -157,17 +157,6 @@ pub(crate) fn check_partition(asked: Option<i32>, topic: &str, count: i32) -> Re
             count - 1
         ))),
         _ => Ok(()),
-    }
-}
-
-impl From<Error> for Problem {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Absent(text) => Self::Absent(text),
-            Error::Unavailable(text) => Self::Unavailable(text),
-            Error::Unknown(text) => Self::Unknown(text),
-            Error::Refused(text) => Self::Refused(text),
-        }
     }
 }
 

@@ -4,11 +4,10 @@ use crate::brokers::{BrokerFlags, Delimiter, check_partition};
 use crate::message_json;
 use clap::Args;
 use std::io::{self, BufWriter, Write};
-use synod_cli::CommandFuture;
 use synod_cli::connection::Cluster;
 use synod_cli::output::{Format, Report};
 use synod_cli::problem::Problem;
-use synod_cli::{Global, text};
+use synod_cli::{CommandFuture, Global, text};
 use synod_kafka_client::{Client, Consumer, Edge, Error, Fetched, IfMissing, Offsets};
 use synod_kafka_wire::records::Record;
 

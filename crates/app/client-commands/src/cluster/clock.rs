@@ -30,7 +30,7 @@ const OLD_RELEASE: &str =
 
 /// `synod cluster clock`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Clock {
+pub struct Clock {
     #[command(subcommand)]
     change: Option<Change>,
 }

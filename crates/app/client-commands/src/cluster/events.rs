@@ -31,7 +31,7 @@ that a proxy has ejected.";
 
 /// `synod cluster events`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Events {
+pub struct Events {
     /// Only events within this period, such as 10m
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     since: Option<Duration>,

@@ -36,7 +36,7 @@ Needs the role root. `synod backup create` reports each complete backup to the c
 
 /// `synod cluster slow`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Slow {
+pub struct Slow {
     /// Only the request with this id
     id: Option<String>,
 }

@@ -13,7 +13,7 @@ use tonic::{Code, Response};
 /// The flag that selects files instead of keys.
 #[derive(Args, Clone, Debug)]
 #[command(mut_args = key_is_optional)]
-pub(crate) struct Files {
+pub struct Files {
     /// Select the files of a bucket, or those whose names begin with PREFIX; the bucket '*' stands for all
     #[arg(id = "files", long = "files", value_name = "BUCKET[/PREFIX]")]
     #[arg(conflicts_with_all = ["key", "prefix", "from_key", "all"])]

@@ -14,7 +14,7 @@ use synod_client::Kind;
 
 /// The flags that select topics or consumer groups instead of keys.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Streams {
+pub struct Streams {
     /// Select a topic, or with 'PREFIX*' all whose names begin with PREFIX
     #[arg(long, value_name = "NAME")]
     #[arg(conflicts_with_all = ["key", "prefix", "from_key", "all", "files", "consumer_group"])]

@@ -43,7 +43,7 @@ const EXECUTOR_DIRECTORY: &str = ".";
 
 /// Flags of `synod spark submit`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Submit {
+pub struct Submit {
     #[command(flatten)]
     hosts: HdfsHosts,
     /// Options of spark-submit, the application, and its arguments

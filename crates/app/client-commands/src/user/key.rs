@@ -41,7 +41,7 @@ Example:
 
 /// Subcommands of `synod user key`.
 #[derive(Subcommand, Clone, Debug)]
-pub(crate) enum Key {
+pub enum Key {
     /// Create an access key, and print its id and secret
     #[command(after_help = CREATE_HELP)]
     Create {

@@ -14,10 +14,9 @@ use clap::Args;
 use serde_json::json;
 use std::path::PathBuf;
 use synod_backup::{Backup, BackupDirectory, BackupWriter, Cluster, Format, Missing};
-use synod_cli::Global;
-use synod_cli::connection;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
+use synod_cli::{Global, connection};
 use synod_node::ClusterVersion;
 
 /// Notes for the help.
@@ -45,7 +44,7 @@ Example:
 
 /// Arguments of the command.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Create {
+pub struct Create {
     /// Where backups are stored, on this machine; created if it does not exist
     directory: PathBuf,
     /// Save only this key space

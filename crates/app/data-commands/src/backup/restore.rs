@@ -91,7 +91,7 @@ const OF_NEW_CLUSTER: [&str; 9] = [
 
 /// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Restore {
+pub struct Restore {
     /// The directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
     /// directory of a stopped etcd
     source: PathBuf,

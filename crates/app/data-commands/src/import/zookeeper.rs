@@ -43,7 +43,7 @@ cluster.";
 
 /// The flags of `synod import zookeeper`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Flags {
+pub struct Flags {
     /// The servers of the ensemble
     #[arg(value_name = "HOST:PORT", value_delimiter = ',', required = true)]
     servers: Vec<String>,

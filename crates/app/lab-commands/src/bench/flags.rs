@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_bench::Pace;
-use synod_cli::duration::parse_duration;
-use synod_cli::duration::seconds;
+use synod_cli::duration::{parse_duration, seconds};
 use synod_workload::Spacing;
 
 pub(super) const DEFAULT_WORKLOAD: &str = "mixed";
 
+/// Flags of `synod bench`.
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct BenchFlags {

@@ -13,6 +13,7 @@ use synod_cli::duration::parse_duration;
 use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 
+/// Notes for the help of `synod chaos`.
 pub const HELP: &str = "\
 Starts a new cluster on free loopback ports, and deletes it at the end. It never touches a running
 one, and needs no privileges. Its clients use keys below `synod-chaos/`.
@@ -51,6 +52,7 @@ const FAULT_DURATIONS: RangeInclusive<Duration> =
 /// The value of `--faults` for a healthy cluster.
 const NO_FAULTS: &str = "none";
 
+/// Flags of `synod chaos`.
 #[derive(Args, Debug)]
 pub struct ChaosFlags {
     /// Time in which faults occur, in seconds [default: 30, or until COMMAND ends]

@@ -5,14 +5,14 @@ use crate::scratch::ScratchFlags;
 use clap::{Args, ValueEnum, value_parser};
 use std::time::Duration;
 use synod_bench::Pace;
-use synod_cli::duration::parse_duration;
-use synod_cli::duration::seconds;
+use synod_cli::duration::{parse_duration, seconds};
 use synod_tune::{Goal, Options};
 use synod_workload::Spacing;
 
 /// The longest budget. A search has a limited number of runs, and a longer one is a typing error.
 const BUDGET_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
+/// Flags of `synod tune`.
 #[derive(Args, Clone, Debug)]
 pub struct TuneFlags {
     /// Operations to send: a preset of `synod bench`, or a TOML file

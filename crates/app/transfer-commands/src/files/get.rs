@@ -28,7 +28,7 @@ Examples:
 
 /// `synod files get`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Get {
+pub struct Get {
     /// The object or directory
     #[arg(value_name = "BUCKET/KEY", value_parser = Location::parse)]
     from: Location,

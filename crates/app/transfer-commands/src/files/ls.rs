@@ -23,7 +23,7 @@ Examples:
 
 /// `synod files ls`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Ls {
+pub struct Ls {
     /// What the names begin with [default: list the buckets]
     #[arg(value_name = "BUCKET[/PREFIX]", value_parser = Location::parse)]
     prefix: Option<Location>,

@@ -20,7 +20,7 @@ Examples:
 
 /// `synod files mv`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Mv {
+pub struct Mv {
     /// The object or directory
     #[arg(value_name = "BUCKET/KEY", value_parser = Location::parse)]
     from: Location,

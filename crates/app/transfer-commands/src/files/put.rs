@@ -33,7 +33,7 @@ Examples:
 
 /// `synod files put`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Put {
+pub struct Put {
     /// The file or directory; - for the standard input
     #[arg(value_name = "PATH")]
     from: PathBuf,

@@ -24,7 +24,7 @@ Examples:
 
 /// `synod files rm`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Rm {
+pub struct Rm {
     /// The object, directory or bucket
     #[arg(value_name = "BUCKET[/KEY]", value_parser = Location::parse)]
     location: Location,

@@ -24,7 +24,7 @@ Example:
 
 /// `synod files uploads`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Uploads {
+pub struct Uploads {
     /// What the names begin with [default: all buckets]
     #[arg(value_name = "BUCKET[/PREFIX]", value_parser = Location::parse)]
     prefix: Option<Location>,

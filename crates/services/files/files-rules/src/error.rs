@@ -1,8 +1,8 @@
 //! Why a request is not carried out. Protocols have their own codes for these.
 
-use synod_contract::files::NameError;
 use crate::limits::*;
 use std::fmt;
+use synod_contract::files::NameError;
 use synod_mvcc::ReadError;
 
 /// Why a request is certainly not carried out.
@@ -74,8 +74,8 @@ pub enum Refusal {
     StreamTooLong,
 }
 
-impl From<NameError> for Refusal {
-    fn from(error: NameError) -> Self {
+impl Refusal {
+    pub(crate) fn of_name(error: NameError) -> Self {
         match error {
             NameError::InvalidBucketName => Self::InvalidBucketName,
             NameError::NoSuchBucket => Self::NoSuchBucket,

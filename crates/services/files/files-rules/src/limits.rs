@@ -1,6 +1,8 @@
 //! The limits of names, objects and entries, each with its reason.
 
-pub use synod_contract::files::{BUCKET_BYTES_MAX, KEY_BYTES_MAX, PARTS_MAX, PART_BYTES_MIN, PIECE_BYTES_MAX, REPORTED_NAMES_MAX};
+pub use synod_contract::files::{
+    BUCKET_BYTES_MAX, KEY_BYTES_MAX, PART_BYTES_MIN, PARTS_MAX, PIECE_BYTES_MAX, REPORTED_NAMES_MAX,
+};
 
 /// The number of buckets of a cluster, as in S3. They are listed in one response.
 pub const BUCKETS_MAX: u64 = 10_000;

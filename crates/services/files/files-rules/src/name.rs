@@ -16,7 +16,7 @@ impl Name {
     /// The key is invalid, or no bucket can have this name ([`Refusal::NoSuchBucket`]).
     pub fn new(bucket: impl Into<String>, key: impl Into<String>) -> Result<Self, Refusal> {
         let (bucket, key) = (bucket.into(), key.into());
-        check_object_name(&bucket, &key)?;
+        check_object_name(&bucket, &key).map_err(Refusal::of_name)?;
         Ok(Self { bucket, key })
     }
 
@@ -44,7 +44,7 @@ impl fmt::Display for Name {
 /// # Errors
 /// [`Refusal::InvalidBucketName`].
 pub fn check_bucket_name(name: &str) -> Result<(), Refusal> {
-    Ok(files::check_bucket_name(name)?)
+    files::check_bucket_name(name).map_err(Refusal::of_name)
 }
 
 /// Checks the name of a new bucket by S3's rules, which make it a valid host name.
