@@ -3,7 +3,7 @@
 use crate::access::{Access, denied};
 use crate::limits::AUDITED_KEY_BYTES_MAX;
 use crate::{AccessControl, AuditEvent, AuditResult, Audited, Context, Failure};
-use synod_auth::{is_access_key_id, Caller, Denied};
+use synod_auth::{Caller, Denied, is_access_key_id};
 
 impl AccessControl {
     /// The access of a client that names an access key, [for the request](Access::for_request) `audited`.

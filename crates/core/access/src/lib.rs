@@ -82,7 +82,6 @@ pub use overview::{
 pub use peers::{Opening, Peers};
 pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use problems::{MemberProblem, MemberProblems};
-pub use synod_contract::proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use safety::{Judge, SharedJudge};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,
@@ -90,6 +89,7 @@ pub use status::{
 };
 pub use synod_catalog::BackupRecord;
 pub use synod_clock::ClusterClock;
+pub use synod_contract::proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 pub use synod_metrics::Histogram;
 pub use synod_transport::{InboundStream, LinkMetrics, Service, Stream};
 pub use time::{TimeChange, TimeRefusal};

@@ -1,7 +1,7 @@
 //! The cluster's members, and changes of them.
 
-use synod_contract::refusals::{HAND_OVER_IN_PROGRESS, HAND_OVER_NEEDED};
 use std::fmt;
+use synod_contract::refusals::{HAND_OVER_IN_PROGRESS, HAND_OVER_NEEDED};
 
 /// A member of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]

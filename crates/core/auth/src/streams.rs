@@ -2,10 +2,10 @@
 //!
 //! A grant has a *pattern*: a name, or a prefix followed by `*`.
 
-use synod_contract::refusals::MANAGE_NEEDS_TOPICS;
 use crate::limits::{GROUP_PATTERN_BYTES_MAX, TOPIC_NAME_BYTES_MAX};
 use crate::{Need, Permission};
 use std::fmt;
+use synod_contract::refusals::MANAGE_NEEDS_TOPICS;
 
 /// What a request does with a topic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

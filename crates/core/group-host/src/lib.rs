@@ -20,7 +20,7 @@
 //!   answers wrongly.
 //!
 //! # Tests
-//! Each module has its own, and `module_cycles.rs` checks that the modules import each other in no
+//! Each module has its own, and one checks that the modules import each other in no
 //! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/core/node/tests/` runs hosts in whole nodes.
 
 mod admission;
@@ -44,8 +44,6 @@ mod hosting;
 mod inbox;
 pub mod limits;
 mod log_thread;
-#[cfg(test)]
-mod module_cycles;
 mod open_group;
 pub mod paths;
 mod peer_sender;
@@ -89,3 +87,8 @@ pub use start::OpenHost;
 pub use stop_signal::StopSignal;
 pub use transactions::{GroupLocator, Transactions};
 pub use tuning::Tuning;
+
+#[test]
+fn the_modules_import_each_other_in_no_cycle() {
+    synod_testkit::module_cycles::assert_none(env!("CARGO_MANIFEST_DIR"));
+}

@@ -6,7 +6,6 @@ mod facts;
 mod proxies;
 mod silences;
 
-use synod_contract::gossip::load_percent;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::limits::GOSSIP_PACKETS_MAX;
@@ -22,6 +21,7 @@ use std::time::{Duration, SystemTime};
 use synod_access::{LackOfRoom, NodeView};
 use synod_catalog::Reach;
 use synod_consensus::{GroupId, StoreId};
+use synod_contract::gossip::load_percent;
 use synod_gossip::{Broadcast, Event, Gossip, Peer, Settings};
 use synod_group_host::random;
 use tokio::sync::mpsc;
@@ -267,4 +267,3 @@ impl NodeHandle {
         members.chain(self.shared.broadcasts.proxies.view(Instant::now())).collect()
     }
 }
-

@@ -1,12 +1,12 @@
 //! A server that answers every call with an empty message. Measuring it shows the limits of the
 //! load generator, the protocol and the machine.
 
-use std::pin::Pin;
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http::{HeaderMap, HeaderValue, Request, Response, header};
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::{TcpListener, TcpStream};

@@ -1,9 +1,5 @@
 //! etcd's database and its write-ahead log.
 
-#[allow(dead_code, reason = "the tests of `synod-etcd-file` use the rest")]
-#[path = "../../../services/etcd/etcd-file/tests/suite/common/mod.rs"]
-mod writer;
-
 use crate::Target;
 use crate::input::{joined, parts};
 use std::io::Cursor;
@@ -13,7 +9,7 @@ use synod_api::mvccpb::KeyValue;
 use synod_etcd_file::{
     Accounts, Database, FileError, Lease, Member, Moment, SnapshotWriter, Write,
 };
-use writer::{MemberWriter, put};
+use synod_testkit::etcd_member::{MemberWriter, put};
 
 /// A database, or a snapshot, which has a hash at its end.
 pub(crate) const DATABASE: Target = Target {

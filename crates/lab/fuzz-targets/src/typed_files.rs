@@ -1,11 +1,11 @@
 //! Files that people type: certificates and keys, etcd's configuration, workloads.
 
-use synod_cli::{duration, url};
-use synod_server::etcd::config_file;
 use crate::Target;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use synod_access::JwtKey;
+use synod_cli::{duration, url};
+use synod_server::etcd::config_file;
 use synod_text::{decode, decode_lossy, saved_forms};
 use synod_tls::{Certificate, pem};
 use synod_workload::{Workload, presets};

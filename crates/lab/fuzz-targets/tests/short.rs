@@ -3,15 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-#[path = "../../sim/tests/suite/budget.rs"]
-mod budget;
-
-use budget::budget;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, panic, thread};
 use synod_fuzz_targets::{TARGETS, Target};
 use synod_random::SplitMix64;
+use synod_testkit::budget;
 
 /// Mutations for each target: about a second of each kind.
 const FAST_INPUTS: usize = 5000;

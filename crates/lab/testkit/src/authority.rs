@@ -1,8 +1,5 @@
 //! Certificate authorities for tests, and their files.
 
-#![allow(dead_code, unreachable_pub, reason = "each test uses a part of it")]
-#![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
-
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose, date_time_ymd,
@@ -13,13 +10,16 @@ use std::path::{Path, PathBuf};
 /// Where a certificate and its key lie.
 #[derive(Clone, Debug)]
 pub struct Pair {
+    /// The certificate, in PEM.
     pub certificate: PathBuf,
+    /// The private key, in PEM.
     pub key: PathBuf,
 }
 
 /// Signs certificates. Its own is at `file`.
 pub struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
+    /// The CA's certificate, in PEM.
     pub file: PathBuf,
 }
 

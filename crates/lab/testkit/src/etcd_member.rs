@@ -1,4 +1,4 @@
-//! Writes the data directory of a member.
+//! Writes the data directory of an etcd member.
 
 use bytes::Bytes;
 use prost::Message;
@@ -58,18 +58,20 @@ struct Snapshot {
 }
 
 /// A data directory, and the log that is written to it.
-pub(crate) struct MemberWriter {
-    pub(crate) directory: TempDir,
-    /// The current file of the log, and its path.
-    pub(crate) log: Vec<u8>,
-    pub(crate) path: PathBuf,
+pub struct MemberWriter {
+    /// The data directory.
+    pub directory: TempDir,
+    /// The content of the log's current file.
+    pub log: Vec<u8>,
+    /// The path of the log's current file.
+    pub path: PathBuf,
     sequence: u64,
     checksum: u32,
 }
 
 impl MemberWriter {
     /// A member whose database ends with the entry `applied`, and whose log begins after `released`.
-    pub(crate) fn new(applied: u64, released: u64) -> Self {
+    pub fn new(applied: u64, released: u64) -> Self {
         let directory = tempfile::tempdir().unwrap();
         for part in ["member/snap", "member/wal"] {
             fs::create_dir_all(directory.path().join(part)).unwrap();
@@ -82,7 +84,7 @@ impl MemberWriter {
     }
 
     /// Writes a database without keys.
-    pub(crate) fn add_database(&self, name: &str, applied: u64) {
+    pub fn add_database(&self, name: &str, applied: u64) {
         let writer = SnapshotWriter::new(self.directory.path()).unwrap();
         let moment = Moment { revision: 1, applied_index: applied, term: 1 };
         let blobs = writer.finish(moment, &Accounts::default(), &|| true).unwrap();
@@ -92,7 +94,7 @@ impl MemberWriter {
     }
 
     /// Ends the current file, and starts one whose first entry has this index.
-    pub(crate) fn start_file(&mut self, index: u64) {
+    pub fn start_file(&mut self, index: u64) {
         if self.sequence > 6 {
             fs::write(&self.path, &self.log).unwrap();
         }
@@ -115,31 +117,36 @@ impl MemberWriter {
         self.log.extend(message);
     }
 
-    pub(crate) fn add_entry(&mut self, kind: i32, index: u64, data: Vec<u8>) {
+    /// Appends a Raft entry of this type.
+    pub fn add_entry(&mut self, kind: i32, index: u64, data: Vec<u8>) {
         self.add(ENTRY, Some(Entry { kind, term: 1, index, data }.encode_to_vec()));
     }
 
-    pub(crate) fn add_write(&mut self, index: u64, write: &Write) {
+    /// Appends an entry with a write.
+    pub fn add_write(&mut self, index: u64, write: &Write) {
         let mut data = Vec::new();
         write.encode(&mut data);
         self.add_entry(0, index, data);
     }
 
-    pub(crate) fn commit(&mut self, committed: u64) {
+    /// Appends a hard state with this commit index.
+    pub fn commit(&mut self, committed: u64) {
         self.add(STATE, Some(HardState { term: 1, committed }.encode_to_vec()));
     }
 
-    pub(crate) fn add_snapshot(&mut self, index: u64) {
+    /// Appends the record of a snapshot at this index.
+    pub fn add_snapshot(&mut self, index: u64) {
         self.add(SNAPSHOT, Some(Snapshot { index }.encode_to_vec()));
     }
 
     /// Writes the last file, with space for more.
-    pub(crate) fn finish(&self) {
+    pub fn finish(&self) {
         fs::write(&self.path, [&self.log[..], &[0; ALLOCATED_BYTES]].concat()).unwrap();
     }
 }
 
-pub(crate) fn put(value: &str) -> Write {
+/// Returns a put of `value` to the key `key`.
+pub fn put(value: &str) -> Write {
     let value = Bytes::copy_from_slice(value.as_bytes());
     Write::Put(pb::PutRequest { key: "key".into(), value, ..Default::default() })
 }

@@ -7,12 +7,14 @@ use std::process::{Child, Command, Stdio};
 /// Where `etcdctl` is, if it is installed.
 const PROGRAM: &str = "/usr/bin/etcdctl";
 
+/// Runs `etcdctl` against one endpoint, and keeps a transcript.
 pub struct Etcdctl {
     endpoint: String,
     text: String,
 }
 
 impl Etcdctl {
+    /// Starts an empty transcript.
     pub fn new(endpoint: &str) -> Self {
         Self { endpoint: endpoint.trim_start_matches("http://").to_owned(), text: String::new() }
     }
@@ -76,6 +78,7 @@ impl Etcdctl {
         output.lines().map(line).collect()
     }
 
+    /// Returns the transcript.
     pub fn finish(self) -> String {
         self.text
     }

@@ -2,7 +2,7 @@
 //! an empty key space, and each part continues from the state that the one before left. It blocks
 //! its thread, because it waits for processes.
 
-use super::etcdctl::Etcdctl;
+use crate::etcdctl::Etcdctl;
 
 /// Compares command by command, so that the first difference is the one that is shown.
 pub fn assert_same(record: &str, said: &str) {

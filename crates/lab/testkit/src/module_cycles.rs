@@ -1,4 +1,4 @@
-//! Checks that the crate's top-level modules import each other in no cycle, by a scan of its sources.
+//! Checks that a crate's top-level modules import each other in no cycle, by a scan of its sources.
 //!
 //! The scan follows paths that begin with `crate::`, or with enough `super::` to reach the root. It does
 //! not see calls of methods that another module adds to a type.
@@ -9,6 +9,15 @@ use std::path::Path;
 
 /// The top-level modules that each one imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
+
+/// Fails if the top-level modules of the library in `manifest_directory` import each other in a cycle.
+pub fn assert_none(manifest_directory: &str) {
+    let mut files = BTreeMap::new();
+    read_sources(&Path::new(manifest_directory).join("src"), "", &mut files);
+    let imports = imports(&files);
+    assert!(imports.values().any(|modules| !modules.is_empty()), "the scan finds imports");
+    assert_eq!(find_cycle(imports), None, "move what these modules share into one of its own");
+}
 
 /// Splits code into words and single punctuation marks, without comment lines and colons.
 fn tokens(source: &str) -> Vec<&str> {
@@ -125,15 +134,6 @@ fn read_sources(directory: &Path, prefix: &str, files: &mut BTreeMap<String, Str
             files.insert(name, fs::read_to_string(path).unwrap());
         }
     }
-}
-
-#[test]
-fn the_modules_import_each_other_in_no_cycle() {
-    let mut files = BTreeMap::new();
-    read_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
-    let imports = imports(&files);
-    assert!(imports["core"].contains("inbox"), "the scan finds imports");
-    assert_eq!(find_cycle(imports), None, "move what these modules share into one of its own");
 }
 
 #[test]

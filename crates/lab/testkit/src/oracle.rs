@@ -22,6 +22,7 @@ pub struct Oracle {
     process: Child,
     /// Goes after the process.
     data: Option<TempDir>,
+    /// The client URL.
     pub endpoint: String,
 }
 

@@ -7,11 +7,8 @@
 
 #![allow(clippy::unwrap_used, reason = "an example ends where something is not as expected")]
 
-#[path = "../tests/suite/common/authority.rs"]
-mod authority;
-
-use authority::Authority;
 use std::time::{Duration, Instant};
+use synod_testkit::authority::Authority;
 use synod_tls::{Identity, PeerFiles, PeerTls, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

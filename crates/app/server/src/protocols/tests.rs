@@ -1,26 +1,22 @@
 //! A protocol that exists only here is added to a real node as any other would be: by one [`Offer`]. It has no code for TLS,
 //! limits, rights, the audit log or metrics, and gets them all.
 
-#[path = "../../../tests/suite/common/address.rs"]
-#[allow(dead_code, unreachable_pub, reason = "it is shared with the tests that start processes")]
-mod address;
-#[path = "../../../../../util/tls/tests/suite/common/authority.rs"]
-mod authority;
 mod lines;
 
 use super::Offer;
 use crate::open_files::OpenFiles;
-use synod_cli::process::raise_open_files;
 use crate::serve::serve_until;
 use crate::{Plan, StartFlags};
-use synod_cli::signals::StopRequests;
-use authority::{Authority, Pair};
 use clap::Parser;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
+use synod_cli::process::raise_open_files;
+use synod_cli::signals::StopRequests;
+use synod_testkit::address;
+use synod_testkit::authority::{Authority, Pair};
 use synod_tls::{ClientFiles, ClientTls, Identity, Stream, Trust};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;

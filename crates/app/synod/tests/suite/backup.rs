@@ -7,7 +7,6 @@ mod files;
 mod key_spaces;
 mod recovery;
 
-use crate::common::budget::budget;
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
 use crate::common::contents::Contents;
@@ -18,6 +17,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Instant;
 use synod_etcd_server::proto::mvccpb::KeyValue;
+use synod_testkit::budget;
 
 const WRITERS: usize = 4;
 

@@ -1,12 +1,6 @@
 //! Runs every command against the etcd API on loopback, from its arguments to its exit code.
 
 use clap::{Parser, Subcommand};
-use synod_cli::Global;
-use synod_cli::connection::Cluster;
-use synod_cli::output::{Format, Report};
-use synod_cli::problem::Problem;
-use synod_client_commands::member::hand_over_progress;
-use synod_data_commands::LocalDirectories;
 use serde_json::{Value, json};
 use std::io::Write;
 use std::time::Duration;
@@ -14,6 +8,12 @@ use synod_access::MemoryBackend;
 use synod_access::{Failure, HandOverRefusal, MemberRefusal, Refused, Unknown};
 use synod_admin_server::serve;
 use synod_api::mvccpb::KeyValue;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::{Format, Report};
+use synod_cli::problem::Problem;
+use synod_client_commands::member::hand_over_progress;
+use synod_data_commands::LocalDirectories;
 use synod_etcd_file::{Accounts, Lease, Moment, SnapshotWriter};
 use synod_etcd_server::Limits;
 use tempfile::NamedTempFile;
@@ -417,19 +417,19 @@ async fn access_keys_are_created_listed_and_deleted() {
     assert_eq!(shell.plain(&["user", "key", "list", "bob"]).await.1, 5);
 }
 
-    fn refusal(reason: MemberRefusal) -> Problem {
-        let status = synod_etcd_server::errors::failure(Failure::Refused(Refused::Members(reason)));
-        Problem::refused_with(status.message())
-    }
+fn refusal(reason: MemberRefusal) -> Problem {
+    let status = synod_etcd_server::errors::failure(Failure::Refused(Refused::Members(reason)));
+    Problem::refused_with(status.message())
+}
 
-    #[test]
-    fn a_removal_is_repeated_only_while_a_hand_over_goes_on() {
-        let lacking = refusal(MemberRefusal::HandOver(HandOverRefusal::Unconfirmed(7)));
-        assert!(hand_over_progress(&lacking).unwrap().ends_with("lack 7 of its chunks"));
-        let comparing = refusal(MemberRefusal::HandOver(HandOverRefusal::Comparing));
-        assert!(hand_over_progress(&comparing).is_some());
-        let interrupted = MemberRefusal::HandOver(HandOverRefusal::Interrupted);
-        for reason in [interrupted, MemberRefusal::QuorumAtRisk] {
-            assert_eq!(hand_over_progress(&refusal(reason)), None);
-        }
+#[test]
+fn a_removal_is_repeated_only_while_a_hand_over_goes_on() {
+    let lacking = refusal(MemberRefusal::HandOver(HandOverRefusal::Unconfirmed(7)));
+    assert!(hand_over_progress(&lacking).unwrap().ends_with("lack 7 of its chunks"));
+    let comparing = refusal(MemberRefusal::HandOver(HandOverRefusal::Comparing));
+    assert!(hand_over_progress(&comparing).is_some());
+    let interrupted = MemberRefusal::HandOver(HandOverRefusal::Interrupted);
+    for reason in [interrupted, MemberRefusal::QuorumAtRisk] {
+        assert_eq!(hand_over_progress(&refusal(reason)), None);
     }
+}

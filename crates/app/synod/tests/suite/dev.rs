@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::address::starting;
 use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, until_some};
 use rustix::process::{Pid, Signal, kill_process};
@@ -12,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
+use synod_testkit::address::starting;
 
 /// Two ports for each of five nodes.
 const PORTS: u16 = 10;

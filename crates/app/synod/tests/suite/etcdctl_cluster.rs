@@ -3,16 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-#[path = "../../../../services/etcd/etcd-server/tests/suite/common/session.rs"]
-#[allow(unreachable_pub, reason = "another crate's tests share it")]
-mod session;
-
 use crate::common;
 use crate::common::cluster::Cluster;
-use crate::common::etcdctl::{self, Etcdctl};
 use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
-use session::{assert_same, converse};
 use std::time::Instant;
+use synod_testkit::etcdctl::Etcdctl;
+use synod_testkit::etcdctl_session::{assert_same, converse};
 
 /// What a real etcd made the same `etcdctl` print.
 const RECORD: &str = concat!(

@@ -6,14 +6,15 @@ use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::load::Load;
 use crate::common::teams::{Team, assert_ends, at};
-use crate::common::{TIMEOUT, address, until_some};
-use crate::zookeeper::client::Client as ZooKeeper;
+use crate::common::{TIMEOUT, until_some};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 use synod_chaos::{Network, Relay, Topology};
+use synod_testkit::address;
+use synod_testkit::zookeeper::Client as ZooKeeper;
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 

@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::budget::budget;
 use crate::common::clients::Clients;
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
 use crate::common::contents::{Contents, lease_client};
-use crate::common::oracle::{Oracle, installed};
 use crate::common::{POLL_INTERVAL, within_timeout};
 use pb::alarm_request::AlarmAction;
 use pb::compare::{CompareResult, CompareTarget, TargetUnion};
@@ -17,6 +15,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use synod_etcd_server::proto::etcdserverpb as pb;
+use synod_testkit::budget;
+use synod_testkit::oracle::{Oracle, installed};
 
 const ETCD: &str = "/usr/bin/etcd";
 

@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::address::starting;
 use crate::common::clients::{Clients, is_refusal};
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::process::Ended;
@@ -16,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 use synod_etcd_server::proto::etcdserverpb as pb;
+use synod_testkit::address::starting;
 use tonic::{Code, Status};
 
 /// Exit codes, as `synod start --help` lists them.

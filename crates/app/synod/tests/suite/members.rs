@@ -7,8 +7,8 @@ mod chart;
 mod kubeadm;
 mod refusals;
 
-use crate::common::etcdctl::Etcdctl;
 use serde_json::Value;
+use synod_testkit::etcdctl::Etcdctl;
 
 /// A member as `etcdctl` lists it.
 #[derive(Clone, Debug)]

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::process::SYNOD;
@@ -15,6 +14,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+use synod_testkit::address;
 
 /// Saves its arguments, its token and its properties file with the mode, and runs `THEN`.
 const SPARK_SUBMIT: &str = r#"#!/bin/sh

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::process::SYNOD;
 use std::io::Write;
 use std::process::{Command, Stdio};
+use synod_testkit::address;
 
 /// Runs a command with this input, and returns its output.
 fn run(brokers: &[String], arguments: &[&str], input: &str) -> String {

@@ -5,7 +5,6 @@
 
 mod peers;
 
-use crate::common::authority::{Authority, Pair, ended};
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
@@ -13,6 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Instant;
+use synod_testkit::authority::{Authority, Pair, ended};
 
 const ETCDCTL: &str = "/usr/bin/etcdctl";
 

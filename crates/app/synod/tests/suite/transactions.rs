@@ -6,8 +6,7 @@ use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::process::SYNOD;
 use crate::common::teams::{Team, assert_ends};
-use crate::common::{TIMEOUT, address, until_some};
-use crate::zookeeper::client::{Client as ZooKeeper, get};
+use crate::common::{TIMEOUT, until_some};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use std::fs;
@@ -15,6 +14,8 @@ use std::net::SocketAddr;
 use std::process::{Command, Output};
 use synod_client::transactions::{Commit, Key, Outcome, Protocol, Transaction, Transactions};
 use synod_client::{Client, Error, Options};
+use synod_testkit::address;
+use synod_testkit::zookeeper::{Client as ZooKeeper, get};
 use synod_zookeeper_rules::wire::{Acl, Auth, Create, DataAndStat, Request};
 use tokio::task::JoinSet;
 

@@ -9,7 +9,6 @@ mod root_password;
 
 use crate::common::cluster::{Cluster, Node, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
-use crate::common::oracle::{Oracle, installed};
 use crate::common::{POLL_INTERVAL, TIMEOUT, within_timeout};
 use serde_json::Value;
 use std::fs;
@@ -21,6 +20,7 @@ use synod_etcd_server::proto::authpb::permission::Type;
 use synod_etcd_server::proto::authpb::{Permission, UserAddOptions};
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::etcdserverpb::auth_client::AuthClient;
+use synod_testkit::oracle::{Oracle, installed};
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};

@@ -2,23 +2,19 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-#[allow(dead_code, reason = "other tests use the rest")]
-#[path = "../../../../services/zookeeper/zookeeper-server/tests/suite/client.rs"]
-pub(crate) mod client;
-
 mod imports;
 mod operation;
 
-use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore, synod};
 use crate::common::{announce, until_some};
-use client::{Client, children, create, created, delete, exists, get, set};
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+use synod_testkit::address;
+use synod_testkit::zookeeper::{Client, children, create, created, delete, exists, get, set};
 use synod_zookeeper_rules::wire::{
     Acl, Auth, ConnectRequest, Create, DataAndStat, ErrorCode, MultiRequest, Path, Request, Text,
 };

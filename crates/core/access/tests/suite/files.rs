@@ -6,7 +6,7 @@ use synod_access::{
     AuditedRequest, Backend, Failure, LoginOptions, MemoryBackend, Refused,
 };
 use synod_auth::{
-    new_access_key_id, Caller, Change, Denied, FileNeed, Grant, Need, Permission, ROOT, Resource,
+    Caller, Change, Denied, FileNeed, Grant, Need, Permission, ROOT, Resource, new_access_key_id,
 };
 use synod_mvcc::{Command, Put};
 

@@ -9,8 +9,8 @@ use synod_access::{
     AuditedRequest, Backend, Context, Credentials, Failure, Refused,
 };
 use synod_auth::{
-    new_access_key_id, Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password,
-    Permission, ROOT, Resource, StreamsRefusal,
+    Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password, Permission,
+    ROOT, Resource, StreamsRefusal, new_access_key_id,
 };
 use synod_catalog::Service;
 use synod_consensus::{GroupId, Protocol};

@@ -4,8 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 pub(crate) mod abandoned;
-#[path = "../../../../lab/sim/tests/suite/budget.rs"]
-pub(crate) mod budget;
 pub(crate) mod transactions;
 
 use bytes::Bytes;

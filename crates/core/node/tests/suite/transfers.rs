@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::budget::budget;
 use crate::common::transactions::*;
 use crate::common::{GROUP, TestEnv, with_timeout};
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use synod_consensus::{GroupId, Protocol};
 use synod_mvcc::{KeyValue, Part};
 use synod_node::{Node, NodeHandle};
 use synod_random::SplitMix64;
+use synod_testkit::budget;
 use synod_transaction::{Outcome, Spec};
 use tokio::task::JoinHandle;
 

@@ -5,11 +5,11 @@
 //! between.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use crate::budget::budget;
 use crate::support;
 use crate::support::{Model, Progress, Step, open, open_with, options, script};
 use synod_consensus::{GroupId, LogIndex};
 use synod_storage::{CrashPolicy, LogError, LogFault, LogOptions, OpenError, Record, SimDisk};
+use synod_testkit::budget;
 
 const POLICIES: [CrashPolicy; 5] = [
     CrashPolicy::LoseAll,

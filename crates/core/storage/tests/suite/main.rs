@@ -1,7 +1,5 @@
 //! The log and the engines on disks that fail.
 
-#[path = "../../../../lab/sim/tests/suite/budget.rs"]
-mod budget;
 mod golden;
 mod support;
 

@@ -15,5 +15,5 @@ mod sweeper;
 mod three_phase;
 
 fn searches_whole() -> bool {
-    std::env::var_os("SYNOD_SEARCH").is_some_and(|search| search == "whole")
+    synod_testkit::budget(false, true)
 }

@@ -3,10 +3,6 @@
 #![allow(dead_code, unreachable_pub, reason = "each test uses a part of it")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-#[path = "../../../../util/tls/tests/suite/common/authority.rs"]
-pub mod authority;
-
-use authority::Authority;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,6 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use synod_consensus::{GroupId, Protocol, StoreId};
+use synod_testkit::authority::Authority;
 use synod_tls::{Identity, PeerFiles};
 use synod_transport::{
     ClusterId, Frame, FrameKind, Hello, InboundStream, LocalPeer, PROTOCOL_VERSION,

@@ -2,10 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use super::common::authority::{Authority, Pair, for_clients, for_servers};
 use super::common::{PATIENCE, Seen, Started, at, framed, next, start, start_with, talk};
 use std::io::ErrorKind;
 use synod_consensus::StoreId;
+use synod_testkit::authority::{Authority, Pair, for_clients, for_servers};
 use synod_tls::{AllowedNames, Identity, PeerFiles};
 use synod_transport::{FrameKind, Hello, PeerTls, RefusalCode, Service};
 use tempfile::TempDir;

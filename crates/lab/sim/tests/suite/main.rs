@@ -4,7 +4,6 @@
 //! With `SYNOD_SEARCH=whole`, `cargo test --release -p synod-sim` searches as far as each test
 //! says. `clients/run --all` does that, too.
 
-mod budget;
 mod busy_groups;
 mod canary;
 mod cost;
@@ -30,7 +29,7 @@ mod tree;
 mod users;
 mod workloads;
 
-use budget::budget;
+use synod_testkit::budget;
 
 /// Returns all seeds of a budget, beginning with the one that last succeeded. Searches are thus
 /// short until a change affects the runs, and then as thorough as from 0.

@@ -6,7 +6,9 @@ use synod_access::draw;
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
-use synod_auth::{AccessKey, new_access_key_id, Accounts, Change, FilesRefusal, Grant, Permission, Resource};
+use synod_auth::{
+    AccessKey, Accounts, Change, FilesRefusal, Grant, Permission, Resource, new_access_key_id,
+};
 use synod_etcd_server::errors::{Error, failure, files_refused};
 use synod_etcd_server::extension::{Call, ServiceBase, allowed_by, header, type_allowing};
 use tonic::{Request, Response, Status};

@@ -5,7 +5,7 @@ use crate::error::{Exception, Result};
 use crate::head::Head;
 use crate::token::Token;
 use synod_access::{Access, AuditedRequest, Credentials};
-use synod_auth::{is_access_key_id};
+use synod_auth::is_access_key_id;
 use synod_frontend::{Frontend, Peer};
 
 pub(crate) async fn authenticate(frontend: &Frontend, peer: &Peer, head: &Head) -> Result<Access> {

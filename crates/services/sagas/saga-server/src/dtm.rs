@@ -17,7 +17,7 @@ use reply::Reply;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest, Credentials, draw};
-use synod_auth::{is_access_key_id};
+use synod_auth::is_access_key_id;
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, ProtocolCounters, RequestId, RunningRequest};

@@ -3,9 +3,6 @@
 #![allow(dead_code, unreachable_pub, reason = "each test uses a part of it")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-pub mod authority;
-
-use authority::{Authority, Pair};
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -13,6 +10,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_testkit::authority::{Authority, Pair};
 use synod_tls::{
     ClientFiles, ClientTls, HandshakeError, Identity, ServerFiles, ServerTls, Stream, Trust,
 };

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::authority::{Authority, Pair, ended, not_yet};
 use crate::common::{Place, client, handshake, identity, server};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use synod_testkit::authority::{Authority, Pair, ended, not_yet};
 use synod_tls::{
     ClientFiles, FileCheck, FileRole, Problem, SelfSigned, ServerFiles, ServerTls, TlsError, Trust,
 };

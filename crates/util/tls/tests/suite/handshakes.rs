@@ -2,12 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::authority::{Authority, ended};
 use crate::common::{
     Both, PATIENCE, Place, accept_from, client, handshake, handshake_as, server, shown,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
+use synod_testkit::authority::{Authority, ended};
 use synod_tls::{ClientFiles, HandshakeError, Stream, Trust};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

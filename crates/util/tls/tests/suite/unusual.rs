@@ -3,9 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::authority::{
-    Authority, Pair, ended, for_clients, for_servers, marked_as_authority, not_yet,
-};
 use crate::common::{
     Place, accept_from, accept_in, client, handshake, handshake_as, identity, server, shown,
 };
@@ -20,6 +17,9 @@ use rustls::pki_types::pem::PemObject;
 use rustls::version::{TLS12, TLS13};
 use std::fs;
 use std::path::Path;
+use synod_testkit::authority::{
+    Authority, Pair, ended, for_clients, for_servers, marked_as_authority, not_yet,
+};
 use synod_tls::{ClientFiles, ServerFiles, ServerTls, Trust};
 use x509_parser::asn1_rs::{Any, BitString, Class, FromDer, Sequence, ToDer};
 

@@ -3,7 +3,7 @@
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore, synod};
 use crate::common::teams::{Team, assert_ends, at};
-use crate::common::{POLL_INTERVAL, address, until_some};
+use crate::common::{POLL_INTERVAL, until_some};
 use std::process::Output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -13,6 +13,7 @@ use synod_api::synod::transactions::v1::transactions_client::TransactionsClient;
 use synod_api::synod::transactions::v1::{CommitRequest, File, Operation, Put, RenameFile};
 use synod_consensus::GroupId;
 use synod_node::recovery::StoppedMember;
+use synod_testkit::address;
 use tokio::runtime::Runtime;
 
 const CLIENTS: usize = 4;

@@ -1,12 +1,12 @@
 //! Backups have the key spaces of teams, and restore them with the cluster or one at a time.
 
-use crate::common::address;
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::json;
 use std::path::Path;
+use synod_testkit::address;
 
 const TEAM_ROOT: [&str; 2] = ["--user", "root:of-orders"];
 

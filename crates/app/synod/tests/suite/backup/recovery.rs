@@ -1,12 +1,12 @@
 //! Restores and recoveries give one cluster, and lose nothing unannounced.
 
 use super::key_spaces::started;
-use crate::common::address;
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::Value;
+use synod_testkit::address;
 
 /// Starts a node without the other members on its command line.
 fn start_alone(cluster: &mut Cluster, node: usize) {

@@ -1,12 +1,12 @@
 //! A cluster of real processes on loopback. Its nodes can be killed and started again.
 
-use super::address;
 use super::clients::Clients;
 use super::process::{Ended, Process};
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use synod_etcd_server::proto::etcdserverpb as pb;
+use synod_testkit::address;
 use tempfile::TempDir;
 
 /// Both protocols, by the names that the command line knows.

@@ -7,21 +7,12 @@
 #![allow(dead_code, unreachable_pub, reason = "each test uses a part of it")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-pub mod address;
-#[path = "../../../../../util/tls/tests/suite/common/authority.rs"]
-pub mod authority;
-#[path = "../../../../../lab/sim/tests/suite/budget.rs"]
-pub mod budget;
 pub mod clients;
 pub mod cluster;
 pub mod command;
 pub mod contents;
-#[path = "../../../../../services/etcd/etcd-server/tests/suite/common/etcdctl.rs"]
-pub mod etcdctl;
 pub mod history;
 pub mod load;
-#[path = "../../../../../services/etcd/etcd-server/tests/suite/common/oracle.rs"]
-pub mod oracle;
 pub mod process;
 pub mod running;
 pub mod teams;

@@ -1,12 +1,12 @@
 //! Runs the `synod` binary as a child process.
 
 use super::TIMEOUT;
-use super::address::starting;
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use synod_testkit::address::starting;
 
 /// The binary under test.
 pub const SYNOD: &str = env!("CARGO_BIN_EXE_synod");

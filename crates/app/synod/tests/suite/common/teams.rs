@@ -2,9 +2,10 @@
 
 use super::cluster::Cluster;
 use super::command::{json, synod};
-use super::{address, until_some};
+use super::until_some;
 use serde_json::Value;
 use std::process::Output;
+use synod_testkit::address;
 
 /// A key space.
 #[derive(Clone, Copy)]

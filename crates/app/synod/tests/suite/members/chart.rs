@@ -3,8 +3,9 @@
 
 use super::{done, members};
 use crate::common::cluster::Cluster;
-use crate::common::etcdctl::Etcdctl;
-use crate::common::{address, has_etcdctl, until_some};
+use crate::common::{has_etcdctl, until_some};
+use synod_testkit::address;
+use synod_testkit::etcdctl::Etcdctl;
 
 /// Pods, of which some run.
 struct StatefulSet {

@@ -2,11 +2,11 @@
 //! and joins again under the same name and address. Each call gets two seconds, and is repeated.
 
 use super::{Listed, members};
-use crate::common::address;
-use crate::common::authority::{Authority, Pair};
 use crate::common::cluster::Cluster;
-use crate::common::etcdctl::Etcdctl;
 use crate::common::{has_etcdctl, until_some};
+use synod_testkit::address;
+use synod_testkit::authority::{Authority, Pair};
+use synod_testkit::etcdctl::Etcdctl;
 
 /// The exit code of a node that its cluster removed.
 const REMOVED: Option<i32> = Some(9);

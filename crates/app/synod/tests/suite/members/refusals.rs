@@ -3,13 +3,14 @@
 //! `ETCD=/path/to/etcd` compares another release than the installed one.
 
 use crate::common::process::SYNOD;
-use crate::common::{POLL_INTERVAL, address, skip, within_timeout};
+use crate::common::{POLL_INTERVAL, skip, within_timeout};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::etcdserverpb::cluster_client::ClusterClient;
+use synod_testkit::address;
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};

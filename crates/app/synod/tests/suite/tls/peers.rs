@@ -1,12 +1,12 @@
 //! Which certificates let a process become or stay a member.
 
 use super::{TlsCluster, encrypted};
-use crate::common::address;
-use crate::common::authority::{Pair, for_clients, for_servers};
 use crate::common::command::{json, synod};
 use crate::common::process::SYNOD;
 use std::fs;
 use std::process::Command;
+use synod_testkit::address;
+use synod_testkit::authority::{Pair, for_clients, for_servers};
 
 impl TlsCluster {
     /// The arguments of a node with plain client port and with peer certificates for its own host alone:

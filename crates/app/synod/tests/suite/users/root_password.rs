@@ -6,13 +6,14 @@ use super::{
 };
 use crate::common::cluster::{Cluster, Node, PROTOCOLS};
 use crate::common::command::synod;
-use crate::common::{address, until_some};
+use crate::common::until_some;
 use serde_json::Value;
 use std::fs;
 use std::net::TcpStream;
 use std::process::Output;
 use synod_api::etcdserverpb::AuthUserAddRequest;
 use synod_api::etcdserverpb::auth_client::AuthClient;
+use synod_testkit::address;
 use tonic::transport::Endpoint;
 
 fn code(endpoints: &[String], arguments: &[&str]) -> i32 {

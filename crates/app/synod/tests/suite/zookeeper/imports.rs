@@ -1,11 +1,11 @@
 //! Imports, from another cluster that stands in for a ZooKeeper.
 
 use super::Served;
-use super::client::{exists, set};
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore, synod};
 use crate::common::until_some;
 use std::process::Output;
+use synod_testkit::zookeeper::{exists, set};
 use synod_zookeeper_rules::wire::{ErrorCode, Request, SetData};
 
 const RAISED_LIMIT: &str = "--zookeeper-max-request-bytes=2031616";

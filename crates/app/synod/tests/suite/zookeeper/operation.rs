@@ -1,13 +1,14 @@
 //! What operators and monitors see of nodes that start, lead, and lose their majority.
 
 use super::Served;
-use super::client::Client;
 use crate::common::cluster::Cluster;
 use crate::common::process::Process;
-use crate::common::{address, until_some};
+use crate::common::until_some;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
+use synod_testkit::address;
+use synod_testkit::zookeeper::Client;
 
 /// Waits until the response to a word has a text, and returns it.
 fn until(port: SocketAddr, word: &str, text: &str) -> String {

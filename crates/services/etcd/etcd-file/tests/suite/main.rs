@@ -1,7 +1,5 @@
 //! Reads what the crate, and an etcd, would write.
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-mod common;
-
 mod member;
 mod round_trip;

@@ -1,12 +1,12 @@
 //! Reads data directories, whole and damaged.
 
-use crate::common::{MemberWriter, put};
 use proptest::prelude::*;
 use std::cell::RefCell;
 use std::fs::{self, File};
 use std::path::Path;
 use synod_api::etcdserverpb as pb;
 use synod_etcd_file::{FileError, Member, Write};
+use synod_testkit::etcd_member::{MemberWriter, put};
 
 fn read(directory: &Path) -> Result<Vec<Write>, FileError> {
     Member::open(directory)?.writes.collect()

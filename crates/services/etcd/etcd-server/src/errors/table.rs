@@ -1,9 +1,9 @@
 //! The errors with fixed texts, as a table, and which failure leads to which of them.
 
-use synod_contract::refusals::{TOO_FEW_STARTED, UNHEALTHY};
 use super::status;
 use synod_access::{MemberRefusal, Refused, Unknown};
 use synod_auth::{ChangeRefusal, Denied};
+use synod_contract::refusals::{TOO_FEW_STARTED, UNHEALTHY};
 use synod_mvcc::Refusal;
 use tonic::{Code, Status};
 
@@ -262,10 +262,7 @@ impl Error {
                 (Code::FailedPrecondition, "etcdserver: too many learner members in cluster")
             }
             // The only refusal of a change for which etcd has no better code.
-            Self::TooFewStarted => (
-                Code::Unknown,
-                TOO_FEW_STARTED,
-            ),
+            Self::TooFewStarted => (Code::Unknown, TOO_FEW_STARTED),
             Self::Unhealthy => (Code::Unavailable, UNHEALTHY),
             Self::NotLearner => {
                 (Code::FailedPrecondition, "etcdserver: can only promote a learner member")

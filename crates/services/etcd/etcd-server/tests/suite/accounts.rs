@@ -5,12 +5,12 @@
 //! accounts::`.
 
 use crate::common::accounts::session;
-use crate::common::budget::budget;
-use crate::common::oracle::Oracle;
 use crate::common::server::Server;
 use expect_test::expect_file;
 use futures::future::join_all;
 use std::path::Path;
+use synod_testkit::budget;
+use synod_testkit::oracle::Oracle;
 
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/accounts.txt");
 

@@ -2,11 +2,11 @@
 
 use crate::common::clients::Clients;
 use crate::common::http::{get, post};
-use crate::common::oracle::{Oracle, installed};
 use crate::common::server::Server;
 use pb::AlarmType::{Corrupt, None as Any, Nospace};
 use pb::alarm_request::AlarmAction::{Activate, Deactivate, Get};
 use synod_etcd_server::proto::etcdserverpb as pb;
+use synod_testkit::oracle::{Oracle, installed};
 use tonic::Code;
 
 /// Returns the members and kinds in the response, in order.

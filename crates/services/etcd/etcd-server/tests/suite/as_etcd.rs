@@ -5,10 +5,10 @@
 //! `docs/reference/compatibility.md` have the intended differences.
 
 use crate::common::clients::Clients;
-use crate::common::oracle::{Oracle, installed};
 use crate::common::script;
 use crate::common::server::Server;
 use expect_test::expect_file;
+use synod_testkit::oracle::{Oracle, installed};
 
 /// What a real etcd said.
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/conversation.txt");

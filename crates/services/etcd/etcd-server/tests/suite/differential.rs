@@ -5,7 +5,7 @@ use crate::common::differential::server::Kind;
 use crate::common::differential::session::{Session, Setup, run};
 use crate::common::differential::shrink::shrink;
 use crate::common::differential::tamper::Tamper;
-use crate::common::oracle::installed;
+use synod_testkit::oracle::installed;
 
 /// Steps of one session; there are four.
 const STEPS: usize = 1_000;

@@ -2,12 +2,12 @@
 //! `golden/etcdctl.txt`, which was written with a real etcd; `UPDATE_EXPECT=1` rewrites it.
 
 use crate::common::clients::Clients;
-use crate::common::etcdctl::Etcdctl;
-use crate::common::oracle::{Oracle, installed};
 use crate::common::server::Server;
-use crate::common::session::{assert_same, converse};
 use expect_test::expect_file;
 use std::path::Path;
+use synod_testkit::etcdctl::Etcdctl;
+use synod_testkit::etcdctl_session::{assert_same, converse};
+use synod_testkit::oracle::{Oracle, installed};
 
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/etcdctl.txt");
 

@@ -6,11 +6,11 @@
 use crate::common::clients::Clients;
 use crate::common::gateway::converse;
 use crate::common::http::{Lines, ask, get, post, request};
-use crate::common::oracle::{Oracle, installed};
 use crate::common::server::Server;
-use crate::common::session::assert_same;
 use expect_test::expect_file;
 use std::process::Command;
+use synod_testkit::etcdctl_session::assert_same;
+use synod_testkit::oracle::{Oracle, installed};
 
 /// What a real etcd said.
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/gateway.txt");

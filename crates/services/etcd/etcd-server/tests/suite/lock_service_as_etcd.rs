@@ -3,10 +3,10 @@
 
 use crate::common::clients::Clients;
 use crate::common::lock_service;
-use crate::common::oracle::{Oracle, installed};
 use crate::common::server::Server;
 use crate::common::waiting::{campaign, delete_both, grant, until_count};
 use expect_test::expect_file;
+use synod_testkit::oracle::{Oracle, installed};
 
 #[tokio::test]
 async fn the_record_is_what_a_real_etcd_says() {

@@ -4,7 +4,6 @@
 //! itself is checked, too; `UPDATE_EXPECT=1` rewrites it.
 
 use crate::common::clients::Clients;
-use crate::common::oracle::Oracle;
 use crate::common::server::Server;
 use crate::common::transcript::Transcript;
 use expect_test::expect_file;
@@ -13,6 +12,7 @@ use std::time::Duration;
 use synod_access::{Failure, Refused};
 use synod_etcd_server::limits::CONCURRENT_SCANS_MAX;
 use synod_etcd_server::proto::etcdserverpb as pb;
+use synod_testkit::oracle::Oracle;
 use tonic::{Code, Status, Streaming};
 
 /// What a real etcd said.

@@ -1,10 +1,7 @@
 //! Snapshots in the format of etcd's storage, exchanged with the real etcd and its tools.
 
-use crate::common::budget::budget;
 use crate::common::clients::Clients;
-use crate::common::etcdctl::Etcdctl;
 use crate::common::http::post;
-use crate::common::oracle::{Oracle, installed};
 use crate::common::server::Server;
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -19,6 +16,9 @@ use synod_etcd_server::Limits;
 use synod_etcd_server::limits::CONCURRENT_SNAPSHOTS_MAX;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::mvccpb::KeyValue;
+use synod_testkit::budget;
+use synod_testkit::etcdctl::Etcdctl;
+use synod_testkit::oracle::{Oracle, installed};
 use tonic::{Code, Status, Streaming};
 
 const LEASES: [i64; 3] = [-9, 7, i64::MAX];

@@ -1,7 +1,6 @@
 //! JSON Web Tokens: a real etcd accepts those of Synod, and Synod those of etcd.
 
 use crate::common::clients::Clients;
-use crate::common::oracle::Oracle;
 use crate::common::server::Server;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,6 +10,7 @@ use synod_auth::HashCost;
 use synod_etcd_server::Limits;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::etcdserverpb::watch_request::RequestUnion;
+use synod_testkit::oracle::Oracle;
 use tonic::{Code, Request, Status};
 
 const KEYS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../core/access/test-keys");

@@ -1,12 +1,12 @@
 //! Interrupts random workloads at every operation of the disk, and compares the recovered store with
 //! a reference model.
 
-use crate::budget::budget;
 use crate::support::{Machine, chunk, contents, name};
 use std::collections::BTreeSet;
 use synod_chunk_store::{Chunk, ChunkStore, StoreError, StoreFault};
 use synod_random::SplitMix64;
 use synod_storage::{CrashPolicy, MemoryEngine};
+use synod_testkit::budget;
 
 /// Few names, so that freed chunks are stored again.
 const NAMES: u16 = 10;

@@ -1,8 +1,6 @@
 //! The chunk store on disks that work, and on disks that fail.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-#[path = "../../../../../lab/sim/tests/suite/budget.rs"]
-mod budget;
 mod probe;
 mod support;
 

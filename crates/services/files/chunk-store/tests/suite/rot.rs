@@ -1,12 +1,12 @@
 //! Damaged segments: the store opens, returns no wrong bytes, and takes new copies.
 
-use crate::budget::budget;
 use crate::support::{
     Machine, PAGE, assert_holds, chunk, name, read_whole, segment_path, store_all,
 };
 use std::ops::Range;
 use synod_chunk_store::{BLOCK_BYTES, Blocks, Chunk, ChunkStore, ReadError};
 use synod_storage::{CrashPolicy, MemoryEngine};
+use synod_testkit::budget;
 
 const LENGTH: usize = 100;
 const RECORD_BYTES: u64 = 60 + LENGTH as u64;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use synod_access::{
     AccessControl, Audit, AuditEvents, Backend, ClusterKind, Failure, LoginOptions, MemberProblem,
 };
-use synod_auth::{new_access_key_id, Caller, Change, Grant, Permission, ROOT, Resource};
+use synod_auth::{Caller, Change, Grant, Permission, ROOT, Resource, new_access_key_id};
 use synod_files_server::{FilesOptions, FilesService};
 use synod_frontend::{ClientPort, Dialect, Frontend, Pages, Protocol};
 use synod_node::{Node, NodeConfig};

@@ -1,11 +1,11 @@
 //! Random requests, to a real server and to ours: every answer and every event must be the same, but for times and the
 //! numbers of sessions and transactions, of which only the order counts.
 
-use crate::client::Client;
 use crate::servers;
 use bytes::Bytes;
 use std::fmt::Write as _;
 use synod_random::SplitMix64;
+use synod_testkit::zookeeper::Client;
 use synod_zookeeper_rules::wire::{
     Acl, AclAndStat, AddWatch, Auth, ChildrenAndStat, Create, CreateTtl, DataAndStat, Field,
     MultiRequest, MultiResponse, MultiResult, Path, PathAndStat, PathVersion, Request, SetAcl,

@@ -1,11 +1,11 @@
 //! What clients observe of ZooKeeper 3.9.6. Each test passes against the real server, too.
 
-use crate::client::{
-    Client, UNKNOWN, anyone, check, children, create, created, delete, exists, get, path, set,
-};
 use crate::servers;
 use bytes::{BufMut, Bytes};
 use std::sync::atomic::{AtomicU32, Ordering};
+use synod_testkit::zookeeper::{
+    Client, UNKNOWN, anyone, check, children, create, created, delete, exists, get, path, set,
+};
 use synod_zookeeper_rules::wire::{
     Acl, AclAndStat, AddWatch, Auth, ClientName, ConnectRequest, Create, CreateTtl, DataAndStat,
     ErrorCode, EventKind, Field, MultiRequest, MultiResponse, MultiResult, PathAndStat, Reconfig,

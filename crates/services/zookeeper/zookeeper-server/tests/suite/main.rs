@@ -2,7 +2,6 @@
 //! server instead, and `differential` compares both.
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-mod client;
 mod differential;
 mod facts;
 mod metrics;

@@ -1,7 +1,7 @@
 //! What requests leave in the node's metrics.
 
-use crate::client::{Client, get, set};
 use crate::servers::Server;
+use synod_testkit::zookeeper::{Client, get, set};
 use synod_zookeeper_rules::Options;
 use synod_zookeeper_rules::wire::Request;
 

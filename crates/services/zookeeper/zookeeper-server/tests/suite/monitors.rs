@@ -1,11 +1,11 @@
 //! What monitors are told. `clients/zookeeper.py monitors` compares every command with a real server.
 
-use crate::client::{Client, children, create, get, set};
 use crate::servers::{self, Server};
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr};
 use std::time::Duration;
 use synod_access::{Failure, Refused};
+use synod_testkit::zookeeper::{Client, children, create, get, set};
 use synod_zookeeper_rules::Options;
 use synod_zookeeper_rules::wire::{ConnectRequest, Field, Request, SetData, SetWatches, frame};
 
@@ -120,7 +120,7 @@ fn clients_of_all_ports_count_until_they_leave() {
     ask(address, "crst");
     assert_has(&ask(address, "stat"), &["recved=0,sent=0)", "Received: 3\n"]);
     // These never get a response.
-    client.send_raw(9, crate::client::UNKNOWN, |_| {});
+    client.send_raw(9, synod_testkit::zookeeper::UNKNOWN, |_| {});
     client.send(&set("/a", "", -1));
     drop(client);
     assert_has(&until(address, "srvr", "Connections: 1\n"), &["Outstanding: 0\n"]);

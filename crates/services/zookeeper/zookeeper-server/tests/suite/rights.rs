@@ -1,10 +1,12 @@
 //! Every operation follows the rights of its user, and every refusal is in the audit log once.
 
-use crate::client::{Client, anyone, check, children, create, delete, exists, get, path, set};
 use crate::monitors::{ask, command};
 use crate::servers::{RUNTIME, Server};
 use synod_access::{AuditResult, MemoryBackend};
 use synod_auth::{Change, Grant, HashCost, Password, Permission, Resource};
+use synod_testkit::zookeeper::{
+    Client, anyone, check, children, create, delete, exists, get, path, set,
+};
 use synod_zookeeper_rules::Options;
 use synod_zookeeper_rules::wire::{
     Acl, AddWatch, Auth, Create, CreateTtl, ErrorCode, MultiRequest, MultiResponse, MultiResult,

@@ -4,18 +4,13 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 pub mod accounts;
-#[path = "../../../../../../lab/sim/tests/suite/budget.rs"]
-pub mod budget;
 pub mod clients;
 pub mod differential;
-pub mod etcdctl;
 pub mod gateway;
 pub mod http;
 pub mod lock_service;
-pub mod oracle;
 pub mod script;
 pub mod server;
-pub mod session;
 pub mod transcript;
 pub mod waiting;
 pub mod wire;

@@ -2,10 +2,10 @@
 
 use super::side::Side;
 use super::tamper::Tamper;
-use crate::common::oracle::Oracle;
 use crate::common::server::Server;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use synod_testkit::oracle::Oracle;
 use tonic::transport::Endpoint;
 
 /// How long a server may take to listen.
