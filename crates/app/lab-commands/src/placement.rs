@@ -35,6 +35,7 @@ pub enum PlacementCommand {
     Compare(CompareFlags),
 }
 
+/// Flags of `synod placement compare`.
 #[derive(Args, Clone, Debug)]
 pub struct CompareFlags {
     /// Number of nodes
