@@ -3,6 +3,7 @@
 use super::status;
 use synod_access::{MemberRefusal, Refused, Unknown};
 use synod_auth::{ChangeRefusal, Denied};
+use synod_contract::refusals::{TOO_FEW_STARTED, UNHEALTHY};
 use synod_mvcc::Refusal;
 use tonic::{Code, Status};
 
@@ -261,11 +262,8 @@ impl Error {
                 (Code::FailedPrecondition, "etcdserver: too many learner members in cluster")
             }
             // The only refusal of a change for which etcd has no better code.
-            Self::TooFewStarted => (
-                Code::Unknown,
-                "etcdserver: re-configuration failed due to not enough started members",
-            ),
-            Self::Unhealthy => (Code::Unavailable, "etcdserver: unhealthy cluster"),
+            Self::TooFewStarted => (Code::Unknown, TOO_FEW_STARTED),
+            Self::Unhealthy => (Code::Unavailable, UNHEALTHY),
             Self::NotLearner => {
                 (Code::FailedPrecondition, "etcdserver: can only promote a learner member")
             }

@@ -1,0 +1,179 @@
+//! `synod recover`: continues a cluster or a key space that has lost its majority, from a surviving member.
+
+use clap::Args;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use synod_cli::exit::fail;
+use synod_consensus::GroupId;
+use synod_node::recovery::{
+    AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, continue_messages,
+    survey,
+};
+use synod_node::{StartError, StartErrorCause};
+use synod_server::exit;
+
+/// Notes for the help of `synod recover`.
+pub const HELP: &str = "\
+Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
+on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
+INDEX, in the groups whose data matters most. Writes that only lost members had are gone,
+which can cut a commit over several key spaces or files in half.
+
+With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
+its node, and add new members with `synod member add`. In the data directories of the other old
+members, delete everything but chunks/, and add them as new members: they cannot return to their
+cluster, but chunks/ has parts of files that this member may lack.
+
+A member may have no replica of some key spaces. The command names them and the members that have
+them, and continues only if --drop-keyspaces names them all. Save them first, and empty no directory
+before they are restored:
+  synod backup create /mnt/backups --data-dir OTHER_SURVIVOR --keyspace orders
+  synod backup restore /mnt/backups --keyspace orders      # once the new cluster runs
+
+In a cluster of more than three, a member lacks the messages of some partitions. --drop-messages gives
+them up. To keep them, back up the survivors together, and restore that backup instead:
+  synod backup create /mnt/backups --data-dir SURVIVOR --messages-from OTHER_SURVIVOR
+
+A key space has replicas on three members, and can lose two of them while the cluster still works.
+Remove the lost members with `synod member remove`. Then stop the third member, run the command
+there with --keyspace and --confirm, and start it again. --messages does the same for partitions.";
+
+/// Flags of `synod recover`.
+#[derive(Args, Clone, Debug)]
+pub struct RecoverFlags {
+    /// Data directory of the surviving member
+    #[arg(long, value_name = "DIRECTORY")]
+    data_dir: PathBuf,
+
+    /// Recover only the key space NAME; the rest of the cluster keeps running
+    #[arg(long, value_name = "NAME", requires = "confirm")]
+    keyspace: Option<String>,
+
+    /// Recover only the partitions of which this member has the last replica; the rest of the cluster keeps running
+    #[arg(long, requires = "confirm")]
+    #[arg(conflicts_with_all = ["keyspace", "drop_keyspaces", "drop_files", "drop_sagas", "drop_messages"])]
+    messages: bool,
+
+    /// Recover the cluster, or the key space, from this member
+    #[arg(long)]
+    confirm: bool,
+
+    /// Accept the loss of these key spaces, of which this member has no replica
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        requires = "confirm",
+        conflicts_with = "keyspace"
+    )]
+    drop_keyspaces: Vec<String>,
+
+    /// Accept the loss of all files, if this member has no replica of their metadata
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_files: bool,
+
+    /// Accept the loss of all sagas, if this member has no replica of them
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_sagas: bool,
+
+    /// Accept the loss of the messages and topics of which this member has no replica
+    #[arg(long, requires = "confirm", conflicts_with = "keyspace")]
+    drop_messages: bool,
+}
+
+/// Runs `synod recover`, and returns its exit code.
+pub fn run(flags: &RecoverFlags) -> ExitCode {
+    let outcome = recover(flags)
+        .map_err(|cause| StartError { data_directory: flags.data_dir.clone(), cause });
+    match outcome {
+        Ok(text) => {
+            print!("{text}");
+            ExitCode::SUCCESS
+        }
+        Err(error) => fail(exit::of_start_error(&error), &error.to_string()),
+    }
+}
+
+fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
+    let config = StoppedMember::config_of(&flags.data_dir)?;
+    if let Some(key_space) = &flags.keyspace {
+        continue_key_space(&config, key_space)?;
+        return Ok(format!(
+            "{} continues the key space {key_space}: start its node, and other members will get copies\n",
+            config.name
+        ));
+    }
+    if flags.messages {
+        let groups: Vec<_> =
+            continue_messages(&config)?.iter().map(|it| it.0.to_string()).collect();
+        return Ok(format!(
+            "{} continues the messages of group {}: start its node, and other members will get copies\n",
+            config.name,
+            groups.join(", ")
+        ));
+    }
+    if flags.confirm {
+        let key_spaces = flags.drop_keyspaces.clone();
+        let cluster = continue_alone(
+            &config,
+            &AcceptedLoss {
+                key_spaces,
+                files: flags.drop_files,
+                sagas: flags.drop_sagas,
+                streams: flags.drop_messages,
+            },
+        )?;
+        return Ok(format!(
+            "{} is the only member of the new cluster {cluster}: start its node, then add members with \
+             `synod member add`. Keep chunks/ in the data directories of other survivors\n",
+            config.name
+        ));
+    }
+    Ok(describe(&config.name, &survey(&config)?))
+}
+
+fn service_of(survivor: &Survivor, group: GroupId) -> Option<String> {
+    let streams = &survivor.streams;
+    let services =
+        [(survivor.files, "files"), (survivor.sagas, "sagas"), (streams.service, "topics")];
+    let service = services.iter().find(|it| it.0 == Some(group)).map(|it| it.1.to_owned());
+    service.or_else(|| Some(format!("messages {}", streams.data.binary_search(&group).ok()? + 1)))
+}
+
+fn describe(name: &str, survivor: &Survivor) -> String {
+    let mut text = format!("member {name} of cluster {}\n\n", survivor.cluster);
+    text.push_str("GROUP  LAST TERM  LAST INDEX  KNOWN TO BE COMMITTED  KEY SPACE\n");
+    for group in &survivor.groups {
+        let (id, term) = (group.group.0, group.term);
+        let (last, committed) = (group.last.0, group.committed.0);
+        let service = service_of(survivor, group.group).map(|name| format!("({name})"));
+        let key_space = group.key_space.clone().or(service).unwrap_or_default();
+        let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
+        let _ = writeln!(text, "{}", line.trim_end());
+    }
+    text.push('\n');
+    for absent in &survivor.absent_key_spaces {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
+    }
+    if survivor.lacks_files {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: all files");
+    }
+    if survivor.lacks_sagas {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: all sagas");
+    }
+    for absent in survivor.absent_streams.iter().filter_map(|it| service_of(survivor, *it)) {
+        let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
+    }
+    for other in &survivor.others {
+        let state = if other.answers { "answers" } else { "does not answer" };
+        let _ = writeln!(text, "{} {state}", other.name);
+    }
+    text.push_str(if survivor.has_majority() {
+        "\nThe members that answer are a majority: start this one as usual. Nothing was changed.\n"
+    } else {
+        "\nNothing was changed. Compare all survivors; to continue from this one, repeat the command with \
+         --confirm.\n"
+    });
+    text
+}
