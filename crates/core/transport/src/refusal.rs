@@ -404,8 +404,8 @@ impl Refusal {
     #[must_use]
     pub fn unknown_service(service: Service) -> Self {
         let text = format!(
-            "this node does not offer {service}: it was built without it, or started without it; \
-             start every node of the cluster from the same build"
+            "this node does not offer {service}: it is still starting, or was built or started without it; \
+             if this lasts, start every node of the cluster from the same build"
         );
         Self::new(RefusalCode::UnknownService, text)
     }
