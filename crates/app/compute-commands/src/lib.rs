@@ -30,7 +30,7 @@ pub enum Command {
     Sql(sql::Sql),
     /// Run map and reduce commands over files on all nodes (needs the package synod-compute)
     #[command(name = mapreduce::NAME, override_usage = mapreduce::USAGE, after_help = mapreduce::HELP)]
-    MapReduce(mapreduce::MapReduce),
+    MapReduce(Box<mapreduce::MapReduce>),
     /// List, show, cancel and wait for jobs and queries (needs the package synod-compute)
     #[command(subcommand, after_help = job::HELP)]
     Job(job::Job),

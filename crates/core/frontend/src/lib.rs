@@ -20,7 +20,7 @@
 //!
 //! # Tests
 //! Modules are tested beside their code. The tests of `synod-etcd-server` and `synod-zookeeper-server` cover the ports with real
-//! clients. `synod/src/server/protocols/tests.rs` adds a protocol to a real node, and checks what it gets from this crate.
+//! clients. `crates/app/server/src/protocols/tests.rs` adds a protocol to a real node, and checks what it gets from this crate.
 
 mod accept;
 mod administration;

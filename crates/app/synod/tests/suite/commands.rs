@@ -1,5 +1,7 @@
 //! Runs every command against the etcd API on loopback, from its arguments to its exit code.
 
+#![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
+
 use clap::{Parser, Subcommand};
 use serde_json::{Value, json};
 use std::io::Write;
