@@ -15,6 +15,7 @@ mod events;
 mod failover;
 mod files_commands;
 mod from_etcd;
+mod golden;
 mod guards;
 mod hostile;
 mod keyspace;
