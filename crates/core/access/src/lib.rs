@@ -25,6 +25,7 @@ mod audit;
 mod availability;
 mod backups;
 mod broadcasts;
+mod commit;
 mod confirmations;
 mod context;
 mod data;
@@ -64,6 +65,7 @@ pub use backups::{
     PinnedStreams, StateChunks, chunks_of,
 };
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
+pub use commit::{Decision, FirstState, read_decide_commit};
 pub use context::Context;
 pub use data::{Answer, Backend, SharedBackend};
 pub use environment::{ClusterKind, Environment};

@@ -8,7 +8,8 @@ use crate::Error;
 use crate::cluster::{Cluster, confirm};
 use crate::error::{CONTENDED, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
-use synod_access::{Access, Failure, Refused};
+use std::sync::OnceLock;
+use synod_access::{Access, Failure, FirstState, Refused, read_decide_commit};
 use synod_auth::{FileNeed, Need};
 use synod_files_rules::{Decision, Entry, Now, State};
 use synod_mvcc::{Applied, Refusal};
@@ -91,13 +92,7 @@ impl<'a> Request<'a> {
         &self,
         decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>,
     ) -> Result<T, Error> {
-        let decision = decide(&self.state().await?, self.cluster.now().await?);
-        if let Ok(Decision::Propose(entry, result)) = decision
-            && self.propose_one(entry).await?
-        {
-            return Ok(result);
-        }
-        self.write_confirmed(decide).await
+        self.commit(FirstState::Local, decide).await
     }
 
     /// The same on confirmed states alone.
@@ -105,22 +100,34 @@ impl<'a> Request<'a> {
         &self,
         decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>,
     ) -> Result<T, Error> {
-        let deadline = Instant::now() + WAIT_TIMEOUT;
-        self.confirm().await?;
-        loop {
-            let decision = decide(&self.state().await?, self.cluster.now().await?)?;
-            match decision {
-                Decision::Done(result) => return Ok(result),
-                Decision::Propose(entry, result) => {
-                    if self.propose_one(entry).await? {
-                        return Ok(result);
-                    }
-                }
+        self.commit(FirstState::Confirmed, decide).await
+    }
+
+    async fn commit<T>(
+        &self,
+        first: FirstState,
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>,
+    ) -> Result<T, Error> {
+        use synod_access::Decision::{Done, Propose};
+        let deadline = &OnceLock::new();
+        let confirm = async {
+            deadline.get_or_init(|| Instant::now() + WAIT_TIMEOUT);
+            self.confirm().await
+        };
+        let decide = || async {
+            Ok(match decide(&self.state().await?, self.cluster.now().await?) {
+                Ok(Decision::Propose(entry, result)) => Propose(entry, Ok(result)),
+                Ok(Decision::Done(result)) => Done(Ok(result)),
+                Err(refusal) => Done(Err(refusal)),
+            })
+        };
+        let propose = |entry| async move {
+            match self.propose_one(entry).await? {
+                false if deadline.get().is_some_and(|it| Instant::now() > *it) => Err(CONTENDED),
+                took_effect => Ok(took_effect),
             }
-            if Instant::now() > deadline {
-                return Err(CONTENDED);
-            }
-        }
+        };
+        Ok(read_decide_commit(first, confirm, decide, propose).await??)
     }
 
     pub(crate) async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {

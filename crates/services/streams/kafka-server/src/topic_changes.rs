@@ -3,15 +3,15 @@
 use crate::errors::of_topics;
 use crate::{Streams, random};
 use futures::future::join_all;
-use std::sync::Arc;
-use synod_access::{Access, Failure, GroupRoute};
+use synod_access::Decision::{Done, Propose};
+use synod_access::{Access, Failure, FirstState, GroupRoute};
 use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics, check_name};
 use synod_kafka_wire::ErrorCode;
-use synod_mvcc::{Command, Reply};
+use synod_mvcc::{Command, Reader};
 use synod_partitions::TopicId;
 use tracing::warn;
 
@@ -113,17 +113,23 @@ impl Streams {
         self.0.meta.create_stream_groups().await.map_err(failed)?;
         let groups = self.available_groups().await.map_err(failed)?;
         let _turn = self.0.changing.lock().await;
-        loop {
-            let topics: Arc<Topics> = self.current_topics().await.map_err(failed)?;
-            let (topic, command) = decide(&topics, &groups)?;
-            topic.settings.of_version_4().try_for_each(|it| self.require_version_4(it))?;
-            let Some(command) = command else { return Ok(topic) };
-            let applied = user.propose_needing(&needs, &command).await.map_err(failed)?;
-            if matches!(applied.result, Ok(Reply::Txn(reply)) if reply.succeeded) {
-                warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic);
-                return Ok(topic);
-            }
+        let decide = |_: &Reader| {
+            let topics = self.topics()?;
+            let decided = decide(&topics, &groups).and_then(|(topic, command)| {
+                topic.settings.of_version_4().try_for_each(|it| self.require_version_4(it))?;
+                Ok((topic, command))
+            });
+            Ok(match decided {
+                Ok((topic, Some(command))) => Propose(command, Ok((topic, Some(topics)))),
+                unchanged => Done(unchanged.map(|(topic, _)| (topic, None))),
+            })
+        };
+        let committed = user.update(&needs, FirstState::Confirmed, decide).await;
+        let (topic, changed) = committed.map_err(failed)??;
+        if let Some(topics) = changed {
+            warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic);
         }
+        Ok(topic)
     }
 }
 
