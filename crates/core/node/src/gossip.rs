@@ -21,6 +21,7 @@ use std::time::{Duration, SystemTime};
 use synod_access::{LackOfRoom, NodeView};
 use synod_catalog::Reach;
 use synod_consensus::{GroupId, StoreId};
+use synod_contract::gossip::load_percent;
 use synod_gossip::{Broadcast, Event, Gossip, Peer, Settings};
 use synod_group_host::random;
 use tokio::sync::mpsc;
@@ -265,13 +266,4 @@ impl NodeHandle {
         let members = roster.members.iter().map(view);
         members.chain(self.shared.broadcasts.proxies.view(Instant::now())).collect()
     }
-}
-
-/// How much the processors have had to do in the last minute, in percent of what they can; 0 if the system does not tell.
-#[must_use]
-pub fn load_percent() -> u32 {
-    let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let load: f64 = text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or_default();
-    let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    (load * 100.0 / processors as f64) as u32
 }

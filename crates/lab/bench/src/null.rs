@@ -6,6 +6,7 @@ use h2::RecvStream;
 use h2::server::SendResponse;
 use http::{HeaderMap, HeaderValue, Request, Response, header};
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,7 +21,15 @@ const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 ///
 /// # Errors
 /// A connection cannot be accepted.
-pub async fn serve(listener: TcpListener, answered: Arc<AtomicU64>) -> io::Result<()> {
+pub fn serve(
+    listener: TcpListener,
+    answered: Arc<AtomicU64>,
+) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send>> {
+    // The box keeps the server's code in this crate, which is optimized whatever its caller is.
+    Box::pin(accept(listener, answered))
+}
+
+async fn accept(listener: TcpListener, answered: Arc<AtomicU64>) -> io::Result<()> {
     loop {
         let (socket, _) = listener.accept().await?;
         socket.set_nodelay(true)?;

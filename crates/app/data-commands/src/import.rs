@@ -1,0 +1,40 @@
+//! `synod import`.
+
+mod etcd;
+mod zookeeper;
+
+use clap::Subcommand;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+
+/// Subcommands of `synod import`.
+#[derive(Subcommand, Clone, Debug)]
+pub enum Import {
+    /// Write the keys and leases of an etcd into an empty cluster
+    #[command(after_help = etcd::HELP)]
+    Etcd {
+        /// The URL of a running member, which the TLS options and --user also apply to; the file that `etcdctl
+        /// snapshot save` wrote; or the data directory of a stopped member
+        source: String,
+        /// Write into a cluster that has keys or leases. Keys of the same name are replaced, and
+        /// leases of the same id stay as they are
+        #[arg(long)]
+        overwrite: bool,
+    },
+    /// Copy the znodes of a running ZooKeeper, and follow it until its clients move
+    #[command(after_help = zookeeper::HELP)]
+    Zookeeper(zookeeper::Flags),
+}
+
+impl Import {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
+        match self {
+            Self::Etcd { source, overwrite } => {
+                etcd::run(&source, overwrite, cluster, global).await
+            }
+            Self::Zookeeper(flags) => zookeeper::run(&flags, cluster.client()).await,
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! `synod start` and `synod etcd`: assemble one node with its services, run it, and serve its clients.
+//!
+//! # Invariants
+//! Without TLS, a node listens on loopback only, unless the operator sets `--insecure`. All ports
+//! are bound before the data directory is touched. A line on stdout tells when the node listens,
+//! and another when it serves.
+//!
+//! # Tests
+//! Unit tests cover flags and plans. `tests/suite/` of the crate `synod` starts nodes as processes.
+
+#![deny(clippy::print_stderr)]
+
+mod advertised;
+mod audit;
+mod bound;
+mod clients;
+mod compute;
+mod directory;
+pub mod etcd;
+pub mod exit;
+mod files;
+mod flags;
+mod key_spaces;
+mod listen;
+mod logins;
+mod members;
+mod node_config;
+mod node_facts;
+mod notify;
+mod open_files;
+mod plan;
+mod port_tls;
+pub mod process;
+mod protocols;
+mod retention;
+pub mod root_password;
+pub mod root_reset;
+mod sagas;
+mod serve;
+mod timing;
+mod tls;
+mod tokens;
+mod tuning;
+mod zookeeper;
+
+pub use directory::{has_cluster, has_etcd_member};
+pub use flags::{HELP, StartFlags};
+pub use plan::{Plan, check_name};
+
+use std::num::NonZero;
+use std::process::ExitCode;
+use synod_cli::exit::{Exit, fail};
+use synod_cli::logging;
+use tokio::runtime::Builder;
+
+/// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
+pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
+    logging::set_up(flags.log_level);
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let plan = match Plan::of_flags(flags) {
+        Ok(plan) => plan,
+        Err(text) => return fail(Exit::Usage, &text),
+    };
+    if let Err(serve::Failed { exit, text }) = directory::check(&plan) {
+        return fail(exit, &text);
+    }
+    let threads = Builder::new_multi_thread().worker_threads(client_threads()).enable_all().build();
+    let runtime = match threads {
+        Ok(runtime) => runtime,
+        Err(error) => return fail(Exit::Other, &format!("cannot start threads: {error}")),
+    };
+    match runtime.block_on(serve::serve(plan)) {
+        Ok(()) => Exit::Requested.into(),
+        Err(serve::Failed { exit, text }) => fail(exit, &text),
+    }
+}
+
+/// Number of threads that serve clients. One processor is left to the node's core thread.
+fn client_threads() -> usize {
+    let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
+    (processors - 1).max(1)
+}
