@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
 use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
+use synod_catalog::Service;
 use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -67,13 +68,17 @@ pub enum Backup {
 }
 
 impl Backup {
-    pub(crate) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(crate) async fn run(
+        self,
+        global: &Global,
+        services: &[&'static Service],
+    ) -> Result<Report, Problem> {
         match self {
-            Self::Create(create) => create.run(global).await,
+            Self::Create(create) => create.run(global, services).await,
             Self::List { directory } => list(&BackupDirectory::at(directory)),
             Self::Verify { directory, backup } => verify(&BackupDirectory::at(directory), backup),
             Self::Remove { directory, keep } => remove(&BackupDirectory::at(directory), keep),
-            Self::Restore(restore) => restore.run(global).await,
+            Self::Restore(restore) => restore.run(global, services).await,
         }
     }
 }
@@ -97,19 +102,20 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
         rows.iter_mut().zip(files).for_each(|(row, cell)| row.push(cell.unwrap_or("-".to_owned())));
     }
     let object = |(name, manifest): &(&String, Result<Manifest, BackupError>)| match manifest {
-        Ok(manifest) => json!({
-            "backup": name,
-            "revision": manifest.first().source.revision,
-            "bytes": manifest.bytes(),
-            "cluster": format!("{:x}", manifest.origin().id_for_clients()),
-            "origin": origin(manifest),
-            "consensus": manifest.cluster.consensus,
-            "key_spaces": saved(manifest),
-            "missing": missing(manifest),
-            "files": files_json(manifest),
-            "sagas": manifest.sagas.is_some(),
-            "streams": manifest.streams.is_some(),
-        }),
+        Ok(manifest) => with_services(
+            manifest,
+            json!({
+                "backup": name,
+                "revision": manifest.first().source.revision,
+                "bytes": manifest.bytes(),
+                "cluster": format!("{:x}", manifest.origin().id_for_clients()),
+                "origin": origin(manifest),
+                "consensus": manifest.cluster.consensus,
+                "key_spaces": saved(manifest),
+                "missing": missing(manifest),
+                "files": files_json(manifest),
+            }),
+        ),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
     };
     Ok(Report {
@@ -130,7 +136,7 @@ fn row(name: &str, manifest: &Result<Manifest, BackupError>) -> Vec<String> {
             format!("{:x}", manifest.origin().id_for_clients()),
             origin(manifest),
             list(saved(manifest)),
-            list(missing(manifest)),
+            list(missing(manifest).iter().map(String::as_str).collect()),
         ],
         Err(error) => ["-", "-", &error.to_string(), "-", "-", "-"].map(str::to_owned),
     };
@@ -144,6 +150,15 @@ fn files_cell(manifest: &Manifest) -> Option<String> {
         return Some(format!("{}, incomplete", saved.as_deref().unwrap_or("0")));
     }
     saved.or(manifest.leaves_out_files.then(|| "left out".to_owned()))
+}
+
+/// Adds a field for each service that a backup has. Scripts expect those for sagas and streams in any case.
+fn with_services(manifest: &Manifest, mut json: Value) -> Value {
+    let saved = manifest.services.iter().map(|service| service.name.as_str());
+    for name in ["sagas", "streams"].into_iter().chain(saved) {
+        json[name] = manifest.service(name).is_some().into();
+    }
+    json
 }
 
 fn files_json(manifest: &Manifest) -> Value {
@@ -185,14 +200,14 @@ fn saved(manifest: &Manifest) -> Vec<&str> {
 }
 
 /// The short form of [`lacks`]: the names of key spaces, and other kinds of data in parentheses.
-fn missing(manifest: &Manifest) -> Vec<&str> {
-    let key_spaces = manifest.missing.iter().map(|missing| missing.key_space.as_str());
-    let messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
+fn missing(manifest: &Manifest) -> Vec<String> {
+    let key_spaces = manifest.missing.iter().map(|missing| missing.key_space.clone());
+    let data = manifest.services.iter().filter(|it| !it.missing.is_empty()).map(|it| it.nouns().1);
     let files = manifest.is_restore_pending || manifest.files.iter().any(|files| files.lost > 0);
-    key_spaces.chain(messages.then_some("(messages)")).chain(files.then_some("(files)")).collect()
+    key_spaces.chain(data.chain(files.then_some("files")).map(|it| format!("({it})"))).collect()
 }
 
-/// One sentence for each key space that a backup lacks, and then those about its messages and files.
+/// One sentence for each key space that a backup lacks, and then those about its data groups and files.
 fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
     let lost = manifest.files.iter().map(|files| files.lost).filter(|lost| *lost > 0);
     let key_spaces = manifest
@@ -201,11 +216,15 @@ fn lacks(manifest: &Manifest) -> impl Iterator<Item = String> {
         .map(|it| format!("lacks the key space {}: {}", it.key_space, it.reason));
     let lost = lost.map(|lost| format!("lacks objects that the cluster had lost: {lost}"));
     let pending = "lacks files: their restore from an earlier backup was still pending";
-    let messages = manifest.streams.iter().flat_map(|streams| &streams.missing);
-    let messages =
-        messages.map(|(group, reason)| format!("lacks the messages of group {group}: {reason}"));
+    let data = manifest.services.iter().flat_map(|service| {
+        let content = service.nouns().1;
+        service
+            .missing
+            .iter()
+            .map(move |(group, why)| format!("lacks the {content} of group {group}: {why}"))
+    });
     key_spaces
-        .chain(messages)
+        .chain(data)
         .chain(lost)
         .chain(manifest.is_restore_pending.then(|| pending.to_owned()))
 }

@@ -19,6 +19,7 @@ pub mod recover;
 mod root_reset;
 
 use clap::Subcommand;
+use synod_catalog::Service;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -37,13 +38,17 @@ pub enum Command {
 }
 
 impl Command {
-    /// Runs the command.
-    pub fn run(self, global: &Global) -> CommandFuture<'_> {
+    /// Runs the command for a release with these services.
+    pub fn run<'a>(
+        self,
+        global: &'a Global,
+        services: &'a [&'static Service],
+    ) -> CommandFuture<'a> {
         Box::pin(async move {
             global.refuse_csv()?;
             match self {
                 // Most of it works without a cluster, and with whatever endpoints are configured.
-                Self::Backup(command) => command.run(global).await,
+                Self::Backup(command) => command.run(global, services).await,
                 Self::Import(command) => command.run(&Cluster::new(global)?, global).await,
             }
         })

@@ -4,8 +4,8 @@ use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use synod_catalog::Service;
 use synod_cli::exit::fail;
-use synod_consensus::GroupId;
 use synod_node::recovery::{
     AcceptedLoss, StoppedMember, Survivor, continue_alone, continue_key_space, continue_messages,
     survey,
@@ -83,8 +83,8 @@ pub struct RecoverFlags {
 }
 
 /// Runs `synod recover`, and returns its exit code.
-pub fn run(flags: &RecoverFlags) -> ExitCode {
-    let outcome = recover(flags)
+pub fn run(flags: &RecoverFlags, services: &[&'static Service]) -> ExitCode {
+    let outcome = recover(flags, services)
         .map_err(|cause| StartError { data_directory: flags.data_dir.clone(), cause });
     match outcome {
         Ok(text) => {
@@ -95,8 +95,8 @@ pub fn run(flags: &RecoverFlags) -> ExitCode {
     }
 }
 
-fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
-    let config = StoppedMember::config_of(&flags.data_dir)?;
+fn recover(flags: &RecoverFlags, services: &[&'static Service]) -> Result<String, StartErrorCause> {
+    let config = StoppedMember::config_of(&flags.data_dir, services)?;
     if let Some(key_space) = &flags.keyspace {
         continue_key_space(&config, key_space)?;
         return Ok(format!(
@@ -115,15 +115,8 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
     }
     if flags.confirm {
         let key_spaces = flags.drop_keyspaces.clone();
-        let cluster = continue_alone(
-            &config,
-            &AcceptedLoss {
-                key_spaces,
-                files: flags.drop_files,
-                sagas: flags.drop_sagas,
-                streams: flags.drop_messages,
-            },
-        )?;
+        let services = services.iter().copied().filter(|it| flags.accepts_loss(it)).collect();
+        let cluster = continue_alone(&config, &AcceptedLoss { key_spaces, services })?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
              `synod member add`. Keep chunks/ in the data directories of other survivors\n",
@@ -133,12 +126,15 @@ fn recover(flags: &RecoverFlags) -> Result<String, StartErrorCause> {
     Ok(describe(&config.name, &survey(&config)?))
 }
 
-fn service_of(survivor: &Survivor, group: GroupId) -> Option<String> {
-    let streams = &survivor.streams;
-    let services =
-        [(survivor.files, "files"), (survivor.sagas, "sagas"), (streams.service, "topics")];
-    let service = services.iter().find(|it| it.0 == Some(group)).map(|it| it.1.to_owned());
-    service.or_else(|| Some(format!("messages {}", streams.data.binary_search(&group).ok()? + 1)))
+impl RecoverFlags {
+    fn accepts_loss(&self, service: &Service) -> bool {
+        let flags = [
+            ("drop-files", self.drop_files),
+            ("drop-sagas", self.drop_sagas),
+            ("drop-messages", self.drop_messages),
+        ];
+        flags.contains(&(service.loss.flag, true))
+    }
 }
 
 fn describe(name: &str, survivor: &Survivor) -> String {
@@ -147,7 +143,8 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
         let (last, committed) = (group.last.0, group.committed.0);
-        let service = service_of(survivor, group.group).map(|name| format!("({name})"));
+        let labelled = survivor.labelled_groups.iter().find(|it| it.id == group.group);
+        let service = labelled.map(|it| format!("({})", it.label.short()));
         let key_space = group.key_space.clone().or(service).unwrap_or_default();
         let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
         let _ = writeln!(text, "{}", line.trim_end());
@@ -156,14 +153,10 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     for absent in &survivor.absent_key_spaces {
         let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
     }
-    if survivor.lacks_files {
-        let _ = writeln!(text, "would be lost, because {name} has no replica: all files");
-    }
-    if survivor.lacks_sagas {
-        let _ = writeln!(text, "would be lost, because {name} has no replica: all sagas");
-    }
-    for absent in survivor.absent_streams.iter().filter_map(|it| service_of(survivor, *it)) {
-        let _ = writeln!(text, "would be lost, because {name} has no replica: {absent}");
+    for absent in &survivor.absent_groups {
+        let all = if absent.service.data_groups().is_none() { "all " } else { "" };
+        let _ =
+            writeln!(text, "would be lost, because {name} has no replica: {all}{}", absent.short());
     }
     for other in &survivor.others {
         let state = if other.answers { "answers" } else { "does not answer" };
@@ -176,4 +169,23 @@ fn describe(name: &str, survivor: &Survivor) -> String {
          --confirm.\n"
     });
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::FromArgMatches;
+
+    #[test]
+    fn each_service_has_a_flag_that_accepts_its_loss_and_no_other() {
+        let services = synod_server::services::declarations();
+        for service in &services {
+            let words =
+                ["recover", "--data-dir=d", "--confirm", &format!("--{}", service.loss.flag)];
+            let matches = RecoverFlags::augment_args(clap::Command::new("recover"))
+                .try_get_matches_from(words);
+            let flags = RecoverFlags::from_arg_matches(&matches.unwrap()).unwrap();
+            assert!(services.iter().all(|it| flags.accepts_loss(it) == (it == service)));
+        }
+    }
 }

@@ -28,9 +28,7 @@ pub fn of_start_error(error: &StartError) -> Exit {
         | StartErrorCause::MajorityAnswers(_)
         | StartErrorCause::KeySpaceElsewhere(_)
         | StartErrorCause::KeySpacesWouldBeLost(_)
-        | StartErrorCause::FilesWouldBeLost
-        | StartErrorCause::SagasWouldBeLost
-        | StartErrorCause::MessagesWouldBeLost
+        | StartErrorCause::ServiceWouldBeLost(_)
         | StartErrorCause::NoMessagesToContinue
         | StartErrorCause::ChunksWouldBeFreed
         | StartErrorCause::KeySpaceShared(_) => Exit::CannotStart,

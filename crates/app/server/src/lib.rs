@@ -37,6 +37,7 @@ pub mod root_password;
 pub mod root_reset;
 mod sagas;
 mod serve;
+pub mod services;
 mod timing;
 mod tls;
 mod tokens;

@@ -28,7 +28,8 @@ pub(crate) fn node_config(
     if initial_cluster.is_empty() {
         initial_cluster.insert(plan.name.clone(), peer_urls[0].clone());
     }
-    let mut defaults = NodeConfig::new(&plan.name, &plan.data_directory);
+    let mut defaults =
+        NodeConfig::new(&plan.name, &plan.data_directory, &crate::services::declarations());
     if plan.test_cluster {
         defaults.founding_kind = ClusterKind::Test;
         (defaults.trailing_bytes, defaults.log_memory_bytes) =

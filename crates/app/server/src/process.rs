@@ -96,7 +96,7 @@ mod tests {
         const TIMEOUT: Duration = Duration::from_secs(20);
         let started = Instant::now();
         let directory = tempfile::tempdir().unwrap();
-        let mut config = NodeConfig::new("n1", directory.path());
+        let mut config = NodeConfig::new("n1", directory.path(), &[]);
         config.initial_cluster.insert("n1".to_owned(), "http://127.0.0.1:1".to_owned());
         let node = Node::start(config, Vec::new()).await.unwrap();
         for needed in NEEDED_THREADS.iter().filter(|name| **name != "main") {

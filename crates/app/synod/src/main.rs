@@ -16,6 +16,7 @@ use synod_cli::Global;
 use synod_client_commands::EndOrphan;
 use synod_data_commands::{LocalDirectories, recover};
 use synod_lab_commands::{bench, chaos, demo, dev, placement, replay, sim, tune};
+use synod_server::services::declarations;
 use synod_server::{StartFlags, etcd, process};
 
 #[global_allocator]
@@ -149,7 +150,7 @@ fn main() -> ExitCode {
             synod_server::run(*flags, &[])
         }
         Command::Etcd { arguments } => etcd::run(arguments),
-        Command::Recover(flags) => recover::run(&flags),
+        Command::Recover(flags) => recover::run(&flags, &declarations()),
         Command::Placement(command) => placement::run(&command),
         Command::Replay(flags) => replay::run(&flags),
         Command::Sim(flags) => sim::run(&flags),
@@ -161,7 +162,9 @@ fn main() -> ExitCode {
         Command::Client(command) => {
             synod_cli::run(command.run(&global, &LocalDirectories), global.output)
         }
-        Command::Data(command) => synod_cli::run(command.run(&global), global.output),
+        Command::Data(command) => {
+            synod_cli::run(command.run(&global, &declarations()), global.output)
+        }
         Command::Compute(command) => synod_cli::run(command.run(&global), global.output),
     }
 }

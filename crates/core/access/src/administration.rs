@@ -3,8 +3,8 @@
 use crate::{
     Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
     GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
-    TimeChange, TimeRefusal, Transactions,
+    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
+    Transactions,
 };
 use std::time::Duration;
 use synod_catalog::Service;
@@ -38,11 +38,8 @@ pub trait Administration: Send + Sync + 'static {
     fn export_key_space(&self, name: String) -> Answer<KeySpaceExport>;
 
     /// Pins the states for a backup of the cluster, during a short pause of the commits over several groups. Needs cluster
-    /// version 3.
-    fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster>;
-
-    /// Pins the states of the groups of streams for a backup; `None` if the cluster has none.
-    fn pin_streams(&self) -> Answer<Option<PinnedStreams>>;
+    /// version 3. Leaves out the services with the `skipped` names.
+    fn pin_cluster(&self, skipped: Vec<&'static str>) -> Answer<PinnedCluster>;
 
     /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
@@ -50,7 +47,7 @@ pub trait Administration: Send + Sync + 'static {
 
     /// Creates the group of a service unless it has one, and waits until it runs. Completes without a group if too few members
     /// respond. Can be repeated.
-    fn create_service_group(&self, service: Service) -> Answer<()>;
+    fn create_service_group(&self, service: &'static Service) -> Answer<()>;
 
     /// Creates the groups of streams that the cluster lacks, and waits until they run. It needs a majority of the members, and
     /// asks no other node if nothing is missing. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may

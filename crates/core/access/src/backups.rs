@@ -3,6 +3,7 @@
 use crate::{Failure, KeySpaceSettings};
 use bytes::Bytes;
 use synod_auth::Accounts;
+use synod_catalog::Service;
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{CHUNK_BYTES_MAX, Reader, RevisionPolicy};
 use tokio::sync::mpsc;
@@ -24,8 +25,8 @@ pub struct BackupSource {
     pub key_spaces: Vec<KeySpaceSettings>,
     /// Whether it still waits for the files of an earlier backup.
     pub is_restore_pending: bool,
-    /// Whether it has the groups of streams.
-    pub has_streams: bool,
+    /// The services whose service groups run, with those groups.
+    pub services: Vec<(&'static Service, GroupId)>,
 }
 
 /// The encoded chunks of one state, in order. They end early after an error; the last chunk says that it is the last.
@@ -64,20 +65,20 @@ pub struct PinnedCluster {
     pub keys: Reader,
     /// One for each key space of `source`, in that order.
     pub key_spaces: Vec<PinnedKeySpace>,
-    /// The group of files; `None` if there is none, or it was not asked for.
-    pub files: Result<Option<Reader>, Failure>,
-    /// The group of sagas; `None` if there is none.
-    pub sagas: Option<Reader>,
+    /// One for each service of `source` that was not skipped, in that order.
+    pub services: Vec<PinnedService>,
 }
 
-/// States of the groups of streams, with every write that was acknowledged before they were asked for. The data groups were
-/// pinned after the service group, so they have the messages that its offsets refer to.
+/// A service in a [`PinnedCluster`].
 #[derive(Debug)]
-pub struct PinnedStreams {
+pub struct PinnedService {
+    /// Its declaration.
+    pub service: &'static Service,
     /// The service group.
-    pub topics: Reader,
-    /// Each data group, by id; `None` for one that is down.
-    pub messages: Vec<(GroupId, Option<Box<dyn PinnedState>>)>,
+    pub state: Result<Reader, Failure>,
+    /// Each data group, by id; `None` for one that is down. They were pinned after the service group, so they have all that
+    /// it refers to.
+    pub data: Vec<(GroupId, Option<Box<dyn PinnedState>>)>,
 }
 
 /// A team's key space in a [`PinnedCluster`].

@@ -32,6 +32,7 @@ mod data;
 mod environment;
 mod events;
 mod failure;
+mod group_finder;
 mod jwt;
 mod key_spaces;
 mod limits;
@@ -60,8 +61,8 @@ pub use alarms::{
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
 pub use availability::Availability;
 pub use backups::{
-    BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedState,
-    PinnedStreams, StateChunks, chunks_of,
+    BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedService,
+    PinnedState, StateChunks, chunks_of,
 };
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use commit::{Decision, FirstState, read_decide_commit};
@@ -70,6 +71,7 @@ pub use data::{Answer, Backend, SharedBackend};
 pub use environment::{ClusterKind, Environment};
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
+pub use group_finder::GroupFinder;
 pub use jwt::{JwtKey, JwtKeyError};
 pub use key_spaces::{
     KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,

@@ -461,15 +461,11 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
-    fn pin_cluster(&self, _with_files: bool) -> Answer<crate::PinnedCluster> {
+    fn pin_cluster(&self, _skipped: Vec<&'static str>) -> Answer<crate::PinnedCluster> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn pin_streams(&self) -> Answer<Option<crate::PinnedStreams>> {
-        answer(Err(NO_CLUSTER))
-    }
-
-    fn create_service_group(&self, _service: synod_catalog::Service) -> Answer<()> {
+    fn create_service_group(&self, _service: &'static synod_catalog::Service) -> Answer<()> {
         answer(Err(NO_CLUSTER))
     }
 

@@ -4,6 +4,7 @@ use crate::{AlarmKind, Leadership, Member};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::SystemTime;
+use synod_catalog::GroupLabel;
 use synod_consensus::StoreId;
 
 /// The members and groups, as this node's copy of group 0 has them.
@@ -78,14 +79,8 @@ pub enum GroupContent {
     Members,
     /// The default key space.
     Keys,
-    /// The metadata of files.
-    Files,
-    /// Sagas and the other transactions over services.
-    Sagas,
-    /// The topics, consumer groups and offsets of streams.
-    Topics,
-    /// Partitions of streams, with the number of the data group among them, from 1.
-    Messages(usize),
+    /// The data of a service.
+    Service(GroupLabel),
     /// The key space of a team, with its name.
     KeySpace(String),
 }
@@ -96,10 +91,7 @@ impl fmt::Display for GroupContent {
         match self {
             Self::Members => f.write_str("members and users"),
             Self::Keys => f.write_str("keys"),
-            Self::Files => f.write_str("metadata of files"),
-            Self::Sagas => f.write_str("sagas and TCC"),
-            Self::Topics => f.write_str("topics and consumer groups"),
-            Self::Messages(number) => write!(f, "messages {number}"),
+            Self::Service(label) => f.write_str(&label.title()),
             Self::KeySpace(name) => f.write_str(name),
         }
     }

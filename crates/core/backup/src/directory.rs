@@ -2,7 +2,7 @@
 
 use crate::chunk::sha256;
 use crate::files::{io_error, read};
-use crate::manifest_text::ManifestError;
+use crate::manifest_text::{Labels, ManifestError};
 use crate::{BackupError, Manifest};
 use std::fs;
 use std::io;
@@ -110,7 +110,7 @@ impl Backup {
     /// A hash that every copy of this backup has, under any name.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        let hash = sha256(self.manifest.encode().as_bytes());
+        let hash = sha256(self.manifest.encode(Labels::Released).as_bytes());
         u64::from_le_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes"))
     }
 

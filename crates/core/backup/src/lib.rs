@@ -1,5 +1,5 @@
 //! Stores backups in a directory. A backup is a manifest and parts: one for the cluster's own keys, and one for each
-//! key space. A part is a sequence of records in ascending order of their keys. `docs/format/backup.md` has the format.
+//! key space and each group of a service. A part is a sequence of records in ascending order of their keys. `docs/format/backup.md` has the format.
 //!
 //! - [`BackupDirectory::begin`] writes a backup, and [`BackupDirectory::list`] finds the existing ones.
 //! - [`BackupDirectory::newest_cluster`] and [`BackupDirectory::newest_with`] choose one to restore.
@@ -42,7 +42,7 @@ pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
 pub use files_part::{BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter};
 pub use manifest::{
-    Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source, Streams,
+    Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService, Source,
 };
 pub use read::{Records, Verifier};
 pub use remove::Removed;

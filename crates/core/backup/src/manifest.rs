@@ -15,12 +15,10 @@ pub struct Manifest {
     pub cluster: Cluster,
     /// What was saved; never empty. The first part is the backup's origin.
     pub parts: Vec<Part>,
-    /// The sagas; `None` if the cluster never had any.
-    pub sagas: Option<Part>,
-    /// The topics, consumer groups and messages; `None` if the cluster never had any, or if they were left out.
-    pub streams: Option<Streams>,
-    /// Whether the cluster had streams that were not saved.
-    pub leaves_out_streams: bool,
+    /// The services that were saved, except for files.
+    pub services: Vec<SavedService>,
+    /// The names of the services that the cluster had and that were not saved, except for files.
+    pub left_out: Vec<String>,
     /// The key spaces that could not be saved.
     pub missing: Vec<Missing>,
     /// The buckets and objects; `None` if there were none, or if they were left out.
@@ -31,15 +29,29 @@ pub struct Manifest {
     pub is_restore_pending: bool,
 }
 
-/// The groups of streams.
+/// The groups of a service.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Streams {
-    /// The service group: topics, consumer groups and offsets.
-    pub topics: Part,
+pub struct SavedService {
+    /// Its name.
+    pub name: String,
+    /// The service group.
+    pub part: Part,
     /// The data groups that were saved.
-    pub messages: Vec<Part>,
+    pub data: Vec<Part>,
     /// The ids of the other data groups, each with the reason why it could not be saved.
     pub missing: Vec<(u64, String)>,
+}
+
+impl SavedService {
+    /// What messages call the contents of the service group and of the data groups. They need no declaration of the service,
+    /// so that any release can list, verify and remove a backup.
+    #[must_use]
+    pub fn nouns(&self) -> (&str, &str) {
+        match self.name.as_str() {
+            "streams" => ("topics", "messages"),
+            name => (name, name),
+        }
+    }
 }
 
 /// The files of a cluster at one moment.
@@ -174,6 +186,12 @@ impl Manifest {
         self.parts.iter().find(|part| part.name() == Some(name))
     }
 
+    /// The service of this name, if it was saved.
+    #[must_use]
+    pub fn service(&self, name: &str) -> Option<&SavedService> {
+        self.services.iter().find(|service| service.name == name)
+    }
+
     /// Whether the cluster had files, or may have had or awaited some.
     #[must_use]
     pub fn mentions_files(&self) -> bool {
@@ -190,11 +208,12 @@ impl Manifest {
     /// The state of every group but that of the files, with what it is of.
     pub(crate) fn all_parts(&self) -> impl Iterator<Item = (&Part, String)> {
         let keys = self.parts.iter().map(|part| (part, part.to_string()));
-        let sagas = self.sagas.iter().map(|part| (part, "sagas".to_owned()));
-        let topics = self.streams.iter().map(|it| (&it.topics, "topics".to_owned()));
-        let messages = self.streams.iter().flat_map(|it| &it.messages);
-        let messages = messages.map(|it| (it, format!("messages of group {}", it.source.group)));
-        keys.chain(sagas).chain(topics).chain(messages)
+        keys.chain(self.services.iter().flat_map(|service| {
+            let (own, of_data) = service.nouns();
+            let data = service.data.iter();
+            let data = data.map(move |it| (it, format!("{of_data} of group {}", it.source.group)));
+            [(&service.part, own.to_owned())].into_iter().chain(data)
+        }))
     }
 
     /// The chunks with records.

@@ -1,11 +1,13 @@
 //! The text of a manifest, which people can read and `sha256sum --check` understands.
 //!
-//! Format 3 has every part, format 4 adds files, format 5 sagas, and format 6 streams. Formats 1 and 2 have one: in backups of older
-//! releases, and in the extract that is written for them beside a manifest of format 3.
+//! Format 3 has every key space, format 4 adds files, and format 7 any service. Formats 5 and 6 have only sagas and streams, with
+//! other labels. Formats 1 and 2 have one part: in backups of older releases, and in the extract that is written for them beside
+//! a manifest of format 3.
 
 use crate::chunk::{ChunkName, hexadecimal, sha256};
 use crate::manifest::CLUSTER_GROUP;
-use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, Source, Streams};
+use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService, Source};
+use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::str::FromStr;
 
@@ -18,17 +20,37 @@ const HINT: &str = ". To check the chunks by hand, run here: sha256sum --check F
 /// The line before the chunk with the users.
 const ACCOUNTS: &str = "# users and roles:";
 
-/// The line before the part with the sagas.
-const SAGAS: &str = "# sagas: saved";
+/// The labels of the parts of services.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Labels {
+    /// Those of formats 5 and 6, if the backup has nothing that they lack.
+    Released,
+    /// Those of format 7.
+    Uniform,
+}
 
-/// The line before the part with the topics and consumer groups.
-const STREAMS: &str = "# streams: saved";
+impl Labels {
+    /// What precedes the name of a service.
+    fn service(self) -> &'static str {
+        match self {
+            Self::Released => "# ",
+            Self::Uniform => "# service ",
+        }
+    }
 
-/// The line instead of it.
-const STREAMS_LEFT_OUT: &str = "# streams: left out";
+    fn data_group(self) -> &'static str {
+        match self {
+            Self::Released => "messages",
+            Self::Uniform => "data group",
+        }
+    }
+}
 
-/// The line before the part of a data group.
-const MESSAGES: &str = "# messages: saved";
+/// Follows the label of a part.
+const SAVED: &str = ": saved";
+
+/// Follows the name of a service that has no parts.
+const LEFT_OUT: &str = ": left out";
 
 /// The line before the fields of the files.
 const FILES: &str = "# files: saved";
@@ -54,16 +76,24 @@ pub(crate) enum ManifestError {
 }
 
 impl Manifest {
-    /// The text in the oldest format that has all its lines, from 3 on.
-    pub(crate) fn encode(&self) -> String {
+    /// The oldest format from 3 on that has all lines with these labels.
+    fn format(&self, labels: Labels) -> u8 {
+        let saved: Vec<&str> = self.services.iter().map(|it| it.name.as_str()).collect();
+        let left_out: Vec<&str> = self.left_out.iter().map(String::as_str).collect();
+        let has_data = |it: &SavedService| !it.data.is_empty() || !it.missing.is_empty();
+        match (&saved[..], &left_out[..]) {
+            ([], []) => 3 + u8::from(self.mentions_files()),
+            _ if labels == Labels::Uniform || self.service("sagas").is_some_and(has_data) => 7,
+            (["sagas"], []) => 5,
+            (["streams"] | ["sagas", "streams"], []) | ([] | ["sagas"], ["streams"]) => 6,
+            _ => 7,
+        }
+    }
+
+    pub(crate) fn encode(&self, labels: Labels) -> String {
         let Cluster { id, predecessor, consensus } = &self.cluster;
-        let format = if self.streams.is_some() || self.leaves_out_streams {
-            6
-        } else if self.sagas.is_some() {
-            5
-        } else {
-            3 + u8::from(self.mentions_files())
-        };
+        let format = self.format(labels);
+        let labels = if format == 7 { Labels::Uniform } else { Labels::Released };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
@@ -75,9 +105,10 @@ impl Manifest {
             }
             text += &part.encode();
         }
-        text.extend(self.sagas.as_ref().map(|part| format!("{SAGAS}\n{}", part.encode())));
-        text.extend(self.streams.as_ref().map(Streams::encode));
-        text.extend(self.leaves_out_streams.then(|| format!("{STREAMS_LEFT_OUT}\n")));
+        text.extend(self.services.iter().map(|service| service.encode(labels)));
+        for name in &self.left_out {
+            text += &format!("{}{}{LEFT_OUT}\n", labels.service(), one_line(name));
+        }
         for Missing { key_space, reason } in &self.missing {
             let (name, reason) = (one_line(key_space), one_line(reason));
             text += &format!("# missing key space: {name}\n# reason: {reason}\n");
@@ -108,17 +139,18 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3", "4", "5", "6"].contains(&format.as_str())
+        if !["1", "2", "3", "4", "5", "6", "7"].contains(&format.as_str())
             && rest[format.len()..].starts_with('.')
         {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let is_whole = ["3", "4", "5", "6"].contains(&format.as_str());
-        let manifest = if is_whole { lines.whole() } else { lines.one_part() };
+        let is_whole = ["3", "4", "5", "6", "7"].contains(&format.as_str());
+        let labels = if format == "7" { Labels::Uniform } else { Labels::Released };
+        let manifest = if is_whole { lines.whole(labels) } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
-        let again = if is_whole { manifest.encode() } else { manifest.encode_first("") };
+        let again = if is_whole { manifest.encode(labels) } else { manifest.encode_first("") };
         (again == text)
             .then_some(manifest)
             .ok_or(ManifestError::Damaged("its checksum does not match"))
@@ -138,12 +170,13 @@ impl Part {
     }
 }
 
-impl Streams {
-    fn encode(&self) -> String {
-        let mut text = format!("{STREAMS}\n{}", self.topics.encode());
-        text.extend(self.messages.iter().map(|part| format!("{MESSAGES}\n{}", part.encode())));
+impl SavedService {
+    fn encode(&self, labels: Labels) -> String {
+        let (name, label) = (one_line(&self.name), labels.data_group());
+        let mut text = format!("{}{name}{SAVED}\n{}", labels.service(), self.part.encode());
+        text.extend(self.data.iter().map(|part| format!("# {label}{SAVED}\n{}", part.encode())));
         text.extend(self.missing.iter().map(|(group, reason)| {
-            format!("# missing messages: {group}\n# reason: {}\n", one_line(reason))
+            format!("# missing {label}: {group}\n# reason: {}\n", one_line(reason))
         }));
         text
     }
@@ -200,16 +233,15 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             cluster,
             parts,
             missing,
-            sagas: None,
-            streams: None,
-            leaves_out_streams: false,
+            services: Vec::new(),
+            left_out: Vec::new(),
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
         })
     }
 
-    fn whole(&mut self) -> Option<Manifest> {
+    fn whole(&mut self, labels: Labels) -> Option<Manifest> {
         let (time, id) = (self.field("time")?.to_owned(), self.id("cluster")?);
         let predecessor = self.id("continues");
         let cluster =
@@ -226,16 +258,17 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             };
             parts.push(self.part(key_space)?);
         }
-        let sagas = match self.0.next_if_eq(&SAGAS) {
-            Some(_) => Some(self.part(None)?),
-            None => None,
-        };
-        let streams = match self.0.next_if_eq(&STREAMS) {
-            Some(_) => Some(self.streams()?),
-            None => None,
-        };
-        let leaves_out_streams =
-            streams.is_none() && self.0.next_if_eq(&STREAMS_LEFT_OUT).is_some();
+        let (mut services, mut left_out) = (Vec::new(), Vec::new());
+        while let Some(name) = self.service_name(labels, SAVED) {
+            services.push(self.service(name, labels)?);
+        }
+        while let Some(name) = self.service_name(labels, LEFT_OUT) {
+            left_out.push(name);
+        }
+        let names: BTreeSet<_> = services.iter().map(|it| &it.name).chain(&left_out).collect();
+        if names.len() < services.len() + left_out.len() {
+            return None;
+        }
         while let Some(key_space) = self.field("missing key space").map(str::to_owned) {
             missing.push(Missing { key_space, reason: self.field("reason")?.to_owned() });
         }
@@ -251,9 +284,8 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             time,
             cluster,
             parts,
-            sagas,
-            streams,
-            leaves_out_streams,
+            services,
+            left_out,
             missing,
             files,
             leaves_out_files,
@@ -261,15 +293,22 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         })
     }
 
-    fn streams(&mut self) -> Option<Streams> {
-        let (topics, mut messages, mut missing) = (self.part(None)?, Vec::new(), Vec::new());
-        while self.0.next_if_eq(&MESSAGES).is_some() {
-            messages.push(self.part(None)?);
+    /// Takes the next line if it names a service, and ends with `outcome`. The files have lines of their own.
+    fn service_name(&mut self, labels: Labels, outcome: &str) -> Option<String> {
+        let name = self.0.peek()?.strip_prefix(labels.service())?.strip_suffix(outcome)?;
+        let is_service = labels == Labels::Uniform || ["sagas", "streams"].contains(&name);
+        is_service.then(|| name.to_owned()).inspect(|_| _ = self.0.next())
+    }
+
+    fn service(&mut self, name: String, labels: Labels) -> Option<SavedService> {
+        let (part, mut data, mut missing) = (self.part(None)?, Vec::new(), Vec::new());
+        while self.field(labels.data_group()).is_some() {
+            data.push(self.part(None)?);
         }
-        while let Some(group) = self.field("missing messages") {
+        while let Some(group) = self.field(&format!("missing {}", labels.data_group())) {
             missing.push((group.parse().ok()?, self.field("reason")?.to_owned()));
         }
-        Some(Streams { topics, messages, missing })
+        Some(SavedService { name, part, data, missing })
     }
 
     fn files(&mut self) -> Option<FilesPart> {
@@ -334,9 +373,8 @@ mod tests {
                 part(OTHER_PARTS_DIRECTORY, 17, Some(orders)),
             ],
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
-            sagas: None,
-            streams: None,
-            leaves_out_streams: false,
+            services: Vec::new(),
+            left_out: Vec::new(),
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -362,29 +400,56 @@ mod tests {
         let bare = Part { accounts: None, ..part(FIRST_PART_DIRECTORY, 1, None) };
         let bare = Manifest { cluster: Cluster::default(), parts: vec![bare], ..manifest() };
         let left_out = Manifest { leaves_out_files: true, ..manifest() };
-        let with_sagas =
-            Manifest { sagas: Some(part(OTHER_PARTS_DIRECTORY, 18, None)), ..with_files() };
-        assert!(with_sagas.encode().starts_with("# Synod backup, format 5."));
-        let group = |group| part(OTHER_PARTS_DIRECTORY, group, None);
-        let missing = vec![(22, "no leader".to_owned())];
-        let streams = Streams { topics: group(19), messages: vec![group(20), group(21)], missing };
-        let with_streams = Manifest { streams: Some(streams), ..with_sagas.clone() };
-        assert!(with_streams.encode().starts_with("# Synod backup, format 6."));
         let pending = |manifest| Manifest { is_restore_pending: true, ..manifest };
-        assert!(pending(manifest()).encode().contains("\n# restore of files: pending\n"));
-        for manifest in [
-            manifest(),
-            bare,
-            with_files(),
-            with_sagas,
-            with_streams,
-            Manifest { leaves_out_streams: true, ..manifest() },
-            left_out,
-            pending(manifest()),
-            pending(with_files()),
-        ] {
-            assert_eq!(Manifest::decode(&manifest.encode()), Ok(manifest));
+        assert!(
+            pending(manifest())
+                .encode(Labels::Released)
+                .contains("\n# restore of files: pending\n")
+        );
+        for manifest in
+            [manifest(), bare, with_files(), left_out, pending(manifest()), pending(with_files())]
+        {
+            assert_eq!(Manifest::decode(&manifest.encode(Labels::Released)), Ok(manifest));
         }
+    }
+
+    fn with_services(saved: &[&str], left_out: &[&str]) -> Manifest {
+        let group = |group| part(OTHER_PARTS_DIRECTORY, group, None);
+        let service = |name: &&str| {
+            let (data, missing) = match *name {
+                "sagas" => Default::default(),
+                _ => (vec![group(20), group(21)], vec![(22, "no leader".to_owned())]),
+            };
+            SavedService { name: (*name).to_owned(), part: group(19), data, missing }
+        };
+        let left_out = left_out.iter().map(|name| (*name).to_owned()).collect();
+        Manifest { services: saved.iter().map(service).collect(), left_out, ..with_files() }
+    }
+
+    #[test]
+    fn services_get_a_released_format_only_if_that_is_wanted_and_has_them() {
+        for (manifest, released) in [
+            (with_services(&["sagas"], &[]), 5),
+            (with_services(&["streams"], &[]), 6),
+            (with_services(&["sagas", "streams"], &[]), 6),
+            (with_services(&["sagas"], &["streams"]), 6),
+            (with_services(&[], &["streams"]), 6),
+            (with_services(&[], &["sagas"]), 7),
+            (with_services(&["sagas", "streams", "tables"], &[]), 7),
+        ] {
+            for (labels, format) in [(Labels::Released, released), (Labels::Uniform, 7)] {
+                let text = manifest.encode(labels);
+                assert!(text.starts_with(&format!("{TITLE}{format}.")), "{text}");
+                assert_eq!(Manifest::decode(&text).as_ref(), Ok(&manifest));
+            }
+        }
+        assert!(with_files().encode(Labels::Uniform).starts_with(&format!("{TITLE}4.")));
+    }
+
+    #[test]
+    fn a_service_is_named_once() {
+        let twice = with_services(&["tables"], &["tables"]);
+        assert!(Manifest::decode(&twice.encode(Labels::Uniform)).is_err());
     }
 
     #[test]
@@ -401,20 +466,20 @@ mod tests {
     fn a_reason_cannot_add_lines() {
         let mut manifest = manifest();
         manifest.missing[0].reason = "one\r\n# reason: two".into();
-        let decoded = Manifest::decode(&manifest.encode()).unwrap();
+        let decoded = Manifest::decode(&manifest.encode(Labels::Released)).unwrap();
         assert_eq!(decoded.missing[0].reason, "one  # reason: two");
     }
 
     #[test]
     fn a_later_format_is_no_damage() {
-        let later = manifest().encode().replace("format 3.", "format 12.");
+        let later = manifest().encode(Labels::Released).replace("format 3.", "format 12.");
         assert_eq!(Manifest::decode(&later), Err(ManifestError::OtherFormat));
     }
 
     proptest! {
         #[test]
         fn every_changed_byte_is_noticed(is_whole: bool, at: prop::sample::Index, flip in 1u8..128) {
-            let text = if is_whole { with_files().encode() } else { manifest().encode_extract() };
+            let text = if is_whole { with_services(&["streams"], &["tables"]).encode(Labels::Uniform) } else { manifest().encode_extract() };
             let mut text = text.into_bytes();
             let at = at.index(text.len());
             text[at] ^= flip;

@@ -7,12 +7,13 @@ use crate::chunk::{
 use crate::directory::MANIFEST_BYTES_MAX;
 use crate::files::{create_directory, io_error, prepare, sync_directory};
 use crate::lock::WriteLock;
+use crate::manifest_text::Labels;
 use crate::name;
 use crate::read::read_chunk;
 use crate::time::utc;
 use crate::{
     Backup, BackupDirectory, BackupError, Cluster, FilesPart, KeySpace, Manifest, Missing, Part,
-    Record, Source, Streams,
+    Record, SavedService, Source,
 };
 use bytes::Bytes;
 use std::fs;
@@ -23,10 +24,28 @@ use synod_clock::machine_time;
 /// What releases can restore a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {
-    /// Those that know parts. Older ones refuse it by name.
+    /// Those that know format 7, if it has a service. Older ones refuse it by name.
+    Services,
+    /// Those that know parts, as long as it has no other services than sagas and streams.
     Parts,
     /// Older releases restore the first part, too.
     AlsoForOlderReleases,
+}
+
+impl Format {
+    /// The format that every release which may run in a cluster of this version can restore.
+    #[must_use]
+    pub fn for_cluster_version(version: u32) -> Self {
+        match version {
+            ..=2 => Self::AlsoForOlderReleases,
+            3 => Self::Parts,
+            4.. => Self::Services,
+        }
+    }
+
+    fn labels(self) -> Labels {
+        if self == Self::Services { Labels::Uniform } else { Labels::Released }
+    }
 }
 
 /// Writes a backup. If it is dropped before [`BackupWriter::finish`], there is no new backup, and the
@@ -39,9 +58,8 @@ pub struct BackupWriter {
     /// The name of the backup, unless another one takes it first.
     name: String,
     parts: Vec<Part>,
-    sagas: Option<Part>,
-    streams: Option<Streams>,
-    leaves_out_streams: bool,
+    services: Vec<SavedService>,
+    left_out: Vec<String>,
     missing: Vec<Missing>,
     pub(crate) files: Option<FilesPart>,
     leaves_out_files: bool,
@@ -77,9 +95,8 @@ impl BackupDirectory {
             name: name::after(name::newest(&self.list()?), &time),
             time,
             parts: Vec::new(),
-            sagas: None,
-            streams: None,
-            leaves_out_streams: false,
+            services: Vec::new(),
+            left_out: Vec::new(),
             missing: Vec::new(),
             files: None,
             leaves_out_files: false,
@@ -156,43 +173,39 @@ impl BackupWriter {
         })
     }
 
-    /// Records that the part which was finished last has the sagas, not a key space.
+    /// Records that the part which was finished last is the service group of this service, not a key space.
     ///
     /// # Panics
     /// If that part is the backup's origin.
-    pub fn mark_as_sagas(&mut self) {
-        self.sagas = Some(self.take_last_part());
+    pub fn mark_as_service(&mut self, name: &str) {
+        let (name, part) = (name.to_owned(), self.take_last_part());
+        self.services.push(SavedService { name, part, data: Vec::new(), missing: Vec::new() });
     }
 
-    /// The same for the service group of streams.
+    /// Records that the part which was finished last is a data group of the last service.
     ///
     /// # Panics
-    /// If that part is the backup's origin.
-    pub fn mark_as_topics(&mut self) {
-        let topics = self.take_last_part();
-        self.streams = Some(Streams { topics, messages: Vec::new(), missing: Vec::new() });
-    }
-
-    /// The same for a data group.
-    ///
-    /// # Panics
-    /// If the backup has no topics yet.
-    pub fn mark_as_messages(&mut self) {
+    /// If the backup has no service yet.
+    pub fn mark_as_data_group(&mut self) {
         let part = self.take_last_part();
-        self.streams.as_mut().expect("the topics come first").messages.push(part);
+        self.last_service().data.push(part);
     }
 
-    /// Records that a data group could not be saved.
+    /// Records that a data group of the last service could not be saved.
     ///
     /// # Panics
-    /// If the backup has no topics yet.
-    pub fn lacks_messages(&mut self, group: u64, reason: String) {
-        self.streams.as_mut().expect("the topics come first").missing.push((group, reason));
+    /// If the backup has no service yet.
+    pub fn lacks_data_group(&mut self, group: u64, reason: String) {
+        self.last_service().missing.push((group, reason));
     }
 
-    /// Records that the cluster has streams, which are not saved.
-    pub fn leave_out_streams(&mut self) {
-        self.leaves_out_streams = true;
+    /// Records that the cluster has this service, which is not saved.
+    pub fn leave_out_service(&mut self, name: &str) {
+        self.left_out.push(name.to_owned());
+    }
+
+    fn last_service(&mut self) -> &mut SavedService {
+        self.services.last_mut().expect("a service group precedes its data groups")
     }
 
     fn take_last_part(&mut self) -> Part {
@@ -266,32 +279,33 @@ impl BackupWriter {
             time,
             mut name,
             parts,
-            sagas,
-            streams,
-            leaves_out_streams,
+            services,
+            left_out,
             missing,
             files,
             leaves_out_files,
             is_restore_pending,
             new_bytes,
         } = self;
-        let has_services = files.is_some() || sagas.is_some() || streams.is_some();
-        let format = if has_services { Format::Parts } else { format };
+        let has_services = files.is_some() || !services.is_empty();
+        let format = match format {
+            Format::AlsoForOlderReleases if has_services => Format::Parts,
+            format => format,
+        };
         assert!(!parts.is_empty(), "a backup has its origin");
         CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
         let manifest = Manifest {
             time,
             cluster,
             parts,
-            sagas,
-            streams,
-            leaves_out_streams,
+            services,
+            left_out,
             missing,
             files,
             leaves_out_files,
             is_restore_pending,
         };
-        if manifest.encode().len() as u64 > manifest_bytes_max {
+        if manifest.encode(format.labels()).len() as u64 > manifest_bytes_max {
             return Err(BackupError::TooLarge { path: directory.manifest_path(&name) });
         }
         // Another backup may have been begun in the same second.
@@ -311,10 +325,10 @@ fn write_manifest(
     format: Format,
 ) -> Result<bool, BackupError> {
     let (path, whole) = (directory.manifest_path(name), directory.whole_manifest_path(name));
-    if format == Format::Parts {
-        return create(directory, &path, &manifest.encode());
+    if format != Format::AlsoForOlderReleases {
+        return create(directory, &path, &manifest.encode(format.labels()));
     }
-    if !create(directory, &whole, &manifest.encode())? {
+    if !create(directory, &whole, &manifest.encode(format.labels()))? {
         return Ok(false);
     }
     sync_directory(directory.path())?;

@@ -5,7 +5,7 @@
 //!
 //! Start with [`GroupRecords`], which decides on changes, and [`GroupRecord::duty`], which decides for one store.
 //! [`next_step`] brings a group to the members that it should have. [`Survey::verdicts`] says which members
-//! are complete, may stop, and may be destroyed.
+//! are complete, may stop, and may be destroyed. A [`Service`] declares a kind of data with groups of its own.
 //!
 //! # Invariants
 //! - A group is founded once: its id is never used again, and a founder that has confirmed its first record never writes
@@ -33,6 +33,7 @@ mod record;
 mod records;
 mod replica_log;
 mod safety;
+mod service;
 mod service_groups;
 mod sizes;
 mod slots;
@@ -59,7 +60,10 @@ pub use safety::{
     ChunkLayout, Gap, GroupFacts, MemberFacts, ReplicaFacts, Replicated, Risk, StoreFacts, Survey,
     Verdict,
 };
-pub use service_groups::Service;
+pub use service::{
+    Creation, DataGroups, Fit, GroupLabel, GroupNames, Loss, Pinning, Service, Storage,
+};
+pub use service_groups::{LabelledGroup, ServiceGroups, unknown_service};
 pub use sizes::{group_size, group_sizes, note_size};
 pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
 pub use steps::{

@@ -4,77 +4,43 @@
 //! Topics name their data groups by id, so a data group that has run keeps its id for good, also across a restore.
 
 use crate::place::{better_hosts, by_load};
-use crate::records::damaged;
-use crate::service_groups::restored;
+use crate::service_groups::{data_group_key, exists, runs};
 use crate::{
-    GroupRecord, GroupRecords, GroupState, NoNewGroup, NoPlan, PutIfUnchanged, REPLICAS, Service,
+    GroupRecord, GroupRecords, NoNewGroup, NoPlan, PutIfUnchanged, REPLICAS, ServiceGroups,
 };
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_consensus::{GroupId, StoreId};
-use synod_mvcc::{Command, KeyRange, KeyValue, Range, ReadError, Reader};
-
-/// The prefix of the keys that mark data groups. The group's id follows.
-const PREFIX: &str = "stream-data/";
+use synod_mvcc::{Command, ReadError, Reader};
 
 /// The maximum number of data groups. Each costs its hosts an engine, and heartbeats while it is idle.
 pub const DATA_GROUPS_MAX: usize = 16;
 
-/// The groups of streams in one state of group 0.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct StreamGroups {
-    /// The group with the topics, consumer groups and offsets.
-    pub service: Option<GroupId>,
-    /// The groups with the partitions, by id.
-    pub data: Vec<GroupId>,
-}
+/// Finds and places the groups of streams. The core knows them because it paces them, and limits their disk space.
+#[derive(Debug)]
+pub struct StreamGroups;
 
 impl StreamGroups {
+    /// The [name](crate::Service::name) of their service.
+    pub const SERVICE: &str = "streams";
+
+    /// The [prefix](crate::DataGroups::prefix) of their data groups.
+    pub const PREFIX: &str = "stream-data/";
+
     /// The groups that run, as of `meta`, a state of group 0.
     ///
     /// # Errors
     /// A record is damaged, or the state cannot be read.
-    pub fn read(meta: &Reader) -> Result<Self, ReadError> {
-        Self::read_if(meta, |state| *state == GroupState::Running)
+    pub fn read(meta: &Reader) -> Result<ServiceGroups, ReadError> {
+        ServiceGroups::read(meta, (Self::SERVICE, Some(Self::PREFIX)), runs)
     }
 
-    /// The same, with the groups that are being founded.
+    /// The groups that run or are being founded.
     ///
     /// # Errors
     /// See [`StreamGroups::read`].
-    pub fn read_existing(meta: &Reader) -> Result<Self, ReadError> {
-        Self::read_if(meta, |state| *state != GroupState::Deleted)
-    }
-
-    fn read_if(meta: &Reader, counts: fn(&GroupState) -> bool) -> Result<Self, ReadError> {
-        let counted = |group| -> Result<Option<GroupId>, ReadError> {
-            Ok(GroupRecord::read(meta, group)?.filter(|it| counts(&it.state)).map(|_| group))
-        };
-        let service = Service::Streams.group(meta)?.map(counted).transpose()?.flatten();
-        let mut data = Vec::new();
-        for found in meta.range(&Range::of(KeyRange::prefix(PREFIX)))?.keys {
-            data.extend(counted(group_of(&found)?)?);
-        }
-        Ok(Self { service, data })
-    }
-
-    /// Whether `group` was created as a data group, whatever its state is now.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn is_data_group(meta: &Reader, group: GroupId) -> Result<bool, ReadError> {
-        Ok(!meta.range(&Range::of(KeyRange::single(key(group))))?.keys.is_empty())
-    }
-
-    /// The service group, and then the data groups.
-    pub fn iter(&self) -> impl Iterator<Item = GroupId> {
-        self.service.into_iter().chain(self.data.iter().copied())
-    }
-
-    /// Whether topics can be created.
-    #[must_use]
-    pub fn is_usable(&self) -> bool {
-        self.service.is_some() && !self.data.is_empty()
+    pub fn read_existing(meta: &Reader) -> Result<ServiceGroups, ReadError> {
+        ServiceGroups::read(meta, (Self::SERVICE, Some(Self::PREFIX)), exists)
     }
 
     /// Decides on the data groups that the cluster lacks; `None` if it lacks none. `members` may have replicas, and `reachable`
@@ -103,26 +69,11 @@ impl StreamGroups {
                 Err(reason) => return Ok(Some(Err(reason))),
             };
             let (bytes, group) = (record.encode(), records.assume(record));
-            change =
-                change.and_put(GroupRecord::key(group), bytes).and_put(key(group), Bytes::new());
+            let mark = data_group_key(Self::PREFIX, group);
+            change = change.and_put(GroupRecord::key(group), bytes).and_put(mark, Bytes::new());
             data.push(group);
         }
         Ok(Some(Ok(change.command())))
-    }
-
-    /// The command that records a data group which `store` has restored from a backup, as the only member of a new cluster.
-    /// `None` if the id is taken.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn data_group_restored_on(
-        meta: &Reader,
-        store: StoreId,
-        group: GroupId,
-    ) -> Result<Option<Command>, ReadError> {
-        let record = GroupRecord::founding([store].into(), Some([store].into()));
-        let change = restored(meta, group, record)?;
-        Ok(change.map(|change| change.and_put(key(group), Bytes::new()).command()))
     }
 }
 
@@ -155,19 +106,11 @@ fn new_record(
     Ok(GroupRecord { leader, ..GroupRecord::founding(hosts.clone(), Some(hosts)) })
 }
 
-fn key(group: GroupId) -> Bytes {
-    Bytes::from(format!("{PREFIX}{:016x}", group.0))
-}
-
-fn group_of(found: &KeyValue) -> Result<GroupId, ReadError> {
-    let digits = std::str::from_utf8(&found.key[PREFIX.len()..]).unwrap_or_default();
-    u64::from_str_radix(digits, 16).map(GroupId).map_err(|error| damaged(found, &error))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::records::tests::{Meta, members};
+    use synod_mvcc::{KeyRange, Range};
 
     fn decide(meta: &Meta, count: u64, reachable: u64) -> Option<Result<Command, NoNewGroup>> {
         StreamGroups::create_data_groups(&meta.reader(), &members(count), &members(reachable))
@@ -222,7 +165,7 @@ mod tests {
     fn only_running_groups_are_used_and_one_that_was_given_up_is_replaced() {
         let mut meta = Meta::new();
         create(&mut meta, 1, 1);
-        assert_eq!(StreamGroups::read(&meta.reader()), Ok(StreamGroups::default()));
+        assert_eq!(StreamGroups::read(&meta.reader()), Ok(ServiceGroups::default()));
         let records = GroupRecords::read(&meta.reader()).unwrap();
         assert!(meta.apply(&records.delete(GroupId(16)).unwrap()));
         let running = create(&mut meta, 1, 1)[0].confirmed_by(StoreId(1)).unwrap();

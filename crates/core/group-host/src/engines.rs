@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use synod_catalog::StreamGroups;
+use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use synod_storage::{
@@ -156,7 +156,7 @@ impl Engines {
     ///
     /// They are paced as one. A producer's appends are small or large as they happen to be batched, and its groups would
     /// slow each other down.
-    pub fn note_stream_groups(&self, groups: StreamGroups) {
+    pub fn note_stream_groups(&self, groups: ServiceGroups) {
         self.pacer.count_as_one(groups.iter());
         self.lock().with_messages = groups.data;
     }
@@ -347,7 +347,7 @@ mod tests {
         let engines = Engines::open(directory.path(), LsmOptions::default(), Pacer::default())
             .expect("it is new");
         engines.allow_blobs();
-        engines.note_stream_groups(StreamGroups {
+        engines.note_stream_groups(ServiceGroups {
             service: Some(GroupId(16)),
             data: vec![GroupId(17)],
         });

@@ -11,8 +11,8 @@ use synod_access::{
     ClusterEvent, ClusterVersions, Context, Environment, Failure, GroupRoute, Identity,
     InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore,
     Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
-    PinnedCluster, PinnedStreams, PlacementPlan, Refused, Route, Service, SharedAccounts,
-    SharedAlarms, Status, TimeChange, TimeRefusal, Transactions,
+    PinnedCluster, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
+    TimeChange, TimeRefusal, Transactions,
 };
 use synod_auth::{Caller, Change};
 use synod_catalog::REPLICAS;
@@ -240,15 +240,11 @@ impl Administration for NodeHandle {
         self.host().explained(self.clone().export_named(name))
     }
 
-    fn pin_cluster(&self, with_files: bool) -> Answer<PinnedCluster> {
-        self.host().explained(in_task(self.clone().pin_all(with_files)))
+    fn pin_cluster(&self, skipped: Vec<&'static str>) -> Answer<PinnedCluster> {
+        self.host().explained(in_task(self.clone().pin_all(skipped)))
     }
 
-    fn pin_streams(&self) -> Answer<Option<PinnedStreams>> {
-        self.host().explained(in_task(self.clone().pin_stream_groups()))
-    }
-
-    fn create_service_group(&self, service: synod_catalog::Service) -> Answer<()> {
+    fn create_service_group(&self, service: &'static synod_catalog::Service) -> Answer<()> {
         self.host().explained(in_task(self.clone().found_service_group(service)))
     }
 

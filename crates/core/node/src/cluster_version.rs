@@ -34,7 +34,7 @@ pub enum ClusterVersion {
     /// - Peers must speak version 3 of the peer protocol, which keeps older releases out.
     /// - Bootstrap records that name the backup which a cluster was restored from.
     /// - Key spaces that are restored into the running cluster (`key_spaces/restore.rs`).
-    /// - Files: their keys in the group of `Service::Files`, and their chunks, which travel over `Service::CHUNKS`.
+    /// - Files: their keys in their service group, and their chunks, which travel over `Service::CHUNKS`.
     /// - Compares of a key's last write or deletion (`CompareTarget::LastChange`).
     /// - Moves of keys (`TxnOperation::Move`), and the compares of counts and lengths that bound them.
     /// - The notes of the stores of chunks in group 0, and requests to hand chunks over.
@@ -42,7 +42,7 @@ pub enum ClusterVersion {
     /// - Transactions over several groups: their commands, records and requests to other nodes.
     /// - The definitions of tables and views with the files, and the records of jobs in group 0.
     /// - The records of backups in group 0 (`backup_records.rs`).
-    /// - The group of `Service::Sagas`, and its keys.
+    /// - The group of sagas, and its keys.
     /// - The groups of streams (`groups/streams.rs`), and their commands and records.
     /// - Engines with blob files, and compressed tables.
     V3 = 3,
@@ -52,6 +52,7 @@ pub enum ClusterVersion {
     /// - `GroupMessage::StateDamaged`, and the engines that replace damaged ones.
     /// - The commands of partitions that resume a producer and age the marks of dropped topics.
     /// - The expiry of committed offsets, and the settings of topics that older releases would not follow.
+    /// - Backups of format 7, which labels the parts of services.
     V4 = 4,
 }
 

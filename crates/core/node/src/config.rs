@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use synod_access::ClusterKind;
 use synod_balance::Policy;
-use synod_catalog::PlaceSettings;
+use synod_catalog::{PlaceSettings, Service};
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
 use synod_group_host::Tuning;
 use synod_mvcc::{KeySpaceOptions, Retention};
@@ -21,6 +21,8 @@ pub struct NodeConfig {
     pub name: String,
     /// The data directory. Only one process at a time may use it.
     pub data_directory: PathBuf,
+    /// The services that may have groups. The same on every node of one release.
+    pub services: Vec<&'static Service>,
     /// The consensus protocol of its groups; fixed when the directory is first used.
     pub consensus: Protocol,
     /// The peer URL of each node by name, this node's included. The cluster is bootstrapped with
@@ -107,12 +109,17 @@ pub struct JoinTarget {
 }
 
 impl NodeConfig {
-    /// A node of one name and directory, alone, with defaults for the rest.
+    /// A node with these services, alone, with defaults for the rest.
     #[must_use]
-    pub fn new(name: &str, data_directory: impl Into<PathBuf>) -> Self {
+    pub fn new(
+        name: &str,
+        data_directory: impl Into<PathBuf>,
+        services: &[&'static Service],
+    ) -> Self {
         Self {
             name: name.to_owned(),
             data_directory: data_directory.into(),
+            services: services.to_vec(),
             consensus: Protocol::Raft,
             initial_cluster: BTreeMap::new(),
             founding_version: ClusterVersion::NEWEST,

@@ -5,6 +5,7 @@ use crate::identity::IdentityError;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use synod_catalog::Service;
 use synod_consensus::{GroupId, LogIndex};
 use synod_group_host::HostError;
 use synod_group_host::paths::CHUNKS_DIRECTORY;
@@ -43,12 +44,8 @@ pub enum StartErrorCause {
     KeySpaceShared(Vec<String>),
     /// Continuing the cluster from this member would lose these key spaces, and the operator has not named them all.
     KeySpacesWouldBeLost(Vec<AbsentKeySpace>),
-    /// Continuing the cluster from this member would lose its files, and the operator has not accepted that.
-    FilesWouldBeLost,
-    /// The same for its sagas.
-    SagasWouldBeLost,
-    /// The same for some of its messages, or its topics.
-    MessagesWouldBeLost,
+    /// Continuing the cluster from this member would lose data of this service, and the operator has not accepted that.
+    ServiceWouldBeLost(&'static Service),
     /// This member has the last replica of no data group.
     NoMessagesToContinue,
     /// The data directory has chunks of files but no member, and the node would be among the founders of a new cluster.
@@ -112,8 +109,8 @@ impl StartError {
             Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
-            Cause::FilesWouldBeLost | Cause::SagasWouldBeLost | Cause::ChunksWouldBeFreed => false,
-            Cause::MessagesWouldBeLost | Cause::NoMessagesToContinue => false,
+            Cause::ServiceWouldBeLost(_) | Cause::ChunksWouldBeFreed => false,
+            Cause::NoMessagesToContinue => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -180,24 +177,15 @@ impl fmt::Display for StartError {
                     names.join(",")
                 )
             }
-            Cause::FilesWouldBeLost => write!(
+            Cause::ServiceWouldBeLost(service) => write!(
                 f,
-                "continuing from {directory} would lose all files, because it has no replica of their \
-                 metadata. Nothing was changed. Continue from another member, or accept the loss with \
-                 `synod recover --data-dir {directory} --confirm --drop-files`"
-            ),
-            Cause::SagasWouldBeLost => write!(
-                f,
-                "continuing from {directory} would lose all sagas, because it has no replica of them. Nothing \
-                 was changed. Continue from another member, or accept the loss with `synod recover \
-                 --data-dir {directory} --confirm --drop-sagas`"
-            ),
-            Cause::MessagesWouldBeLost => write!(
-                f,
-                "continuing from {directory} would lose messages of topics, because it lacks replicas of their \
-                 groups. Nothing was changed. Continue from another member, or back up all survivors (see `synod \
-                 recover --help`), or accept the loss with `synod recover --data-dir {directory} --confirm \
-                 --drop-messages`"
+                "continuing from {directory} would lose {}. Nothing was changed. Continue from another \
+                 member, {}or accept the loss with `synod recover --data-dir {directory} --confirm --{}`",
+                service.loss.description,
+                service
+                    .data_groups()
+                    .map_or("", |_| "or back up all survivors (see `synod recover --help`), "),
+                service.loss.flag
             ),
             Cause::NoMessagesToContinue => write!(
                 f,
@@ -241,6 +229,19 @@ impl fmt::Display for StartError {
 }
 
 impl std::error::Error for StartError {}
+
+/// The name of a service that has a group, and no declaration. A backup or a recovery would leave it out.
+pub(crate) struct UnknownService(pub(crate) String);
+
+impl fmt::Display for UnknownService {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the cluster has the service {}, which this release does not know: use a newer one",
+            self.0
+        )
+    }
+}
 
 /// A key space of which a member has no replica.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -29,6 +29,8 @@ pub(crate) struct HandleShared {
     pub(crate) transactions: Transactions,
     pub(crate) name: String,
     pub(crate) data_directory: PathBuf,
+    /// See [`crate::NodeConfig::services`].
+    pub(crate) declared_services: Vec<&'static synod_catalog::Service>,
     pub(crate) environment: Environment,
     pub(crate) bootstrap: BootstrapRecord,
     pub(crate) transport: Transport<PeerAdmission>,

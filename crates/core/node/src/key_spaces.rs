@@ -26,7 +26,7 @@ use crate::roster::{store_key, store_of_key};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{Backend, Context, Failure, KeySpaceChange, Refused};
-use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas, Service, StreamGroups};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, Replicas};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{KeyRange, Range};
 use tokio::sync::watch;
@@ -116,12 +116,8 @@ impl NodeHandle {
         }
         // A quota would also refuse to delete a file, to end a saga, or to commit an offset. These services refuse new data by
         // themselves.
-        let meta = self.host().status().meta().reader();
-        let mut unlimited = StreamGroups::read_existing(&meta).map_err(unreadable)?.data;
-        for service in Service::ALL {
-            unlimited.extend(service.group(&meta).map_err(unreadable)?);
-        }
-        for group in unlimited.into_iter().filter_map(|it| self.host().status().group(it)) {
+        let unlimited = self.labelled_groups()?;
+        for group in unlimited.iter().filter_map(|it| self.host().status().group(it.id)) {
             group.set_quota(Some(u64::MAX));
         }
         Ok(())

@@ -64,8 +64,8 @@ pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
 pub use node::Node;
 pub use restore::{
-    FirstMember, FitTopics, History, RestoreError, RestoredCluster, RestoredKeySpace,
-    RestoredRecord, RestoredServices, RestoredState, RestoredStreams,
+    FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
+    RestoredService, RestoredState,
 };
 pub use room::StreamLimits;
 pub use roster::NodeRecord;

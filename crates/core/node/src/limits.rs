@@ -148,17 +148,6 @@ pub const PINNED_CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The key spaces that a node restores at a time. Each takes a thread, and the memory of an engine.
 pub const RESTORES_MAX: usize = 4;
 
-/// How much history the group of files keeps, whatever the operator has set for key spaces. Only writers that resolve an
-/// unknown outcome and stores that follow changes read it, and they lag by seconds.
-pub const FILES_HISTORY: Duration = Duration::from_secs(3600);
-
-/// How much history the group of sagas keeps. Each member follows it, and reads the open transactions again if it is too late.
-pub const SAGAS_HISTORY: Duration = Duration::from_secs(60);
-
-/// How much history the service group of streams keeps. Every commit of an offset adds to it, and its readers start again from
-/// the present state if they are too late.
-pub const STREAMS_HISTORY: Duration = Duration::from_secs(60);
-
 /// How much of its disk a node keeps free of messages by default, in bytes: what the engines have yet to flush, what arrives until
 /// the leaders know, and room for merges and for keys.
 pub const STREAMS_RESERVE_BYTES_DEFAULT: u64 = 1 << 30;

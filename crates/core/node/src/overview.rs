@@ -10,7 +10,7 @@ use synod_access::{
     Overview,
 };
 use synod_auth::Realm;
-use synod_catalog::{GroupState, Service, StreamGroups};
+use synod_catalog::GroupState;
 use synod_consensus::{GroupId, StoreId};
 
 impl NodeHandle {
@@ -46,11 +46,7 @@ impl NodeHandle {
             let alarms = match content {
                 GroupContent::Keys => raised(Realm::Cluster),
                 GroupContent::KeySpace(_) => raised(Realm::KeySpace(group)),
-                GroupContent::Members
-                | GroupContent::Files
-                | GroupContent::Sagas
-                | GroupContent::Topics
-                | GroupContent::Messages(_) => Ok(BTreeSet::new()),
+                GroupContent::Members | GroupContent::Service(_) => Ok(BTreeSet::new()),
             };
             let alarms = alarms.map_err(unreadable)?.into_iter().map(|it| it.kind).collect();
             groups.push(KnownGroup { id: group.0, content, hosts, alarms });
@@ -63,16 +59,8 @@ impl NodeHandle {
             (GroupId::META, GroupContent::Members),
             (GroupId::DEFAULT, GroupContent::Keys),
         ]);
-        for (service, content) in [
-            (Service::Files, GroupContent::Files),
-            (Service::Sagas, GroupContent::Sagas),
-            (Service::Streams, GroupContent::Topics),
-        ] {
-            contents.extend(self.service_group(service)?.map(|group| (group, content)));
-        }
-        let streams = StreamGroups::read(&self.host().status().meta().reader());
-        let data = streams.map_err(unreadable)?.data.into_iter();
-        contents.extend(data.zip((1..).map(GroupContent::Messages)));
+        let of_services = self.labelled_groups()?.into_iter();
+        contents.extend(of_services.map(|it| (it.id, GroupContent::Service(it.label))));
         for (name, record, _) in self.read_key_spaces()?.iter() {
             contents.insert(record.group, GroupContent::KeySpace(name.to_owned()));
         }

@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
-//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for files, sagas and streams.
+//! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for the groups of services.
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
 
 mod stopped;
@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use synod_access::ClusterKind;
-use synod_catalog::{LeftGroup, Service, StreamGroups};
+use synod_catalog::{GroupLabel, LabelledGroup, LeftGroup, Service};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group_host::random;
 use synod_mvcc::KeySpace;
@@ -48,18 +48,10 @@ pub struct Survivor {
     pub groups: Vec<GroupPosition>,
     /// The key spaces that continuing from this member would lose.
     pub absent_key_spaces: Vec<AbsentKeySpace>,
-    /// The group with the metadata of files, if the cluster has one.
-    pub files: Option<GroupId>,
-    /// Whether members have chunks, while this one has no replica of that group. Continuing from it would lose all files.
-    pub lacks_files: bool,
-    /// The group of sagas, if the cluster has one.
-    pub sagas: Option<GroupId>,
-    /// Whether this member has no replica of that group.
-    pub lacks_sagas: bool,
-    /// The groups of streams.
-    pub streams: StreamGroups,
-    /// Those of them of which this member has no replica.
-    pub absent_streams: Vec<GroupId>,
+    /// The groups of services.
+    pub labelled_groups: Vec<LabelledGroup>,
+    /// The groups of services that continuing from this member would lose.
+    pub absent_groups: Vec<GroupLabel>,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
     /// The peer URL that the cluster knows the member by, if any.
@@ -71,12 +63,8 @@ pub struct Survivor {
 pub struct AcceptedLoss {
     /// The names of key spaces.
     pub key_spaces: Vec<String>,
-    /// All files.
-    pub files: bool,
-    /// All sagas.
-    pub sagas: bool,
-    /// The messages in the data groups that the member lacks, or all topics if it lacks the service group.
-    pub streams: bool,
+    /// Of these services, the groups that the member lacks. Without its service group, all data of a service is lost.
+    pub services: Vec<&'static Service>,
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
@@ -145,24 +133,13 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
     let groups = data.groups.iter().filter(|(_, log)| LeftGroup::in_log(log).is_none());
     let groups = groups.map(position).collect();
     let (cluster, absent_key_spaces) = (member.record.cluster, member.absent_key_spaces()?);
-    let (files, others) = (member.service_group(Service::Files)?, others.collect());
-    let lacks_files =
-        member.knows_of_chunks()? && files.and_then(|it| member.replica(it)).is_none();
-    let sagas = member.service_group(Service::Sagas)?;
-    let lacks_sagas = sagas.is_some_and(|group| member.replica(group).is_none());
-    let streams = member.stream_groups()?;
-    let absent_streams = streams.iter().filter(|group| member.replica(*group).is_none()).collect();
     Ok(Survivor {
         cluster,
         groups,
         absent_key_spaces,
-        files,
-        lacks_files,
-        sagas,
-        lacks_sagas,
-        streams,
-        absent_streams,
-        others,
+        labelled_groups: member.labelled_groups()?,
+        absent_groups: member.absent_groups()?,
+        others: others.collect(),
         peer_url,
     })
 }
@@ -176,8 +153,7 @@ fn answers(url: &str) -> bool {
 ///
 /// # Errors
 /// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
-/// [`StartErrorCause::KeySpacesWouldBeLost`], [`StartErrorCause::FilesWouldBeLost`], [`StartErrorCause::SagasWouldBeLost`] and
-/// [`StartErrorCause::MessagesWouldBeLost`].
+/// [`StartErrorCause::KeySpacesWouldBeLost`] and [`StartErrorCause::ServiceWouldBeLost`].
 pub fn continue_alone(
     config: &NodeConfig,
     accepted: &AcceptedLoss,
@@ -190,18 +166,17 @@ pub fn continue_alone(
     if survivor.absent_key_spaces.iter().any(|absent| !accepted.key_spaces.contains(&absent.name)) {
         return Err(StartErrorCause::KeySpacesWouldBeLost(survivor.absent_key_spaces));
     }
-    if survivor.lacks_files && !accepted.files {
-        return Err(StartErrorCause::FilesWouldBeLost);
-    }
-    if survivor.lacks_sagas && !accepted.sagas {
-        return Err(StartErrorCause::SagasWouldBeLost);
-    }
-    if !survivor.absent_streams.is_empty() && !accepted.streams {
-        return Err(StartErrorCause::MessagesWouldBeLost);
+    let absent = &survivor.absent_groups;
+    if let Some(lost) = absent.iter().find(|it| !accepted.services.contains(&it.service)) {
+        return Err(StartErrorCause::ServiceWouldBeLost(lost.service));
     }
     let mut data = Data::open(config)?;
-    let kept = survivor.streams.data.iter().filter(|it| !survivor.absent_streams.contains(it));
-    remove_unapplied_batches(&data, kept)?;
+    let is_kept =
+        |it: &&LabelledGroup| it.label.data_group.is_some() && !absent.contains(&it.label);
+    remove_unapplied_batches(
+        &data,
+        survivor.labelled_groups.iter().filter(is_kept).map(|it| &it.id),
+    )?;
     let cluster = ClusterId(random::draw().map_err(StartErrorCause::System)?);
     let own = BootstrapMember {
         name: config.name.clone(),
@@ -257,7 +232,7 @@ pub fn continue_key_space(config: &NodeConfig, name: &str) -> Result<(), StartEr
     Ok(())
 }
 
-/// The same for the data groups of streams: continues each one whose other hosts were all removed, and returns their ids.
+/// Like [`continue_key_space`], for the data groups of services: continues each one whose other hosts were all removed, and returns their ids.
 ///
 /// # Errors
 /// [`StartErrorCause::NoMessagesToContinue`] if there is none.
@@ -265,8 +240,9 @@ pub fn continue_messages(config: &NodeConfig) -> Result<Vec<GroupId>, StartError
     let member = StoppedMember::open(config)?;
     let (own, roster) = (member.data.identity.identity().store, member.roster()?);
     let is_last = |log: &&GroupLog| other_hosts(own, log, &roster).is_empty();
-    let groups = member.stream_groups()?.data.into_iter();
-    let logs = groups.filter_map(|it| Some((it, member.replica(it).filter(is_last)?.clone())));
+    let groups = member.labelled_groups()?.into_iter().filter(|it| it.label.data_group.is_some());
+    let logs =
+        groups.filter_map(|it| Some((it.id, member.replica(it.id).filter(is_last)?.clone())));
     let (mut logs, mut data): (BTreeMap<_, _>, _) = (logs.collect(), member.data);
     if logs.is_empty() {
         return Err(StartErrorCause::NoMessagesToContinue);

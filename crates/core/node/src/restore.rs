@@ -12,16 +12,16 @@
 mod accounts;
 mod error;
 mod history;
+mod service;
 mod state;
-mod streams;
 mod unfinished;
 
 pub(crate) use accounts::account_commands;
 pub use error::RestoreError;
 pub use history::History;
+pub use service::RestoredService;
 pub(crate) use state::import_state;
-pub use state::{RestoredKeySpace, RestoredRecord, RestoredServices, RestoredState};
-pub use streams::{FitTopics, RestoredStreams};
+pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
 pub(crate) use unfinished::check_not_restoring;
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};

@@ -8,7 +8,6 @@ use crate::handle::NodeHandle;
 use crate::limits::{ROOM_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::time::Duration;
 use synod_access::{ClusterKind, LackOfRoom, MemberProblem};
-use synod_catalog::Service;
 use synod_consensus::{GroupId, StoreId};
 use synod_group_host::{Admission, Engines};
 use synod_storage::Space;
@@ -188,11 +187,7 @@ impl NodeHandle {
         let is_full = |store| self.lack_of_room(store) == Some(LackOfRoom::Full);
         let has_room_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
-        let is_service = |group| {
-            [Service::Files, Service::Sagas, Service::Streams]
-                .into_iter()
-                .any(|it| self.service_group(it) == Ok(Some(group)))
-        };
+        let is_service = |group| self.service_with_group(group).is_some();
         for group in self.host().groups() {
             let Some(shared) = self.host().status().group(group) else { continue };
             shared.set_admission(

@@ -145,6 +145,7 @@ fn run(
         transactions: host.transactions().clone(),
         name: config.name.clone(),
         data_directory: config.data_directory.clone(),
+        declared_services: config.services.clone(),
         environment: Environment {
             kind: bootstrap.kind,
             clock: ClusterClock::unconfirmed(),

@@ -9,11 +9,12 @@ mod stopped;
 pub(super) use running::cluster_id;
 
 use super::export::NotStored;
-use super::{files_json, lacks, lines, missing, refused, saved};
+use super::{files_json, lacks, lines, missing, refused, saved, with_services};
 use clap::Args;
 use serde_json::json;
 use std::path::PathBuf;
 use synod_backup::{Backup, BackupDirectory, BackupWriter, Cluster, Format, Missing};
+use synod_catalog::Service;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::{Global, connection};
@@ -72,18 +73,24 @@ pub struct Create {
 type Written = (BackupWriter, Cluster, u32);
 
 impl Create {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(super) async fn run(
+        self,
+        global: &Global,
+        services: &[&'static Service],
+    ) -> Result<Report, Problem> {
         let directory = BackupDirectory::at(&self.directory);
         let mut endpoints = None;
         let ((writer, cluster, version), read) = match &self.data_dir {
-            Some(data) => (stopped::save(&directory, data, &self).await?, files::Read::default()),
+            Some(data) => {
+                (stopped::save(&directory, data, &self, services).await?, files::Read::default())
+            }
             None => {
                 let endpoints = endpoints.insert(connection::Cluster::new(global)?);
                 running::save(&directory, endpoints, global, &self).await?
             }
         };
         let may_go_back = version < ClusterVersion::V3.number();
-        let format = if may_go_back { Format::AlsoForOlderReleases } else { Format::Parts };
+        let format = Format::for_cluster_version(version);
         let (backup, new_bytes) = writer.finish(cluster, format).map_err(refused)?;
         let mut report = report(&backup, new_bytes, read);
         if backup.manifest().leaves_out_files && !self.skip_files {
@@ -126,11 +133,13 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
         plain: lines(std::slice::from_ref(&row)),
         columns: vec!["backup", "revision", "bytes", "new bytes"],
         rows: vec![row],
-        json: json!({
-            "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
-            "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
-            "sagas": manifest.sagas.is_some(), "streams": manifest.streams.is_some(),
-        }),
+        json: with_services(
+            manifest,
+            json!({
+                "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
+                "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
+            }),
+        ),
         exit_code: lacks(manifest).next().map(|_| 4),
         ..Report::default()
     }
@@ -158,14 +167,14 @@ fn go_on_without(writer: &mut BackupWriter, name: &str, error: NotStored) -> Res
 }
 
 /// Records the outcome of storing a data group. The backup goes on without one that cannot be read.
-fn note_messages(
+fn note_data_group(
     writer: &mut BackupWriter,
     group: u64,
     stored: Result<(), NotStored>,
 ) -> Result<(), Problem> {
     match stored {
-        Ok(()) => writer.mark_as_messages(),
-        Err(NotStored::Incomplete(reason)) => writer.lacks_messages(group, reason),
+        Ok(()) => writer.mark_as_data_group(),
+        Err(NotStored::Incomplete(reason)) => writer.lacks_data_group(group, reason),
         Err(NotStored::Failed(problem)) => return Err(problem),
     }
     Ok(())

@@ -4,7 +4,7 @@ mod files;
 mod files_offline;
 mod files_online;
 mod key_space;
-mod streams;
+mod services;
 
 use super::{lacks, lines, origin, refused, saved};
 use crate::backup::master_secret::read_master_secret;
@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
 use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
+use synod_catalog::Service;
 use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -27,8 +28,7 @@ use synod_etcd_server::accounts_of_etcd;
 use synod_mvcc::RevisionPolicy;
 use synod_node::bootstrap::RestoredFrom;
 use synod_node::{
-    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredServices,
-    RestoredState,
+    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
 };
 use synod_server::{check_name, has_etcd_member};
 
@@ -161,11 +161,15 @@ pub struct Restore {
 }
 
 impl Restore {
-    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+    pub(super) async fn run(
+        self,
+        global: &Global,
+        services: &[&'static Service],
+    ) -> Result<Report, Problem> {
         match &self.keyspace {
             Some(name) => self.restore_key_space(name, global).await,
             None if self.files => self.restore_files(global).await,
-            None => self.restore_cluster().await,
+            None => self.restore_cluster(services).await,
         }
     }
 
@@ -174,7 +178,7 @@ impl Restore {
         RevisionPolicy { skipped: self.bump_revision, compact }
     }
 
-    async fn restore_cluster(&self) -> Result<Report, Problem> {
+    async fn restore_cluster(&self, services: &[&'static Service]) -> Result<Report, Problem> {
         check_name("name", &self.name).map_err(Problem::Usage)?;
         let flag = "initial-advertise-peer-urls";
         let parse = |url: &String| HostPort::parse(flag, url.trim());
@@ -203,7 +207,7 @@ impl Restore {
         let Restored { name, cluster: restored, exit_code } = if is_of_etcd {
             self.restore_etcd(member.clone(), policy)?
         } else {
-            self.restore_backup(member.clone(), policy).await?
+            self.restore_backup(member.clone(), policy, services).await?
         };
         let urls: Vec<String> = urls.iter().map(HostPort::to_string).collect();
         eprintln!(
@@ -230,6 +234,7 @@ impl Restore {
         &self,
         mut member: FirstMember,
         policy: RevisionPolicy,
+        services: &[&'static Service],
     ) -> Result<Restored, Problem> {
         let directory = BackupDirectory::at(&self.source);
         let backup = self
@@ -252,7 +257,7 @@ impl Restore {
             };
             member.consensus = protocol.parse().map_err(unknown)?;
         }
-        let key_spaces = self.key_spaces(&backup)?;
+        let (key_spaces, saved) = (self.key_spaces(&backup)?, self.services(&backup, services)?);
         member.awaits_files = self.restores_files(&backup)?;
         member.lacks_files = self.keys_first && manifest.mentions_files();
         let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
@@ -268,16 +273,8 @@ impl Restore {
             }
             None => {
                 let keys = state(&backup, manifest.first());
-                let sagas = manifest.sagas.as_ref().filter(|_| !self.skip_sagas);
-                let sagas = sagas.map(|part| (GroupId(part.source.group), state(&backup, part)));
-                let streams = streams::of(&backup).filter(|_| !self.skip_streams);
                 let cluster = member
-                    .restore_with_services(
-                        keys,
-                        key_spaces,
-                        RestoredServices { sagas, streams },
-                        policy,
-                    )
+                    .restore_with_services(keys, key_spaces, saved, policy)
                     .map_err(not_restored)?;
                 warn_of_lost_keys(&member.accounts);
                 cluster
@@ -286,19 +283,18 @@ impl Restore {
         let exit_code = files.as_ref().and_then(Verified::exit_code);
         let exit_code = exit_code.or(self.misses_groups(&backup).then_some(4));
         if let Some(files) = files {
-            let restored = files_offline::restore(&member, files).await?;
+            let restored = files_offline::restore(&member, files, services).await?;
             eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
         }
-        self.describe(&backup);
+        self.describe(&backup, services);
         eprintln!("nothing in the new cluster expires until you run `synod cluster clock accept`");
         Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
     }
 
-    /// Whether the backup lacks a key space or messages that the operator has not chosen to do without.
+    /// Whether the backup lacks a key space or a data group that the operator has not chosen to do without.
     fn misses_groups(&self, backup: &Backup) -> bool {
         let manifest = backup.manifest();
-        let lacks_messages = manifest.streams.iter().any(|streams| !streams.missing.is_empty());
-        (lacks_messages && !self.skip_streams)
+        manifest.services.iter().any(|it| !it.missing.is_empty() && !self.skips(&it.name))
             || manifest.missing.iter().any(|it| !self.skip_keyspaces.contains(&it.key_space))
     }
 
@@ -367,7 +363,7 @@ impl Restore {
     }
 
     /// Tells the operator what the new cluster has, and what it lacks.
-    fn describe(&self, backup: &Backup) {
+    fn describe(&self, backup: &Backup, services: &[&'static Service]) {
         let manifest = backup.manifest();
         if !manifest.origin().is_cluster() {
             return eprintln!(
@@ -383,14 +379,8 @@ impl Restore {
             "restored cluster {:x} as of {}; key spaces: {names}",
             manifest.cluster.id, manifest.time
         );
-        if manifest.sagas.is_some() && !self.skip_sagas {
-            eprintln!(
-                "sagas that were open continue as of the backup, although they may have ended since. To look at \
-                 them first, start the node without --saga-urls, and run `synod saga list`"
-            );
-        }
-        if !self.skip_streams {
-            streams::describe(manifest);
+        for service in services.iter().filter(|it| !self.skips(it.name)) {
+            services::describe(manifest, service);
         }
         if self.keys_first && manifest.mentions_files() {
             eprintln!(

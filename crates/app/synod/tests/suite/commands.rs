@@ -70,7 +70,9 @@ async fn run_at(endpoints: &str, arguments: &[&str]) -> Result<Report, Problem> 
     let line = CommandLine::try_parse_from(line).unwrap();
     match line.command {
         Command::Client(command) => command.run(&line.global, &LocalDirectories).await,
-        Command::Data(command) => command.run(&line.global).await,
+        Command::Data(command) => {
+            command.run(&line.global, &synod_server::services::declarations()).await
+        }
     }
 }
 

@@ -4,8 +4,7 @@ use super::{Access, Listener, denied};
 use crate::{
     Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
     Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PinnedStreams, PlacementPlan, Route,
-    TimeChange, TimeRefusal,
+    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
 };
 use std::time::Duration;
 #[cfg(doc)]
@@ -74,18 +73,9 @@ impl Access {
     ///
     /// # Errors
     /// [`Denied`] in addition.
-    pub async fn pin_cluster(&self, with_files: bool) -> Result<PinnedCluster, Failure> {
+    pub async fn pin_cluster(&self, skipped: Vec<&'static str>) -> Result<PinnedCluster, Failure> {
         self.require_root().await?;
-        self.administration()?.pin_cluster(with_files).await
-    }
-
-    /// See [`Administration::pin_streams`].
-    ///
-    /// # Errors
-    /// [`Denied`] in addition.
-    pub async fn pin_streams(&self) -> Result<Option<PinnedStreams>, Failure> {
-        self.require_root().await?;
-        self.administration()?.pin_streams().await
+        self.administration()?.pin_cluster(skipped).await
     }
 
     /// See [`Administration::create_service_group`].
@@ -94,7 +84,7 @@ impl Access {
     /// [`Denied`] in addition.
     pub async fn create_service_group(
         &self,
-        service: synod_catalog::Service,
+        service: &'static synod_catalog::Service,
     ) -> Result<(), Failure> {
         self.administration_for(&Need::Root)?.create_service_group(service).await
     }

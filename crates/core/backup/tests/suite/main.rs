@@ -216,9 +216,9 @@ fn the_first_backup_with_streams_is_read() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_streams");
     let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     assert!(Verifier::default().verify(&backup).is_empty());
-    let streams = backup.manifest().streams.as_ref().unwrap();
-    assert_eq!(backup.records(&streams.topics).map(Result::unwrap).count(), 15);
-    assert_eq!(backup.records(&streams.messages[0]).map(Result::unwrap).count(), 4);
+    let streams = backup.manifest().service("streams").unwrap();
+    assert_eq!(backup.records(&streams.part).map(Result::unwrap).count(), 15);
+    assert_eq!(backup.records(&streams.data[0]).map(Result::unwrap).count(), 4);
 }
 
 #[test]

@@ -19,7 +19,8 @@ const META: Context = Context::new(GroupId::META);
 impl NodeHandle {
     /// The accounts that count for a group.
     pub(crate) fn accounts_of(&self, group: GroupId) -> Result<Arc<AccountsCopy>, Failure> {
-        let copy = self.shared.realms.of(group, &self.host().status().meta().reader());
+        let meta = self.host().status().meta().reader();
+        let copy = self.shared.realms.of(group, &meta, &self.shared.declared_services);
         copy.map_err(Failure::Fatal)
     }
 

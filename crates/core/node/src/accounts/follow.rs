@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_access::{SharedAccounts, SharedAlarms};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
-use synod_catalog::{GroupRecord, Service, StreamGroups};
+use synod_catalog::{GroupRecord, Service};
 use synod_consensus::GroupId;
 use synod_group_host::{BOOTSTRAP_GROUPS, StopReason};
 use synod_mvcc::{
@@ -55,10 +55,11 @@ impl Realms {
         &self,
         group: GroupId,
         meta: &Reader,
+        services: &[&Service],
     ) -> Result<Arc<AccountsCopy>, Unreadable> {
         // Before the known copies: one may be from a time when `meta` lacked the service's record.
         if BOOTSTRAP_GROUPS.contains(&group)
-            || is_of_service(group, meta).map_err(|error| error.to_string())?
+            || is_of_service(group, meta, services).map_err(|error| error.to_string())?
         {
             return Ok(Arc::clone(&self.cluster));
         }
@@ -77,15 +78,17 @@ impl Realms {
     }
 }
 
-fn is_of_service(group: GroupId, meta: &Reader) -> Result<bool, ReadError> {
-    if StreamGroups::is_data_group(meta, group)? {
-        return Ok(true);
+fn is_of_service(group: GroupId, meta: &Reader, services: &[&Service]) -> Result<bool, ReadError> {
+    for service in services {
+        if service.has_data_group(meta, group)? {
+            return Ok(true);
+        }
     }
     // Spares key spaces, which are on few members, the records of all groups.
     if GroupRecord::read(meta, group)?.is_none_or(|record| record.hosts.is_some()) {
         return Ok(false);
     }
-    Service::ALL.iter().try_fold(false, |found, it| Ok(found || it.group(meta)? == Some(group)))
+    services.iter().try_fold(false, |found, it| Ok(found || it.group(meta)? == Some(group)))
 }
 
 impl AccountsCopy {
@@ -195,6 +198,7 @@ mod tests {
     use std::collections::BTreeSet;
     use synod_access::{Backend, MemoryBackend};
     use synod_consensus::StoreId;
+    use synod_files_rules::FILES;
 
     /// After a restart, a node may host the group before it has applied the group's record again.
     #[tokio::test]
@@ -202,10 +206,10 @@ mod tests {
         let backend = MemoryBackend::start();
         let meta = || backend.reader(&MemoryBackend::CONTEXT).unwrap();
         let realms = Realms::load(&meta()).unwrap();
-        let new = Service::Files.create(&meta(), 1, &BTreeSet::from([StoreId(1)]));
+        let new = FILES.create(&meta(), 1, &BTreeSet::from([StoreId(1)]));
         let new = new.unwrap().unwrap().unwrap();
-        realms.of(new.group, &meta()).unwrap();
+        realms.of(new.group, &meta(), &[&FILES]).unwrap();
         backend.propose(&MemoryBackend::CONTEXT, &new.change.command()).await.unwrap();
-        assert_eq!(realms.of(new.group, &meta()).unwrap().realm, Realm::Cluster);
+        assert_eq!(realms.of(new.group, &meta(), &[&FILES]).unwrap().realm, Realm::Cluster);
     }
 }

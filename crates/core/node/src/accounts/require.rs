@@ -4,10 +4,8 @@ use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::key_spaces::Question;
 use crate::limits::{ANSWER_TIMEOUT, MEMBERS_STEP_INTERVAL, RIGHTS_CHECK_INTERVAL};
-use crate::members::unreadable;
 use synod_access::{Backend, Context, Failure, Refused, Unknown};
 use synod_auth::{Caller, Change, Realm};
-use synod_catalog::{GroupState, Service, StreamGroups};
 use synod_consensus::GroupId;
 use synod_mvcc::Command;
 use tokio::task::JoinSet;
@@ -28,14 +26,12 @@ impl NodeHandle {
 
     /// A service that begins later has no client yet, and its nodes learn of the change before they learn of it.
     async fn require_in_services(&self, version: u64) -> Result<(), Failure> {
-        let meta = Context::new(GroupId::META);
-        self.linearize(&meta).await?;
-        for service in Service::ALL {
-            let Some(group) = service.group(&self.reader(&meta)?).map_err(unreadable)? else {
-                continue;
-            };
-            let runs = self.group_record(group)?.is_some_and(|it| it.state == GroupState::Running);
-            if !runs || !self.requires_rights(Realm::Cluster, group) {
+        self.linearize(&Context::new(GroupId::META)).await?;
+        let running = self.labelled_groups()?.into_iter().filter(|it| it.runs);
+        let (data, everywhere): (Vec<_>, Vec<_>) =
+            running.partition(|it| it.label.data_group.is_some());
+        for group in everywhere.into_iter().map(|it| it.id) {
+            if !self.requires_rights(Realm::Cluster, group) {
                 continue;
             }
             loop {
@@ -48,7 +44,7 @@ impl NodeHandle {
             }
         }
         let mut data_groups = JoinSet::new();
-        for group in StreamGroups::read(&self.reader(&meta)?).map_err(unreadable)?.data {
+        for group in data.into_iter().map(|it| it.id) {
             data_groups.spawn(self.clone().require_in_data_group(group, version));
         }
         data_groups.join_all().await.into_iter().collect()

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use synod_access::{Backend, Context, Failure, LackOfRoom, Refused};
 use synod_catalog::{
-    GroupRecord, GroupRecords, GroupState, NoNewGroup, Places, REPLICAS, Replicas, Service,
+    GroupRecord, GroupRecords, GroupState, LabelledGroup, NoNewGroup, Places, REPLICAS, Replicas,
+    Service,
 };
 use synod_consensus::{GroupId, Instant, StoreId};
 use synod_mvcc::Command;
@@ -99,8 +100,27 @@ impl NodeHandle {
     }
 
     /// The group of a service, if this node knows of one.
-    pub(crate) fn service_group(&self, service: Service) -> Result<Option<GroupId>, Failure> {
+    pub(crate) fn service_group(&self, service: &Service) -> Result<Option<GroupId>, Failure> {
         service.group(&self.host().status().meta().reader()).map_err(unreadable)
+    }
+
+    /// The groups of all services, as this node knows them.
+    pub(crate) fn labelled_groups(&self) -> Result<Vec<LabelledGroup>, Failure> {
+        let meta = self.host().status().meta().reader();
+        LabelledGroup::list(&meta, &self.shared.declared_services).map_err(unreadable)
+    }
+
+    /// The service whose service group this is.
+    pub(crate) fn service_with_group(&self, group: GroupId) -> Option<&'static Service> {
+        let mut services = self.shared.declared_services.iter().copied();
+        services.find(|service| self.service_group(service) == Ok(Some(group)))
+    }
+
+    /// The service of this name. An undeclared one gets no group, because backups and recoveries would leave it out.
+    pub(crate) fn declared_service(&self, name: &str) -> Result<&'static Service, Failure> {
+        let found = self.shared.declared_services.iter().copied().find(|it| it.name == name);
+        found
+            .ok_or_else(|| Failure::Fatal(format!("this node does not declare the service {name}")))
     }
 
     /// The members that vote in groups with these replicas, and those of them that can be reached. Members without a vote in
@@ -158,12 +178,9 @@ impl NodeHandle {
     ///
     /// # Errors
     /// What any request may meet. Without enough members, nothing happens.
-    pub(crate) async fn begin_service_group(&self, service: Service) -> Result<bool, Failure> {
-        let needed = match service {
-            Service::Files => ClusterVersion::V2,
-            Service::Sagas | Service::Streams => ClusterVersion::V3,
-        };
-        if self.cluster_version() < needed {
+    pub(crate) async fn begin_service_group(&self, name: &str) -> Result<bool, Failure> {
+        let service = self.declared_service(name)?;
+        if self.cluster_version().number() < service.cluster_version {
             return Ok(false);
         }
         if self.service_group(service)?.is_some() {
@@ -182,8 +199,8 @@ impl NodeHandle {
     }
 
     /// See [`synod_access::Administration::create_service_group`].
-    pub(crate) async fn found_service_group(self, service: Service) -> Result<(), Failure> {
-        self.begin_service_group(service).await?;
+    pub(crate) async fn found_service_group(self, service: &Service) -> Result<(), Failure> {
+        self.begin_service_group(service.name).await?;
         let Some(group) = self.service_group(service)? else { return Ok(()) };
         match self.await_founding(group).await {
             Err(CreateGroupError::Failed(failure)) => Err(failure),

@@ -8,15 +8,13 @@ use crate::cluster_version::ClusterVersion;
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
-use crate::limits::{
-    FILES_HISTORY, MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL, SAGAS_HISTORY, STREAMS_HISTORY,
-};
+use crate::limits::{MEMBERS_CHECK_INTERVAL, MOVING_CHECK_INTERVAL};
 use crate::members::{reconcile, unreadable};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{Failure, Refused};
 use synod_auth::Realm;
-use synod_catalog::{Duty, GroupRecords, GroupState, Service, StreamGroups};
+use synod_catalog::{Creation, Duty, GroupRecords, GroupState, StreamGroups};
 use synod_consensus::{GroupId, Instant};
 use synod_group_host::{StopReason, compact_automatically};
 use synod_mvcc::{KeyRange, Retention};
@@ -125,14 +123,8 @@ async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Re
     if !node.await_group_record(group).await {
         return;
     }
-    let is_of = |service| node.service_group(service) == Ok(Some(group));
-    let history = [
-        (Service::Files, FILES_HISTORY),
-        (Service::Sagas, SAGAS_HISTORY),
-        (Service::Streams, STREAMS_HISTORY),
-    ];
-    let own = history.into_iter().find(|(service, _)| is_of(*service));
-    let retention = own.map(|(_, period)| Retention::Period(period)).or(configured);
+    let own = node.service_with_group(group).map(|service| Retention::Period(service.history));
+    let retention = own.or(configured);
     if let Some(retention) = retention {
         let cluster_clock = &node.shared.environment.clock;
         compact_automatically(node.host().clone(), group, retention, cluster_clock).await;
@@ -158,7 +150,12 @@ impl NodeHandle {
         foundings: &mut BTreeMap<GroupId, Instant>,
     ) -> Result<bool, Failure> {
         let is_founded = self.give_up_foundings(foundings).await?;
-        let services = self.begin_service_group(Service::Files).await?;
+        let mut services = true;
+        for service in &self.shared.declared_services {
+            if service.creation == Creation::WithCluster {
+                services &= self.begin_service_group(service.name).await?;
+            }
+        }
         let is_forgotten = self.forget_deleted_group().await?;
         Ok(self.carry_out_plan().await? && services && is_founded && is_forgotten)
     }

@@ -7,7 +7,7 @@ use crate::limits::FIRST_LEADERS_TIMEOUT;
 use crate::members::unreadable;
 use std::sync::atomic::{AtomicI64, Ordering};
 use synod_access::{Backend, Context, Failure, KeySpaceRefusal, Refused};
-use synod_catalog::{NoNewGroup, Service, StreamGroups};
+use synod_catalog::{NoNewGroup, ServiceGroups, StreamGroups};
 use synod_consensus::GroupId;
 use tokio::time::timeout;
 
@@ -26,7 +26,7 @@ fn refused(reason: KeySpaceRefusal) -> Failure {
 
 impl NodeHandle {
     /// The groups of streams that run, as this node knows them.
-    pub(crate) fn stream_groups(&self) -> Result<StreamGroups, Failure> {
+    pub(crate) fn stream_groups(&self) -> Result<ServiceGroups, Failure> {
         StreamGroups::read(&self.host().status().meta().reader()).map_err(unreadable)
     }
 
@@ -71,7 +71,7 @@ impl NodeHandle {
 
     async fn found_missing(&self) -> Result<(), Failure> {
         for _ in 0..SERVICE_GROUP_ATTEMPTS_MAX {
-            if self.begin_service_group(Service::Streams).await? {
+            if self.begin_service_group(StreamGroups::SERVICE).await? {
                 break;
             }
         }

@@ -17,7 +17,7 @@ use synod_access::{
     StateChunks, Stream, Unknown, chunks_of,
 };
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
-use synod_catalog::{KeySpaceRefusal, KeySpaces, StreamGroups, is_restore_pending};
+use synod_catalog::{KeySpaceRefusal, KeySpaces, Service, is_restore_pending};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Fatal, KeyRange, Range, ReadError, Reader};
 use tokio::sync::mpsc;
@@ -29,7 +29,12 @@ pub(crate) fn backup_source(
     record: &BootstrapRecord,
     version: ClusterVersion,
     meta: &Reader,
+    declared: &[&'static Service],
 ) -> Result<BackupSource, ReadError> {
+    let mut services = Vec::new();
+    for &service in declared {
+        services.extend(service.running_groups(meta)?.service.map(|group| (service, group)));
+    }
     let spaces = KeySpaces::read(meta)?;
     let running = spaces.iter().filter(|(.., runs)| *runs);
     let key_spaces = running.map(|(name, it, _)| KeySpaceSettings {
@@ -46,7 +51,7 @@ pub(crate) fn backup_source(
         port_of: None,
         key_spaces: key_spaces.collect(),
         is_restore_pending: is_restore_pending(meta)?,
-        has_streams: StreamGroups::read(meta)?.service.is_some(),
+        services,
     })
 }
 
@@ -63,7 +68,9 @@ impl NodeHandle {
     /// See [`Backend::backup_source`].
     pub(crate) fn describe_for_backup(&self) -> Result<BackupSource, Failure> {
         let meta = self.host().status().meta().reader();
-        backup_source(self.bootstrap_record(), self.cluster_version(), &meta).map_err(unreadable)
+        let services = &self.shared.declared_services;
+        backup_source(self.bootstrap_record(), self.cluster_version(), &meta, services)
+            .map_err(unreadable)
     }
 
     /// See [`synod_access::Administration::export_key_space`].

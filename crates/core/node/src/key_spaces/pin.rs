@@ -8,16 +8,17 @@ mod remote;
 
 use super::META;
 use super::export::accounts_in;
+use crate::error::UnknownService;
 use crate::handle::NodeHandle;
 use crate::limits::{PIN_ATTEMPTS_MAX, PIN_RETRY_DELAY, PIN_TIMEOUT};
 use crate::members::unreadable;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{
-    Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedState,
-    PinnedStreams, Refused,
+    Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedService,
+    PinnedState, Refused,
 };
 use synod_auth::Realm;
-use synod_catalog::{GroupState, Service};
+use synod_catalog::{Pinning, Service, unknown_service};
 use synod_consensus::GroupId;
 use synod_mvcc::Reader;
 use tokio::task::JoinSet;
@@ -28,7 +29,8 @@ const UNAVAILABLE: Failure = Failure::Refused(Refused::NoLeader);
 /// The groups of a backup, except for the default key space.
 struct Contents {
     source: BackupSource,
-    files: Option<GroupId>,
+    /// Those of `source` that are not skipped.
+    services: Vec<(&'static Service, GroupId)>,
 }
 
 impl Contents {
@@ -36,8 +38,13 @@ impl Contents {
         self.source.key_spaces.iter().map(|it| it.group)
     }
 
+    fn services_in_pause(&self) -> impl Iterator<Item = GroupId> {
+        self.services.iter().filter(|(it, _)| it.pinning == Pinning::InPause).map(|it| it.1)
+    }
+
+    /// The groups that must pause.
     fn groups(&self) -> BTreeSet<GroupId> {
-        self.key_spaces().chain(self.files).collect()
+        self.key_spaces().chain(self.services_in_pause()).collect()
     }
 }
 
@@ -45,73 +52,93 @@ impl Contents {
 struct Pins {
     keys: Option<Reader>,
     key_spaces: BTreeMap<GroupId, Box<dyn PinnedState>>,
-    files: BTreeMap<GroupId, Reader>,
+    services: BTreeMap<GroupId, Reader>,
 }
 
 impl Pins {
     fn has(&self, group: GroupId) -> bool {
-        self.key_spaces.contains_key(&group) || self.files.contains_key(&group)
+        self.key_spaces.contains_key(&group) || self.services.contains_key(&group)
     }
 }
 
 impl NodeHandle {
     /// See [`synod_access::Administration::pin_cluster`].
-    pub(crate) async fn pin_all(self, with_files: bool) -> Result<PinnedCluster, Failure> {
+    pub(crate) async fn pin_all(
+        self,
+        skipped: Vec<&'static str>,
+    ) -> Result<PinnedCluster, Failure> {
         for attempt in 1..=PIN_ATTEMPTS_MAX {
-            let before = self.contents(with_files).await?;
+            let before = self.contents(&skipped).await?;
             let available = self.drain_each(before.groups()).await;
             let pins = self.pin_in_pause(&before, &available).await?;
             // A group that was created meanwhile was not paused, and may have the other half of a commit.
-            let mut after = self.contents(with_files).await?;
+            let mut after = self.contents(&skipped).await?;
             // A restore may have ended after its files were pinned.
             after.source.is_restore_pending |= before.source.is_restore_pending;
             let is_whole = after.groups().is_subset(&before.groups())
                 && after.groups().intersection(&available).all(|group| pins.has(*group));
-            if pins.keys.is_some()
-                && (is_whole || attempt == PIN_ATTEMPTS_MAX)
-                && let Ok(sagas) = self.pin_sagas().await
-            {
-                return self.with_accounts(after, pins, sagas);
+            if pins.keys.is_some() && (is_whole || attempt == PIN_ATTEMPTS_MAX) {
+                return self.complete(after, pins).await;
             }
             sleep(PIN_RETRY_DELAY).await;
         }
         Err(UNAVAILABLE)
     }
 
-    async fn contents(&self, with_files: bool) -> Result<Contents, Failure> {
+    async fn contents(&self, skipped: &[&str]) -> Result<Contents, Failure> {
         self.linearize(&META).await?;
-        let files = self.running_group(Service::Files)?.filter(|_| with_files);
-        Ok(Contents { source: self.describe_for_backup()?, files })
+        let unknown = unknown_service(&self.reader(&META)?, &self.shared.declared_services);
+        if let Some(name) = unknown.map_err(unreadable)? {
+            return Err(Failure::Fatal(UnknownService(name).to_string()));
+        }
+        let source = self.describe_for_backup()?;
+        let mut services = source.services.clone();
+        services.retain(|(service, _)| !skipped.contains(&service.name));
+        Ok(Contents { source, services })
     }
 
-    fn running_group(&self, service: Service) -> Result<Option<GroupId>, Failure> {
-        let group = self.service_group(service)?;
-        let record = group.map(|group| self.group_record(group)).transpose()?.flatten();
-        Ok(group.filter(|_| record.is_some_and(|it| it.state == GroupState::Running)))
+    /// Adds the accounts, and the groups that need no pause.
+    async fn complete(&self, contents: Contents, mut pins: Pins) -> Result<PinnedCluster, Failure> {
+        let (source, meta) = (contents.source, self.reader(&META)?);
+        let key_space = |settings: &KeySpaceSettings| {
+            let accounts =
+                accounts_in(Realm::KeySpace(settings.group), &meta).map_err(unreadable)?;
+            let state = pins.key_spaces.remove(&settings.group);
+            Ok(PinnedKeySpace { settings: settings.clone(), accounts, state })
+        };
+        let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
+        let mut services = Vec::new();
+        for (service, group) in contents.services {
+            let state = match service.pinning {
+                Pinning::InPause => pins.services.remove(&group),
+                Pinning::AfterPause => self.pin_with_retries(group).await,
+            };
+            let has_data = state.is_some() && service.data_groups().is_some();
+            let data = if has_data { self.pin_data_groups(service).await? } else { Vec::new() };
+            services.push(PinnedService { service, state: state.ok_or(UNAVAILABLE), data });
+        }
+        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, services })
     }
 
-    /// Sagas are in no commit over several groups, so they need no pause.
-    async fn pin_sagas(&self) -> Result<Option<Reader>, Failure> {
-        let Some(group) = self.running_group(Service::Sagas)? else { return Ok(None) };
-        self.pin_own([group]).await.remove(&group).map(Some).ok_or(UNAVAILABLE)
-    }
-
-    /// See [`synod_access::Administration::pin_streams`]. Streams are in no commit over several groups, so they need no pause.
-    pub(crate) async fn pin_stream_groups(self) -> Result<Option<PinnedStreams>, Failure> {
-        self.linearize(&META).await?;
-        let Some(service) = self.stream_groups()?.service else { return Ok(None) };
-        let mut topics = None;
+    async fn pin_with_retries(&self, group: GroupId) -> Option<Reader> {
         for _ in 0..PIN_ATTEMPTS_MAX {
-            topics = self.pin_own([service]).await.remove(&service);
-            if topics.is_some() {
-                break;
+            if let Some(state) = self.pin_own([group]).await.remove(&group) {
+                return Some(state);
             }
             sleep(PIN_RETRY_DELAY).await;
         }
-        let topics = topics.ok_or(UNAVAILABLE)?;
-        // Every data group that these topics name runs by now.
+        None
+    }
+
+    /// Call it after the service group is pinned.
+    async fn pin_data_groups(
+        &self,
+        service: &Service,
+    ) -> Result<Vec<(GroupId, Option<Box<dyn PinnedState>>)>, Failure> {
+        // Every data group that the service group names runs by now.
         self.linearize(&META).await?;
-        let (groups, mut pinned) = (self.stream_groups()?.data, BTreeMap::new());
+        let groups = service.running_groups(&self.reader(&META)?).map_err(unreadable)?.data;
+        let mut pinned = BTreeMap::new();
         for attempt in 1..=PIN_ATTEMPTS_MAX {
             let left = groups.iter().copied().filter(|group| !pinned.contains_key(group));
             pinned.extend(self.pin_anywhere(left.collect()).await);
@@ -120,8 +147,7 @@ impl NodeHandle {
             }
             sleep(PIN_RETRY_DELAY).await;
         }
-        let messages = groups.into_iter().map(|group| (group, pinned.remove(&group))).collect();
-        Ok(Some(PinnedStreams { topics, messages }))
+        Ok(groups.into_iter().map(|group| (group, pinned.remove(&group))).collect())
     }
 
     /// Returns the groups that respond and can end their transactions. The pause then need not wait for dead coordinators.
@@ -147,11 +173,12 @@ impl NodeHandle {
             self.pin_anywhere(contents.key_spaces().filter(is_drained).collect())
         );
         // After the keys, so that the backup has the objects that they mention.
-        let mut files = self.pin_own(contents.files.filter(is_drained)).await;
+        let drained: Vec<_> = contents.services_in_pause().filter(is_drained).collect();
+        let mut services = self.pin_own(drained).await;
         let lasted = self.transactions().resume(pause).await?;
         key_spaces.retain(|group, _| lasted.contains(group));
-        files.retain(|group, _| lasted.contains(group));
-        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), key_spaces, files })
+        services.retain(|group, _| lasted.contains(group));
+        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), key_spaces, services })
     }
 
     /// Prefers this node's replicas.
@@ -184,23 +211,5 @@ impl NodeHandle {
         let wanted = groups.into_iter().filter(|it| *it == GroupId::DEFAULT || serves(it));
         let confirmations: JoinSet<_> = wanted.map(confirm).collect();
         confirmations.join_all().await.into_iter().flatten().collect()
-    }
-
-    fn with_accounts(
-        &self,
-        contents: Contents,
-        mut pins: Pins,
-        sagas: Option<Reader>,
-    ) -> Result<PinnedCluster, Failure> {
-        let (Contents { source, files }, meta) = (contents, self.reader(&META)?);
-        let key_space = |settings: &KeySpaceSettings| {
-            let accounts =
-                accounts_in(Realm::KeySpace(settings.group), &meta).map_err(unreadable)?;
-            let state = pins.key_spaces.remove(&settings.group);
-            Ok(PinnedKeySpace { settings: settings.clone(), accounts, state })
-        };
-        let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
-        let files = files.map(|group| pins.files.remove(&group).ok_or(UNAVAILABLE)).transpose();
-        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, files, sagas })
     }
 }

@@ -7,14 +7,16 @@ use super::AbsentKeySpace;
 use crate::bootstrap::BootstrapRecord;
 use crate::config::NodeConfig;
 use crate::data::{Data, has_replica};
-use crate::error::StartErrorCause;
+use crate::error::{StartErrorCause, UnknownService};
 use crate::identity::IdentityFile;
 use crate::key_spaces::{accounts_in, backup_source};
 use crate::roster::Roster;
 use std::path::Path;
 use synod_access::BackupSource;
 use synod_auth::{Accounts, Realm};
-use synod_catalog::{GroupRecord, KeySpaces, Service, StreamGroups, has_store_notes};
+use synod_catalog::{
+    GroupLabel, GroupRecord, KeySpaces, LabelledGroup, Service, has_store_notes, unknown_service,
+};
 use synod_consensus::GroupId;
 use synod_group_host::BOOTSTRAP_GROUPS;
 use synod_mvcc::{KeySpace, ReadError, Reader};
@@ -23,6 +25,7 @@ use synod_storage::{GroupLog, RealDisk};
 /// The locked data directory of a member.
 pub struct StoppedMember {
     meta: Reader,
+    services: Vec<&'static Service>,
     pub(super) record: BootstrapRecord,
     pub(super) data: Data,
 }
@@ -32,7 +35,10 @@ impl StoppedMember {
     ///
     /// # Errors
     /// The directory has no member, or its identity is damaged.
-    pub fn config_of(directory: &Path) -> Result<NodeConfig, StartErrorCause> {
+    pub fn config_of(
+        directory: &Path,
+        services: &[&'static Service],
+    ) -> Result<NodeConfig, StartErrorCause> {
         if !directory.is_dir() {
             return Err(StartErrorCause::NothingToContinue);
         }
@@ -41,7 +47,7 @@ impl StoppedMember {
         let identity = identity.ok_or(StartErrorCause::NothingToContinue)?;
         Ok(NodeConfig {
             consensus: identity.consensus,
-            ..NodeConfig::new(&identity.name, directory)
+            ..NodeConfig::new(&identity.name, directory, services)
         })
     }
 
@@ -57,7 +63,7 @@ impl StoppedMember {
             return Err(StartErrorCause::LogLost(lost));
         }
         let meta = state(&data, GroupId::META, &data.groups[&GroupId::META])?;
-        Ok(Self { meta, record, data })
+        Ok(Self { meta, services: config.services.clone(), record, data })
     }
 
     /// The cluster, and all its key spaces.
@@ -66,7 +72,7 @@ impl StoppedMember {
     /// Group 0 is damaged.
     pub fn source(&self) -> Result<BackupSource, StartErrorCause> {
         let version = self.data.identity.identity().cluster_version;
-        backup_source(&self.record, version, &self.meta).map_err(unreadable)
+        backup_source(&self.record, version, &self.meta, &self.services).map_err(unreadable)
     }
 
     /// The users and the state of a group; `None` if the member has no replica of it. Ask once for each group.
@@ -78,17 +84,6 @@ impl StoppedMember {
         let realm = if group == GroupId::DEFAULT { Realm::Cluster } else { Realm::KeySpace(group) };
         let accounts = accounts_in(realm, &self.meta).map_err(unreadable)?;
         Ok(Some((accounts, state(&self.data, group, log)?)))
-    }
-
-    /// The state of the group of files; `None` if the member has no replica of it. Ask once.
-    ///
-    /// # Errors
-    /// The data is damaged.
-    pub fn files(&self) -> Result<Option<Reader>, StartErrorCause> {
-        let replica = self
-            .service_group(Service::Files)?
-            .and_then(|group| Some((group, self.replica(group)?)));
-        replica.map(|(group, log)| state(&self.data, group, log)).transpose()
     }
 
     /// The key spaces of which the member has no replica.
@@ -117,24 +112,34 @@ impl StoppedMember {
         Ok(absent)
     }
 
-    /// The group of a service, if the cluster has one.
+    /// The groups of all services, with those that this member has only seen being founded.
     ///
     /// # Errors
-    /// Group 0 is damaged.
-    pub fn service_group(&self, service: Service) -> Result<Option<GroupId>, StartErrorCause> {
-        service.group(&self.meta).map_err(unreadable)
+    /// Group 0 is damaged, or the cluster has a service that the configuration lacks.
+    pub fn labelled_groups(&self) -> Result<Vec<LabelledGroup>, StartErrorCause> {
+        if let Some(name) = unknown_service(&self.meta, &self.services).map_err(unreadable)? {
+            return Err(StartErrorCause::Unreadable(UnknownService(name).to_string()));
+        }
+        LabelledGroup::list(&self.meta, &self.services).map_err(unreadable)
     }
 
-    /// The groups of streams, with those that this member has only seen being founded.
-    ///
-    /// # Errors
-    /// Group 0 is damaged.
-    pub fn stream_groups(&self) -> Result<StreamGroups, StartErrorCause> {
-        StreamGroups::read_existing(&self.meta).map_err(unreadable)
+    /// The groups of services whose data would be lost with the other members.
+    pub(super) fn absent_groups(&self) -> Result<Vec<GroupLabel>, StartErrorCause> {
+        let (groups, mut absent) = (self.labelled_groups()?, Vec::new());
+        for &service in &self.services {
+            let mut own = groups.iter().filter(|it| it.label.service == service);
+            if !service.has_chunks() {
+                absent.extend(own.filter(|it| self.replica(it.id).is_none()).map(|it| it.label));
+            } else if self.knows_of_chunks()? && own.all(|it| self.replica(it.id).is_none()) {
+                // Every cluster has this group, so only chunks show that it has data.
+                absent.push(GroupLabel { service, data_group: None });
+            }
+        }
+        Ok(absent)
     }
 
     /// Whether any member has chunks of files, as far as this one knows.
-    pub(super) fn knows_of_chunks(&self) -> Result<bool, StartErrorCause> {
+    fn knows_of_chunks(&self) -> Result<bool, StartErrorCause> {
         has_store_notes(&self.meta).map_err(unreadable)
     }
 

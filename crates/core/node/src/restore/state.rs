@@ -1,18 +1,17 @@
 //! Writes the records of a backup to the engine.
 
 use super::history::apply;
-use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, RestoredStreams};
+use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, RestoredService};
 use crate::limits::{ENGINE_MEMORY_BYTES_MAX, SNAPSHOT_CHUNK_BYTES};
 use bytes::Bytes;
 use std::error::Error;
 use std::sync::Arc;
 use synod_access::KeySpaceSettings;
 use synod_auth::{Accounts, Realm};
-use synod_catalog::{KeySpaceRecord, KeySpaces, Service};
+use synod_catalog::{KeySpaceRecord, KeySpaces};
 use synod_consensus::{GroupId, LogIndex};
 use synod_mvcc::{
-    Command, Fatal, ImportError, Importer, KeySpace, ReadError, RevisionPolicy, SnapshotChunk,
-    SnapshotState,
+    Fatal, ImportError, Importer, KeySpace, RevisionPolicy, SnapshotChunk, SnapshotState,
 };
 use synod_storage::Engine;
 
@@ -39,15 +38,6 @@ pub struct RestoredKeySpace<R> {
     pub state: RestoredState<R>,
 }
 
-/// The groups of services in a backup.
-#[derive(Clone, Debug)]
-pub struct RestoredServices<R> {
-    /// The group of sagas.
-    pub sagas: Option<(GroupId, RestoredState<R>)>,
-    /// The groups of streams.
-    pub streams: Option<RestoredStreams<R>>,
-}
-
 impl FirstMember {
     /// Creates a cluster with these keys of its own, and these key spaces of teams.
     ///
@@ -59,8 +49,7 @@ impl FirstMember {
         key_spaces: Vec<RestoredKeySpace<R>>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
-        let services = RestoredServices { sagas: None, streams: None };
-        self.restore_with_services(keys, key_spaces, services, policy)
+        self.restore_with_services(keys, key_spaces, Vec::new(), policy)
     }
 
     /// The same, and with the groups of these services.
@@ -74,7 +63,7 @@ impl FirstMember {
         &self,
         keys: RestoredState<R>,
         key_spaces: Vec<RestoredKeySpace<R>>,
-        services: RestoredServices<R>,
+        services: Vec<RestoredService<R>>,
         policy: RevisionPolicy,
     ) -> Result<RestoredCluster, RestoreError> {
         self.create(|filling| {
@@ -84,15 +73,7 @@ impl FirstMember {
                 filling.write_accounts(Realm::KeySpace(settings.group), &accounts)?;
                 filling.import(settings.group, state, policy)?;
             }
-            if let Some((group, state)) = services.sagas {
-                filling.record_group(Service::Sagas.restored_on(
-                    &filling.meta.reader(),
-                    filling.store,
-                    group,
-                ))?;
-                filling.import(group, state, policy)?;
-            }
-            services.streams.map_or(Ok(()), |streams| filling.import_streams(streams, policy))
+            services.into_iter().try_for_each(|service| filling.import_service(service, policy))
         })
     }
 }
@@ -107,15 +88,6 @@ impl Filling {
         let engine = self.engines.of(group).map_err(RestoreError::engine)?;
         self.applied.insert(group, import_state(&engine, group, records, applied, policy)?);
         Ok(())
-    }
-
-    /// Takes the command that records a service's group, or `None` if its id is taken.
-    pub(super) fn record_group(
-        &mut self,
-        command: Result<Option<Command>, ReadError>,
-    ) -> Result<(), RestoreError> {
-        let taken = || RestoreError::Source("two groups have the same id".into());
-        apply(&mut self.meta, &command.map_err(RestoreError::engine)?.ok_or_else(taken)?)
     }
 
     fn record_key_space(&mut self, settings: &KeySpaceSettings) -> Result<(), RestoreError> {

@@ -12,6 +12,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use synod_catalog::Service;
 use synod_storage::{DirectoryLock, RealDisk};
 
 /// The marker, an empty file.
@@ -55,12 +56,12 @@ impl FirstMember {
     ///
     /// # Errors
     /// As [`Node::start`].
-    pub async fn start_for_files(&self) -> Result<Node, StartError> {
+    pub async fn start_for_files(&self, services: &[&'static Service]) -> Result<Node, StartError> {
         let config = NodeConfig {
             consensus: self.consensus,
             initial_cluster: [(self.name.clone(), self.peer_url.clone())].into(),
             peer_urls: vec![self.peer_url.clone()],
-            ..NodeConfig::new(&self.name, &self.data_directory)
+            ..NodeConfig::new(&self.name, &self.data_directory, services)
         };
         let failed = |cause| StartError { data_directory: self.data_directory.clone(), cause };
         start_node(config, Vec::new()).await.map_err(failed)

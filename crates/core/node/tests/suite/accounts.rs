@@ -12,8 +12,8 @@ use synod_auth::{
     Caller, Change, ChangeRefusal, Denied, FilesRefusal, Grant, HashCost, Password, Permission,
     ROOT, Resource, StreamsRefusal, new_access_key_id,
 };
-use synod_catalog::Service;
 use synod_consensus::{GroupId, Protocol};
+use synod_files_rules::FILES;
 use synod_mvcc::{Command, Put};
 use synod_node::{ClusterVersion, Node, NodeConfig};
 
@@ -105,7 +105,7 @@ async fn alarms_need_version_3_and_are_limited() {
 async fn files_group(node: &Node) -> Context {
     until_done(|| async {
         let meta = node.handle().reader(&Context::new(GroupId::META))?;
-        let group = Service::Files.group(&meta).unwrap();
+        let group = FILES.group(&meta).unwrap();
         let context = Context::new(group.ok_or(Failure::Refused(Refused::UnknownGroup))?);
         node.handle().linearize(&context).await.map(|()| context)
     })

@@ -12,10 +12,11 @@ use synod_access::{
     Refused,
 };
 use synod_catalog::{
-    GroupRecords, GroupState, HandOver, SLOTS, SLOTS_MOVING_MAX, Service, SlotTable, StoreNote,
+    GroupRecords, GroupState, HandOver, SLOTS, SLOTS_MOVING_MAX, SlotTable, StoreNote,
     asked_to_leave,
 };
 use synod_consensus::{GroupId, Protocol, StoreId};
+use synod_files_rules::FILES;
 use synod_mvcc::{Reader, Revision};
 use synod_node::recovery::{self, AcceptedLoss};
 use synod_node::{ClusterVersion, Node, NodeConfig, NodeHandle, StartErrorCause};
@@ -28,7 +29,7 @@ async fn start(names: &[&str]) -> (TestEnv, BTreeMap<String, Node>, GroupId) {
     let nodes = env.start_all(|_| {}).await;
     let first = nodes[names[0]].handle();
     let files = || {
-        let group = Service::Files.group(&meta(&first)).unwrap()?;
+        let group = FILES.group(&meta(&first)).unwrap()?;
         let records = GroupRecords::read(&meta(&first)).unwrap();
         (records.get(group)?.state == GroupState::Running).then_some(group)
     };
@@ -166,7 +167,7 @@ async fn survivors_of_a_lost_majority_keep_the_files_and_bring_their_chunks() {
     env.close("b");
     env.close("c");
     let survivor = recovery::survey(&env.config("a")).unwrap();
-    assert_eq!((survivor.files, survivor.lacks_files), (Some(files), false));
+    assert_eq!((survivor.labelled_groups[0].id, survivor.absent_groups), (files, Vec::new()));
     recovery::continue_alone(&env.config("a"), &AcceptedLoss::default()).unwrap();
     let a = env.start("a").await.unwrap();
     until_rows_name_all_members(&a.handle()).await;
@@ -177,7 +178,7 @@ async fn survivors_of_a_lost_majority_keep_the_files_and_bring_their_chunks() {
     until_done(|| a.handle().change_members(&META, add.clone())).await;
     let b = env.start_with(NodeConfig { may_bootstrap: false, ..env.config("b") }).await.unwrap();
     assert_eq!(read(&b, files).await.as_deref(), Some("object"));
-    assert_eq!(Service::Files.group(&meta(&a.handle())), Ok(Some(files)));
+    assert_eq!(FILES.group(&meta(&a.handle())), Ok(Some(files)));
     assert_eq!(StoreNote::read(&meta(&a.handle()), old_b), Ok(None));
     until_rows_name_all_members(&a.handle()).await;
     assert_eq!(held(&a.handle(), b.handle().store()), SLOTS);
@@ -197,8 +198,11 @@ async fn a_survivor_without_the_group_of_files_continues_only_if_they_are_given_
     stop_all(nodes).await;
     env.close("b");
     let refused = recovery::continue_alone(&env.config("a"), &AcceptedLoss::default());
-    assert!(matches!(refused, Err(StartErrorCause::FilesWouldBeLost)), "{refused:?}");
-    let accepted = AcceptedLoss { files: true, ..AcceptedLoss::default() };
+    assert!(
+        matches!(refused, Err(StartErrorCause::ServiceWouldBeLost(it)) if *it == FILES),
+        "{refused:?}"
+    );
+    let accepted = AcceptedLoss { services: vec![&FILES], ..AcceptedLoss::default() };
     recovery::continue_alone(&env.config("a"), &accepted).unwrap();
 }
 

@@ -77,7 +77,11 @@ impl TestEnv {
             initial_cluster: self.urls.clone(),
             peer_urls: vec![self.urls[name].clone()],
             client_urls: vec![format!("http://client-of-{name}:1")],
-            ..NodeConfig::new(name, self.data(name))
+            ..NodeConfig::new(
+                name,
+                self.data(name),
+                &[&synod_files_rules::FILES, &synod_kafka_rules::STREAMS],
+            )
         }
     }
 

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use synod_access::{Backend, Context, Failure, Refused};
-use synod_catalog::Service;
 use synod_consensus::{GroupId, Protocol};
+use synod_files_rules::FILES;
 use synod_mvcc::{Command, Retention, Revision};
 use synod_node::Node;
 
@@ -86,7 +86,7 @@ async fn the_settings_for_key_spaces_do_not_apply_to_files() {
         })
         .await;
     let a = nodes["a"].handle();
-    let group = || Service::Files.group(&a.reader(&Context::new(GroupId::META)).unwrap()).unwrap();
+    let group = || FILES.group(&a.reader(&Context::new(GroupId::META)).unwrap()).unwrap();
     until(|| group().is_some()).await;
     let files = Context::new(group().unwrap());
     let large = put_command("key", &"x".repeat(64 << 10));

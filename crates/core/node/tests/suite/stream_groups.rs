@@ -10,16 +10,17 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 use synod_access::{Administration, Backend, Context, GroupRoute, StateChunks, chunks_of};
-use synod_catalog::StreamGroups;
+use synod_catalog::{DataGroups, Service, ServiceGroups, Storage, StreamGroups};
 use synod_consensus::{GroupId, LogIndex, Protocol};
+use synod_kafka_rules::STREAMS;
 use synod_mvcc::SnapshotChunk;
-use synod_node::{Node, RestoredServices, RestoredState, RestoredStreams};
+use synod_node::{Node, RestoredService, RestoredState};
 use tokio::time::sleep;
 
 const META: Context = Context::new(GroupId::META);
 
 /// Creates the groups through a node, as soon as the cluster has its version and all its members.
-async fn create(node: &Node, data_groups: usize) -> StreamGroups {
+async fn create(node: &Node, data_groups: usize) -> ServiceGroups {
     let handle = node.handle();
     with_timeout(async {
         loop {
@@ -164,23 +165,27 @@ async fn restored_groups_keep_their_ids_wherever_they_were_hosted() {
         read(host, group).await;
         write(host, group, &group.to_string()).await;
     }
-    let keys = state_of(chunks_of(asked.pin_cluster(false).await.unwrap().keys)).await;
-    let pinned = asked.pin_streams().await.unwrap().unwrap();
-    let topics = (groups.service.unwrap(), state_of(chunks_of(pinned.topics)).await);
+    let mut cluster = asked.pin_cluster(vec!["files"]).await.unwrap();
+    let (keys, pinned) = (state_of(chunks_of(cluster.keys)).await, cluster.services.remove(0));
+    let topics = (groups.service.unwrap(), state_of(chunks_of(pinned.state.unwrap())).await);
     let mut messages = Vec::new();
-    for (group, state) in pinned.messages {
+    for (group, state) in pinned.data {
         messages.push((group, Some(state_of(state.unwrap().chunks()).await)));
     }
     stop_all(nodes).await;
 
     messages[0].1 = None;
-    let streams = RestoredStreams {
-        topics,
-        messages,
-        fit: |_, data| Ok(vec![put_command("key", &format!("fits {} groups", data.len()))]),
+    static COUNTING: Service = Service {
+        storage: Storage::DataGroups(DataGroups {
+            prefix: StreamGroups::PREFIX,
+            content: "",
+            units: "",
+            fit: |_, data| Ok(vec![put_command("key", &format!("fits {} groups", data.len()))]),
+        }),
+        ..STREAMS
     };
     env.add("new");
-    let services = RestoredServices { sagas: None, streams: Some(streams) };
+    let services = vec![RestoredService { service: &COUNTING, group: topics, data: messages }];
     first_member(&env, "new").restore_with_services(keys, Vec::new(), services, AS_IT_WAS).unwrap();
     let node = env.start_with(alone(&env, "new")).await.unwrap();
     assert_eq!(create(&node, 4).await, groups);

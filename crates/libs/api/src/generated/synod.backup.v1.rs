@@ -513,6 +513,9 @@ pub struct ExportClusterRequest {
     /// In the first request: send no states of streams.
     #[prost(bool, tag = "3")]
     pub skip_streams: bool,
+    /// In the first request: the client reads `Cluster.services`. Otherwise the call fails if there are others than sagas and streams.
+    #[prost(bool, tag = "4")]
+    pub reads_services: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ExportClusterResponse {
@@ -543,7 +546,7 @@ pub struct AccountsRecord {
     pub value: ::prost::bytes::Bytes,
 }
 /// The cluster that a state is from.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Cluster {
     #[prost(uint64, tag = "1")]
     pub id: u64,
@@ -567,9 +570,24 @@ pub struct Cluster {
     /// Only in ExportCluster: the ids of the data groups, whose states follow that one.
     #[prost(uint64, repeated, tag = "8")]
     pub data_groups: ::prost::alloc::vec::Vec<u64>,
+    /// Only in ExportCluster: every service but files. Members of older releases send only the three fields above.
+    #[prost(message, repeated, tag = "9")]
+    pub services: ::prost::alloc::vec::Vec<Service>,
     /// It still waits for the files of an earlier backup.
     #[prost(bool, tag = "15")]
     pub is_restore_pending: bool,
+}
+/// A service with groups of its own. ExportCluster sends the state of its service group, and then those of its data groups.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Service {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The ids of its data groups.
+    #[prost(uint64, repeated, tag = "2")]
+    pub data_groups: ::prost::alloc::vec::Vec<u64>,
+    /// The client has asked for none of its states.
+    #[prost(bool, tag = "3")]
+    pub is_skipped: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeySpace {
@@ -757,8 +775,8 @@ pub mod backup_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas,
-        /// then those of streams. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then those of
+        /// its `services`. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         pub async fn export_cluster(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -862,8 +880,8 @@ pub mod backup_server {
             + std::marker::Send
             + 'static;
         /// The default key space, those of all teams, and the files, such that each commit is in all of them or in none. After the
-        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then that of the sagas,
-        /// then those of streams. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
+        /// first request, the member sends the states: the default one, then one for each name in its `cluster`, then those of
+        /// its `services`. After the second request, it sends the files as ExportFiles does. Unimplemented on the port of a key space, and below cluster version 3.
         async fn export_cluster(
             &self,
             request: tonic::Request<tonic::Streaming<super::ExportClusterRequest>>,

@@ -26,6 +26,7 @@ use synod_etcd_server::errors::{failure, too_many_snapshots};
 use synod_etcd_server::extension::{Call, ServiceBase, header};
 use synod_etcd_server::limits::CONCURRENT_SNAPSHOTS_MAX;
 use synod_frontend::grpc::panicked;
+use synod_kafka_rules::STREAMS;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::mpsc::{self, Sender};
@@ -130,8 +131,9 @@ fn cluster(source: BackupSource) -> pb::Cluster {
         key_spaces: source.key_spaces.into_iter().map(|key_space| key_space.name).collect(),
         is_restore_pending: source.is_restore_pending,
         has_sagas: false,
-        has_streams: source.has_streams,
+        has_streams: source.services.iter().any(|(service, _)| **service == STREAMS),
         data_groups: Vec::new(),
+        services: Vec::new(),
     }
 }
 

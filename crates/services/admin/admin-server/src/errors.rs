@@ -80,6 +80,13 @@ pub(crate) fn no_cluster_export() -> Status {
     status(Code::Unimplemented, text, true)
 }
 
+/// The client would store a backup that lacks a service, and not say so.
+pub(crate) fn backup_client_too_old(service: &str) -> Status {
+    let text =
+        format!("synod: this command cannot save the {service}: use the release of the cluster");
+    status(Code::FailedPrecondition, &text, true)
+}
+
 /// A backup of the cluster cannot have its files.
 pub(crate) fn files_not_saved(error: synod_files_server::Error) -> Status {
     let text =

@@ -30,7 +30,7 @@ impl Cluster {
         let config = NodeConfig {
             initial_cluster: [("a".to_owned(), url.clone())].into(),
             peer_urls: vec![url],
-            ..NodeConfig::new("a", directory.path().join("a"))
+            ..NodeConfig::new("a", directory.path().join("a"), &[&synod_files_server::FILES])
         };
         let node = Node::start(config, vec![listener]).await.unwrap();
         let control = AccessControl::from(node.handle());

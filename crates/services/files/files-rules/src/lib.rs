@@ -39,6 +39,7 @@ mod part;
 mod placement;
 mod receipts;
 mod records;
+mod service;
 mod state;
 mod tree;
 mod write;
@@ -61,6 +62,7 @@ pub use part::FileChange;
 pub use placement::Placement;
 pub use receipts::Receipt;
 pub use records::{Bucket, Etag, Headers, Object, Original, Piece, Run, Upload, check_headers};
+pub use service::FILES;
 pub use state::{Counts, State};
 pub use tree::{
     Attributes, Children, Directory, IfExists, Item, NewFile, Path, Removal, Summary, Unlink,

@@ -4,10 +4,10 @@ use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use synod_access::{Access, AccessControl, ClusterClock, Context, draw};
-use synod_catalog::{GroupRecords, GroupState, Service, SlotTable};
+use synod_access::{Access, AccessControl, ClusterClock, Context, GroupFinder, draw};
+use synod_catalog::SlotTable;
 use synod_consensus::{GroupId, StoreId};
-use synod_files_rules::{Blob, Now, Placement, State};
+use synod_files_rules::{Blob, FILES, Now, Placement, State};
 use synod_mvcc::{Reader, Revision};
 use tokio::time::{Instant, sleep};
 
@@ -23,6 +23,7 @@ pub(crate) struct Cluster {
     pub(crate) own: StoreId,
     /// The node's own access to group 0.
     pub(crate) meta: Access,
+    pub(crate) finder: GroupFinder,
     /// The group of files and the node's own access to it, once files can be stored.
     files: OnceLock<(GroupId, Access)>,
     /// With the revision of group 0 that it was read at.
@@ -32,7 +33,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn new(own: StoreId, access_control: &AccessControl) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
-        Self { own, meta, files: OnceLock::new(), placement: Mutex::default() }
+        let finder = GroupFinder::new(access_control, &FILES);
+        Self { own, meta, finder, files: OnceLock::new(), placement: Mutex::default() }
     }
 
     pub(crate) fn clock(&self) -> &ClusterClock {
@@ -69,12 +71,7 @@ impl Cluster {
         if self.meta.status().cluster_version < CLUSTER_VERSION {
             return Err(Error::OldCluster);
         }
-        let meta = self.meta_state()?;
-        let group = Service::Files.group(&meta)?.ok_or(STARTING)?;
-        // A group that is still being founded may be given up for another one.
-        if GroupRecords::read(&meta)?.get(group).is_none_or(|it| it.state != GroupState::Running) {
-            return Err(STARTING);
-        }
+        let group = self.finder.known()?.service.ok_or(STARTING)?;
         let access = self.meta.in_group(group);
         access.reader_now()?;
         self.placement()?;

@@ -7,7 +7,6 @@ use crate::shared::blocking;
 use crate::{Download, Error, Files, Hold, OpenObject};
 use bytes::Bytes;
 use synod_access::Access;
-use synod_catalog::{GroupRecords, GroupState, Service};
 use synod_files_rules::{Name, Object, Saved, State};
 use tokio::time::{Instant, sleep};
 
@@ -48,11 +47,7 @@ impl Files {
     async fn has_saved_records(&self) -> Result<bool, Error> {
         let cluster = &self.shared.cluster;
         confirm(&cluster.meta).await?;
-        let meta = cluster.meta_state()?;
-        let Some(group) = Service::Files.group(&meta)? else { return Ok(false) };
-        if GroupRecords::read(&meta)?.get(group).is_none_or(|it| it.state != GroupState::Running) {
-            return Ok(false);
-        }
+        let Some(group) = cluster.finder.known()?.service else { return Ok(false) };
         let access = cluster.meta.in_group(group);
         confirm(&access).await?;
         let state = State(access.reader_now()?);

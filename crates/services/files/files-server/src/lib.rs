@@ -55,8 +55,8 @@ pub use stream::FileStream;
 pub use synod_files_rules::{
     Algorithm, Attributes, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, Children,
     CompletedPart, Completion, Conditions, Counts, Definition, DefinitionChange, DefinitionKind,
-    DefinitionRefusal, Digests, Directory, Etag, Etags, FileChange, Hasher, Headers, IfExists,
-    Item, ListRequest, Listed, Name, NewFile, Object, Original, Page, Path, Piece, PutOptions,
-    RecordCheck, Refusal, Run, Saved, State, Summary, Upload, check_bucket_name,
+    DefinitionRefusal, Digests, Directory, Etag, Etags, FILES, FileChange, Hasher, Headers,
+    IfExists, Item, ListRequest, Listed, Name, NewFile, Object, Original, Page, Path, Piece,
+    PutOptions, RecordCheck, Refusal, Run, Saved, State, Summary, Upload, check_bucket_name,
     check_s3_bucket_name, md5,
 };

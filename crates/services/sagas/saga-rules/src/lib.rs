@@ -27,6 +27,7 @@ mod progress;
 mod request;
 mod results;
 mod schedule;
+mod service;
 pub mod store;
 
 pub use agenda::{Call, Due, Task};
@@ -35,6 +36,7 @@ pub use progress::{Attempts, Progress, Status, StepProgress, StepState};
 pub use request::{Refusal, Request};
 pub use results::Outcome;
 pub use schedule::{Schedule, Summary, service_of};
+pub use service::SAGAS;
 
 /// One transaction, without its id. Times are in milliseconds since 1970.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 //! | part | runs on | module |
 //! |---|---|---|
 //! | dtm's HTTP API | every member | `dtm` |
-//! | reads and changes, with the caller's rights | every member | `sagas`, `commit`, `group` |
+//! | reads and changes, with the caller's rights | every member | `sagas`, `commit` |
 //! | counting open transactions, and waking requests that wait for a result | every member | `follow` |
 //! | calls to services, timeouts and expiry | the leader of the group | `leader`, `calls` |
 //!
@@ -23,7 +23,6 @@ mod commit;
 mod dtm;
 mod error;
 mod follow;
-mod group;
 mod leader;
 mod limits;
 mod metrics;

@@ -4,7 +4,6 @@ use crate::calls::{Caller, Connector};
 use crate::commit::{Change, until_available};
 use crate::dtm::RequestCounters;
 use crate::follow::{Ends, follow};
-use crate::group::Group;
 use crate::limits::{LEADERSHIP_INTERVAL, OPEN_MAX, PAGE_ROWS_MAX};
 use crate::metrics::Counters;
 use crate::{AllowList, Error};
@@ -12,11 +11,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_access::{Access, AccessControl};
+use synod_access::{Access, AccessControl, GroupFinder};
 use synod_auth::Need;
 use synod_frontend::{DescriptorLimit, Metrics};
 use synod_mvcc::{KeyRange, RangeEnd, Reader};
-use synod_saga_rules::{Refusal, Request, Transaction, check_id, store};
+use synod_saga_rules::{Refusal, Request, SAGAS, Transaction, check_id, store};
 use synod_tls::ClientTls;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -55,7 +54,7 @@ pub struct Sagas(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
     pub(crate) options: SagasOptions,
-    pub(crate) group: Group,
+    pub(crate) group: GroupFinder,
     pub(crate) caller: Caller,
     pub(crate) ends: Ends,
     pub(crate) counters: Counters,
@@ -85,7 +84,7 @@ impl Sagas {
         let caller =
             Caller::new(Connector { tls: options.tls.clone(), descriptors: options.descriptors });
         let (group, ends, counters) =
-            (Group::new(access_control), Ends::new(), Counters::default());
+            (GroupFinder::new(access_control, &SAGAS), Ends::new(), Counters::default());
         let sagas = Self(Arc::new(Shared {
             options,
             group,
@@ -139,7 +138,7 @@ impl Sagas {
         let find = || async {
             access.require_all(&needs).await?;
             match request.may_begin() {
-                true => self.0.group.find_or_create().await,
+                true => self.0.group.find_or_create().await?.ok_or(Error::OldCluster),
                 false => Ok(self.0.group.find().await?.ok_or(Refusal::NotFound)?),
             }
         };

@@ -19,6 +19,7 @@ pub mod limits;
 pub mod producers;
 pub mod retention;
 pub mod sasl;
+mod service;
 mod service_keys;
 pub mod settings;
 #[cfg(test)]
@@ -26,3 +27,4 @@ mod tests;
 pub mod topics;
 
 pub use error::Error;
+pub use service::STREAMS;

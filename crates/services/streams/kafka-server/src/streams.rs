@@ -11,9 +11,10 @@ use crate::lock;
 use crate::wakeups::Wakeups;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
-use synod_access::{Access, AccessControl, Context, Failure, GroupRoute, Refused};
-use synod_catalog::StreamGroups;
+use synod_access::{Access, AccessControl, Context, Failure, GroupFinder, GroupRoute, Refused};
+use synod_catalog::ServiceGroups;
 use synod_consensus::{GroupId, StoreId};
+use synod_kafka_rules::STREAMS;
 use synod_kafka_rules::brokers::{Address, Broker, Brokers};
 use synod_kafka_rules::topics::Topics;
 use synod_mvcc::{ReadError, Reader, Revision};
@@ -28,8 +29,7 @@ pub(crate) struct Shared {
     pub(crate) meta: Access,
     pub(crate) store: StoreId,
     pub(crate) addresses: Vec<Address>,
-    /// As of a revision of group 0.
-    stream_groups: Mutex<(Revision, Arc<StreamGroups>)>,
+    finder: GroupFinder,
     records: Mutex<Records>,
     /// Since when each group has had no leader that can be reached.
     leaderless: Mutex<HashMap<GroupId, Instant>>,
@@ -75,7 +75,7 @@ impl Streams {
             refusals: Mutex::default(),
             meta,
             addresses,
-            stream_groups: Mutex::default(),
+            finder: GroupFinder::new(access_control, &STREAMS),
             records: Mutex::default(),
             leaderless: Mutex::default(),
             substitute: Mutex::default(),
@@ -94,13 +94,8 @@ impl Streams {
     ///
     /// # Errors
     /// Group 0 cannot be read.
-    pub fn stream_groups(&self) -> Result<Arc<StreamGroups>, Failure> {
-        let meta = self.0.meta.reader_now()?;
-        let mut known = lock(&self.0.stream_groups);
-        if known.0 < meta.revision() {
-            *known = (meta.revision(), Arc::new(StreamGroups::read(&meta).map_err(unreadable)?));
-        }
-        Ok(Arc::clone(&known.1))
+    pub fn stream_groups(&self) -> Result<Arc<ServiceGroups>, Failure> {
+        self.0.finder.known()
     }
 
     /// The node's own access to the service group, if that runs.
@@ -156,11 +151,8 @@ impl Streams {
     /// # Errors
     /// The service group has no quorum, or cannot be read.
     pub async fn current_topics(&self) -> Result<Arc<Topics>, Failure> {
-        if self.service().is_none() {
-            self.0.meta.linearize().await?;
-        }
-        if let Some(service) = self.service() {
-            service.linearize().await?;
+        if let Some(group) = self.0.finder.find().await? {
+            self.0.meta.in_group(group).linearize().await?;
         }
         self.topics()
     }

@@ -2,7 +2,7 @@
 
 use super::files::{self, Read};
 use super::running::{client, written};
-use super::{Create, Written, go_on_without, note_messages, without_origin};
+use super::{Create, Written, go_on_without, note_data_group, without_origin};
 use crate::backup::export::{Export, NotStored};
 use crate::backup::refused;
 use futures::StreamExt;
@@ -48,7 +48,8 @@ impl ClusterExport {
     ) -> Result<(Written, Read), Problem> {
         let mut writer = directory.begin().map_err(refused)?;
         let Create { skip_files, skip_streams, .. } = *flags;
-        self.send(ExportClusterRequest { skip_files, skip_streams, wanted: Vec::new() }).await;
+        let (wanted, reads_services) = (Vec::new(), true);
+        self.send(ExportClusterRequest { skip_files, skip_streams, wanted, reads_services }).await;
         let source = self.store_state(&mut writer).await?.map_err(without_origin)?;
         let source = source.ok_or_else(|| broken("the member does not describe its cluster"))?;
         for name in &source.key_spaces {
@@ -56,18 +57,16 @@ impl ClusterExport {
                 go_on_without(&mut writer, name, error)?;
             }
         }
-        if source.has_sagas {
+        for service in services_of(&source, skip_streams) {
+            if service.is_skipped {
+                writer.leave_out_service(&service.name);
+                continue;
+            }
             self.store_state(&mut writer).await?.map_err(without_origin)?;
-            writer.mark_as_sagas();
-        }
-        if source.has_streams && skip_streams {
-            writer.leave_out_streams();
-        } else if source.has_streams {
-            self.store_state(&mut writer).await?.map_err(without_origin)?;
-            writer.mark_as_topics();
-            for group in &source.data_groups {
+            writer.mark_as_service(&service.name);
+            for group in service.data_groups {
                 let stored = self.store_state(&mut writer).await?;
-                note_messages(&mut writer, *group, stored.map(drop))?;
+                note_data_group(&mut writer, group, stored.map(drop))?;
             }
         }
         let mut read = Read::default();
@@ -129,6 +128,22 @@ impl ClusterExport {
             }
         }
     }
+}
+
+/// The services that a member describes. One of an older release has fields for sagas and streams instead of a list.
+fn services_of(source: &pb::Cluster, skip_streams: bool) -> Vec<pb::Service> {
+    if !source.services.is_empty() {
+        return source.services.clone();
+    }
+    let service = |name: &str, data_groups, is_skipped| pb::Service {
+        name: name.to_owned(),
+        data_groups,
+        is_skipped,
+    };
+    let sagas = source.has_sagas.then(|| service("sagas", Vec::new(), false));
+    let streams =
+        source.has_streams.then(|| service("streams", source.data_groups.clone(), skip_streams));
+    sagas.into_iter().chain(streams).collect()
 }
 
 fn broken(cause: &str) -> Problem {

@@ -1,13 +1,13 @@
 //! Backs up the data directory of a stopped member.
 
-use super::{Create, Written, go_on_without, note_messages, without_origin};
+use super::{Create, Written, go_on_without, note_data_group, without_origin};
 use crate::backup::export::{Export, NotStored};
 use crate::backup::refused;
 use std::path::Path;
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
 use synod_backup::{BackupDirectory, BackupWriter, Cluster};
-use synod_catalog::Service;
+use synod_catalog::{LabelledGroup, Service, StreamGroups};
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
 use synod_node::recovery::StoppedMember;
@@ -18,10 +18,11 @@ pub(super) async fn save(
     directory: &BackupDirectory,
     data: &Path,
     flags: &Create,
+    services: &[&'static Service],
 ) -> Result<Written, Problem> {
     let only = flags.keyspace.as_deref();
     let unusable = |cause| Problem::Refused(describe(data, cause));
-    let config = StoppedMember::config_of(data).map_err(unusable)?;
+    let config = StoppedMember::config_of(data, services).map_err(unusable)?;
     let member = StoppedMember::open(&config).map_err(unusable)?;
     let source = member.source().map_err(unusable)?;
     let origin = only.map(|name| {
@@ -36,17 +37,22 @@ pub(super) async fn save(
             go_on_without(&mut writer, &key_space.name, error)?;
         }
     }
-    if let Some(group) =
-        member.service_group(Service::Sagas).map_err(unusable)?.filter(|_| only.is_none())
-    {
-        store_service(&mut writer, (&member, data), group, "sagas").await?;
-        writer.mark_as_sagas();
-    }
-    if only.is_none() && source.has_streams {
-        store_streams(&mut writer, (&member, data), flags).await?;
-    }
-    if only.is_none() && (source.is_restore_pending || may_have_files(&member)) {
-        writer.leave_out_files();
+    if only.is_none() {
+        let groups = member.labelled_groups().map_err(unusable)?;
+        for &(service, group) in source.services.iter().filter(|(it, _)| !it.has_chunks()) {
+            if flags.skip_streams && service.name == StreamGroups::SERVICE {
+                writer.leave_out_service(service.name);
+                continue;
+            }
+            store_service(&mut writer, (&member, data), service, group).await?;
+            let own = groups.iter().filter(|it| it.label.service == service);
+            let own: Vec<_> = own.filter(|it| it.label.data_group.is_some()).collect();
+            store_data_groups(&mut writer, (&member, data), &own, flags).await?;
+        }
+        let mut of_files = groups.iter().filter(|it| it.label.service.has_chunks());
+        if source.is_restore_pending || of_files.any(|it| may_have_files(&member, it.id)) {
+            writer.leave_out_files();
+        }
     }
     let consensus = Some(source.consensus.to_string());
     let cluster = Cluster { id: source.cluster, predecessor: source.predecessor, consensus };
@@ -57,44 +63,46 @@ pub(super) async fn save(
 async fn store_service(
     writer: &mut BackupWriter,
     (member, data): (&StoppedMember, &Path),
+    service: &Service,
     group: GroupId,
-    name: &str,
 ) -> Result<(), Problem> {
+    let name = service.group_names.short;
     let absent = || format!("{} has no replica of the {name}: use another member", data.display());
     let export = export_group(member, data, group).and_then(|it| it.ok_or_else(absent));
-    export.map_err(Problem::Refused)?.store(writer).await.map(drop).map_err(without_origin)
+    export.map_err(Problem::Refused)?.store(writer).await.map_err(without_origin)?;
+    writer.mark_as_service(service.name);
+    Ok(())
 }
 
 /// Takes each data group from the first member that has it.
-async fn store_streams(
+async fn store_data_groups(
     writer: &mut BackupWriter,
     (member, data): (&StoppedMember, &Path),
+    groups: &[&LabelledGroup],
     flags: &Create,
 ) -> Result<(), Problem> {
-    let groups = member.stream_groups().map_err(|cause| Problem::Refused(describe(data, cause)))?;
-    let Some(service) = groups.service.filter(|_| !flags.skip_streams) else {
-        writer.leave_out_streams();
+    if groups.is_empty() {
         return Ok(());
-    };
+    }
     let others =
         flags.messages_from.iter().map(|path| Ok((open_other(member, path)?, path.as_path())));
     let others = others.collect::<Result<Vec<_>, String>>().map_err(Problem::Refused)?;
-    store_service(writer, (member, data), service, "topics").await?;
-    writer.mark_as_topics();
-    for group in groups.data {
+    for &&LabelledGroup { id: group, .. } in groups {
         let mut members = [(member, data)].into_iter().chain(others.iter().map(|it| (&it.0, it.1)));
         let export = members.find_map(|(it, path)| export_group(it, path, group).transpose());
         let absent =
             || Err("no replica of it was read: add other members with --messages-from".to_owned());
         let stored = store(writer, export.unwrap_or_else(absent)).await;
-        note_messages(writer, group.0, stored)?;
+        note_data_group(writer, group.0, stored)?;
     }
     Ok(())
 }
 
 /// Opens another member of the same cluster.
 fn open_other(first: &StoppedMember, data: &Path) -> Result<StoppedMember, String> {
-    let opened = StoppedMember::config_of(data).and_then(|config| StoppedMember::open(&config));
+    // Only its groups are read, by their ids.
+    let opened =
+        StoppedMember::config_of(data, &[]).and_then(|config| StoppedMember::open(&config));
     let other = opened.map_err(|cause| describe(data, cause))?;
     let cluster = |member: &StoppedMember| member.source().ok().map(|source| source.cluster);
     if cluster(&other) != cluster(first) {
@@ -114,9 +122,9 @@ fn export_group(
 }
 
 /// One member may lack chunks, so its files are not saved.
-fn may_have_files(member: &StoppedMember) -> bool {
-    let is_empty = |state| synod_files_server::State(state).has_saved_records() == Ok(false);
-    !member.files().is_ok_and(|state| state.is_none_or(is_empty))
+fn may_have_files(member: &StoppedMember, group: GroupId) -> bool {
+    let is_empty = |(_, state)| synod_files_server::State(state).has_saved_records() == Ok(false);
+    !member.export(group).is_ok_and(|state| state.is_none_or(is_empty))
 }
 
 async fn store(

@@ -4,6 +4,7 @@ use super::files::Verified;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
+use synod_catalog::Service;
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
 use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, Restored};
@@ -19,8 +20,13 @@ const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const READY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Completes once a node can start in the member's directory.
-pub(super) async fn restore(member: &FirstMember, verified: Verified) -> Result<Restored, Problem> {
-    let node = member.start_for_files().await.map_err(|error| incomplete(&error.to_string()))?;
+pub(super) async fn restore(
+    member: &FirstMember,
+    verified: Verified,
+    services: &[&'static Service],
+) -> Result<Restored, Problem> {
+    let node =
+        member.start_for_files(services).await.map_err(|error| incomplete(&error.to_string()))?;
     let restored = with_store(member, &node.handle(), verified).await;
     node.stop().await;
     let restored = restored.map_err(|cause| incomplete(&cause))?;

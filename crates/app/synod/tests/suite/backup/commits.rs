@@ -104,7 +104,8 @@ fn assert_restores_whole_commits(backups: &str, teams: [Team; 2], acknowledged: 
 
 /// The number of intents, decisions and pauses in the key spaces of a stopped member.
 fn leftovers(data: &str) -> (u64, u64, usize) {
-    let member = StoppedMember::open(&StoppedMember::config_of(data.as_ref()).unwrap()).unwrap();
+    let member =
+        StoppedMember::open(&StoppedMember::config_of(data.as_ref(), &[]).unwrap()).unwrap();
     let teams = member.source().unwrap().key_spaces.into_iter().map(|it| it.group);
     teams.chain([GroupId::DEFAULT]).fold((0, 0, 0), |(intents, decisions, pauses), group| {
         let state = member.export(group).unwrap().unwrap().1;

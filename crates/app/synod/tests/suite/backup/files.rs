@@ -12,7 +12,6 @@ use synod_api::synod::backup::v1::ExportFilesRequest;
 use synod_api::synod::backup::v1::export_files_response::Kind;
 use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
 use synod_backup::BackupDirectory;
-use synod_catalog::Service;
 use synod_consensus::{GroupId, LogIndex};
 use synod_files_server::{Conditions, RestoreItem, Saved};
 use synod_mvcc::{Command, Delete, KeyRange, RevisionPolicy};
@@ -239,7 +238,7 @@ async fn an_export_has_one_moment_and_ends_only_if_its_hold_has_lasted() {
         member.put("key", b"new").await;
         if ends_hold {
             let meta = member.access.in_group(GroupId::META).reader_now().unwrap();
-            let group = Service::Files.group(&meta).unwrap().unwrap();
+            let group = synod_files_server::FILES.group(&meta).unwrap().unwrap();
             let holds = Delete { range: KeyRange::prefix("h"), want_previous: false };
             member.access.in_group(group).propose(&Command::Delete(holds)).await.unwrap();
         }

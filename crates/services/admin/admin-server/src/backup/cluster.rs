@@ -5,17 +5,19 @@
 
 use super::files::{Exporter, next, stalled, unexpected};
 use super::{Pace, account_records, cluster, key_space};
-use crate::errors::{backup_too_slow, files_not_saved};
+use crate::errors::{backup_client_too_old, backup_too_slow, files_not_saved};
 use crate::limits::{BACKUP_INDEX_TIMEOUT, BACKUP_KEEP_ALIVE_INTERVAL};
 use futures::TryStreamExt;
 use std::pin::pin;
-use synod_access::{PinnedCluster, PinnedKeySpace, PinnedStreams, StateChunks, chunks_of};
+use synod_access::{PinnedCluster, PinnedKeySpace, PinnedService, StateChunks, chunks_of};
 use synod_api::synod::backup::v1::export_cluster_response::Kind as Sent;
 use synod_api::synod::backup::v1::export_files_response::Kind as SentOfFiles;
 use synod_api::synod::backup::v1::{self as pb, ExportClusterRequest, ExportClusterResponse};
 use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{Call, header};
-use synod_files_server::{Export, Files, State};
+use synod_files_server::{Export, FILES, Files, State};
+use synod_kafka_rules::STREAMS;
+use synod_saga_rules::SAGAS;
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, timeout};
 use tonic::{Status, Streaming};
@@ -26,7 +28,7 @@ pub(super) const CLUSTER_VERSION: u32 = 3;
 const NOT_PINNED: &str = "the key space has no leader, or a commit in it waits for one that has none: \
                           `synod keyspace list` shows which replicas are down";
 
-const MESSAGES_NOT_PINNED: &str =
+const DATA_GROUP_NOT_PINNED: &str =
     "the group has no leader: `synod status` shows which members are down";
 
 /// One call.
@@ -44,17 +46,11 @@ impl ClusterExport {
         let patience = self.call.limits.snapshot_stall_timeout;
         let start = next(&mut requests, patience).await?.ok_or_else(unexpected)?;
         let files = files.filter(|_| !start.skip_files);
-        let (mut pinned, export) = self.keeping_alive(self.pin(files.as_ref())).await?;
-        let mut streams = None;
-        if !start.skip_streams {
-            streams = self.keeping_alive(self.call.access.pin_streams()).await.map_err(failure)?;
-            pinned.source.has_streams = streams.is_some();
-        }
-        let data_groups = streams.iter().flat_map(|it| &it.messages).map(|(group, _)| group.0);
-        self.send_key_spaces(pinned, data_groups.collect()).await?;
-        if let Some(streams) = streams {
-            self.send_streams(streams).await?;
-        }
+        let skipped = [(files.is_none(), FILES.name), (start.skip_streams, STREAMS.name)];
+        let skipped: Vec<_> = skipped.into_iter().filter(|it| it.0).map(|it| it.1).collect();
+        let (pinned, export) = self.keeping_alive(self.pin(files.as_ref(), skipped)).await?;
+        let description = describe(&pinned, start.reads_services)?;
+        self.send_states(pinned, description).await?;
         if start.skip_files {
             return Ok(());
         }
@@ -69,16 +65,21 @@ impl ClusterExport {
     }
 
     /// The hold begins before the state of the files is pinned, so that it keeps all objects of that state.
-    async fn pin(&self, files: Option<&Files>) -> Result<(PinnedCluster, Option<Export>), Status> {
+    async fn pin(
+        &self,
+        files: Option<&Files>,
+        skipped: Vec<&'static str>,
+    ) -> Result<(PinnedCluster, Option<Export>), Status> {
         let access = &self.call.access;
         let Some(files) = files else {
-            return Ok((access.pin_cluster(false).await.map_err(failure)?, None));
+            return Ok((access.pin_cluster(skipped).await.map_err(failure)?, None));
         };
         // Twice if the first bucket is created in between.
         for _ in 0..2 {
             let export = files.export(access).await.map_err(files_not_saved)?;
-            let mut pinned = access.pin_cluster(true).await.map_err(failure)?;
-            let state = std::mem::replace(&mut pinned.files, Ok(None));
+            let mut pinned = access.pin_cluster(skipped.clone()).await.map_err(failure)?;
+            let of_files = pinned.services.extract_if(.., |it| it.service.has_chunks()).next();
+            let state = of_files.map(|it| it.state).transpose();
             match (export, state.map_err(|it| files_not_saved(it.into()))?.map(State)) {
                 (Some(export), Some(state)) => return Ok((pinned, Some(export.at(state)))),
                 (None, Some(state)) if state.has_saved_records() != Ok(false) => {}
@@ -88,20 +89,15 @@ impl ClusterExport {
         Err(files_not_saved(synod_files_server::Error::Unavailable("buckets come and go")))
     }
 
-    async fn send_key_spaces(
+    async fn send_states(
         &self,
-        pinned: PinnedCluster,
-        data_groups: Vec<u64>,
+        PinnedCluster { keys, key_spaces, services, .. }: PinnedCluster,
+        description: pb::Cluster,
     ) -> Result<(), Status> {
-        let PinnedCluster { source, keys, key_spaces, sagas, .. } = pinned;
         let first = pb::ExportResponse {
             header: Some(header::at(&self.call, keys.revision())),
             accounts: self.call.access.read_accounts(account_records).await.map_err(failure)?,
-            cluster: Some(pb::Cluster {
-                has_sagas: sagas.is_some(),
-                data_groups,
-                ..cluster(source)
-            }),
+            cluster: Some(description),
             ..pb::ExportResponse::default()
         };
         self.send_state(first, Ok(chunks_of(keys))).await?;
@@ -113,20 +109,13 @@ impl ClusterExport {
             };
             self.send_state(first, state.map(|state| state.chunks()).ok_or(NOT_PINNED)).await?;
         }
-        if let Some(sagas) = sagas {
-            self.send_state(pb::ExportResponse::default(), Ok(chunks_of(sagas))).await?;
-        }
-        Ok(())
-    }
-
-    async fn send_streams(
-        &self,
-        PinnedStreams { topics, messages }: PinnedStreams,
-    ) -> Result<(), Status> {
-        self.send_state(pb::ExportResponse::default(), Ok(chunks_of(topics))).await?;
-        for (_, state) in messages {
-            let chunks = state.map(|state| state.chunks()).ok_or(MESSAGES_NOT_PINNED);
-            self.send_state(pb::ExportResponse::default(), chunks).await?;
+        for PinnedService { state, data, .. } in services {
+            let chunks = chunks_of(state.map_err(failure)?);
+            self.send_state(pb::ExportResponse::default(), Ok(chunks)).await?;
+            for (_, state) in data {
+                let chunks = state.map(|state| state.chunks()).ok_or(DATA_GROUP_NOT_PINNED);
+                self.send_state(pb::ExportResponse::default(), chunks).await?;
+            }
         }
         Ok(())
     }
@@ -171,6 +160,29 @@ impl ClusterExport {
             }
         }
     }
+}
+
+/// Tells the client which states follow. Fails before any is sent if the backup would lack a service.
+fn describe(pinned: &PinnedCluster, reads_services: bool) -> Result<pb::Cluster, Status> {
+    let mut described = cluster(pinned.source.clone());
+    for &(service, _) in pinned.source.services.iter().filter(|(it, _)| !it.has_chunks()) {
+        let saved = pinned.services.iter().find(|it| it.service == service);
+        if let Some(Err(cause)) = saved.map(|it| &it.state) {
+            return Err(failure(cause.clone()));
+        }
+        let data_groups: Vec<_> = saved.iter().flat_map(|it| &it.data).map(|it| it.0.0).collect();
+        // Clients of older releases read only these fields.
+        if *service == SAGAS {
+            described.has_sagas = saved.is_some();
+        } else if *service == STREAMS {
+            described.data_groups.clone_from(&data_groups);
+        } else if !reads_services {
+            return Err(backup_client_too_old(service.name));
+        }
+        let name = service.name.to_owned();
+        described.services.push(pb::Service { name, data_groups, is_skipped: saved.is_none() });
+    }
+    Ok(described)
 }
 
 fn response(kind: Sent) -> ExportClusterResponse {

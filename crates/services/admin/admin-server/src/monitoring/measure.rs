@@ -144,11 +144,7 @@ impl Meter {
             let name = match content {
                 GroupContent::Keys => String::new(),
                 GroupContent::KeySpace(name) => name,
-                GroupContent::Members
-                | GroupContent::Files
-                | GroupContent::Sagas
-                | GroupContent::Topics
-                | GroupContent::Messages(_) => return None,
+                GroupContent::Members | GroupContent::Service(_) => return None,
             };
             self.node.in_group(GroupId(id)).leadership().leader.filter(|it| *it == own)?;
             Some(Led { group: id, name, reader: self.node.replica(GroupId(id)).ok()? })

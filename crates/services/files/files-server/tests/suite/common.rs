@@ -55,7 +55,7 @@ impl Cluster {
             let mut config = NodeConfig {
                 initial_cluster,
                 peer_urls,
-                ..NodeConfig::new(&name, cluster.data(&name))
+                ..NodeConfig::new(&name, cluster.data(&name), &[&synod_files_server::FILES])
             };
             change(&mut config);
             async move { (name, Node::start(config, vec![listener]).await.unwrap()) }

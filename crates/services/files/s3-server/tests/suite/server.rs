@@ -151,7 +151,7 @@ async fn start_node(directory: &TempDir, founding_kind: ClusterKind) -> Node {
         initial_cluster: [("one".into(), url.clone())].into(),
         peer_urls: vec![url],
         founding_kind,
-        ..NodeConfig::new("one", directory.path().join("data"))
+        ..NodeConfig::new("one", directory.path().join("data"), &[&synod_files_server::FILES])
     };
     Node::start(config, vec![listener]).await.unwrap()
 }

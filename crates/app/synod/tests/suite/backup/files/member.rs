@@ -43,7 +43,10 @@ pub(super) fn name(key: &str) -> Name {
 
 pub(super) fn config(data: &Path) -> NodeConfig {
     let initial_cluster = [("default".to_owned(), PEER_URL.to_owned())].into();
-    NodeConfig { initial_cluster, ..NodeConfig::new("default", data) }
+    NodeConfig {
+        initial_cluster,
+        ..NodeConfig::new("default", data, &synod_server::services::declarations())
+    }
 }
 
 fn headers() -> Headers {

@@ -4,16 +4,14 @@ use super::super::observation::{Observation, ObservedMember};
 use super::{Finding, list};
 use std::collections::BTreeSet;
 use synod_access::{AlarmKind, GroupContent, KnownGroup};
+use synod_kafka_rules::STREAMS;
 
 /// What a group is, within a sentence.
 pub(in super::super) fn describe(group: &KnownGroup) -> String {
     match &group.content {
         GroupContent::Members => "the members and users".to_owned(),
         GroupContent::Keys => "the default key space".to_owned(),
-        GroupContent::Files => "the metadata of files".to_owned(),
-        GroupContent::Sagas => "the sagas".to_owned(),
-        GroupContent::Topics => "the topics and consumer groups".to_owned(),
-        GroupContent::Messages(number) => format!("data group {number} of the topics"),
+        GroupContent::Service(label) => label.in_sentence(),
         GroupContent::KeySpace(name) => format!("key space {name}"),
     }
 }
@@ -23,7 +21,7 @@ pub(super) fn is_of_team(group: &KnownGroup) -> bool {
 }
 
 pub(super) fn is_of_messages(group: &KnownGroup) -> bool {
-    matches!(group.content, GroupContent::Messages(_))
+    matches!(group.content, GroupContent::Service(it) if it.data_group.is_some() && *it.service == STREAMS)
 }
 
 /// The command that shows a key space's state.
@@ -94,13 +92,7 @@ pub(super) fn without_leader(cluster: &Observation) -> Vec<Finding> {
     let lacks_leader = |group: &&KnownGroup| {
         let view = cluster.view_of(group);
         // The cluster creates the group of a service by itself. Until its first election, clients wait for it.
-        let is_new = matches!(
-            group.content,
-            GroupContent::Files
-                | GroupContent::Sagas
-                | GroupContent::Topics
-                | GroupContent::Messages(_)
-        ) && view.term == Some(0);
+        let is_new = matches!(group.content, GroupContent::Service(_)) && view.term == Some(0);
         let is_known = view.term.is_some() && !is_late(cluster, group);
         view.leader.is_none() && is_known && !is_new && has_majority(cluster, group)
     };

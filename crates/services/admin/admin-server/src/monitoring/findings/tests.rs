@@ -5,8 +5,10 @@ use super::super::reports::{
 use super::*;
 use std::time::{Duration, UNIX_EPOCH};
 use synod_access::{AlarmKind, BackupRecord, GroupContent, KnownGroup, KnownMember, Member};
-use synod_catalog::ChunkLayout;
+use synod_catalog::{ChunkLayout, GroupLabel};
 use synod_consensus::StoreId;
+use synod_files_server::FILES;
+use synod_kafka_rules::STREAMS;
 use synod_mvcc::Revision;
 
 const DAY: u64 = 86_400_000;
@@ -23,7 +25,11 @@ pub(super) fn healthy() -> Observation {
     let groups = vec![
         group(0, GroupContent::Members, all.clone()),
         group(1, GroupContent::Keys, all.clone()),
-        group(16, GroupContent::Files, all.clone()),
+        group(
+            16,
+            GroupContent::Service(GroupLabel { service: &FILES, data_group: None }),
+            all.clone(),
+        ),
         group(17, orders, vec![2, 3, 4]),
     ];
     let members = all.iter().map(|id| member(*id, &all, &groups)).collect();
@@ -224,7 +230,8 @@ fn a_group_with_too_few_replicas_is_a_finding_from_three_voters_on() {
 #[test]
 fn a_data_group_is_named_when_it_lacks_room_or_a_majority() {
     let mut cluster = healthy();
-    cluster.groups[ORDERS].content = GroupContent::Messages(1);
+    cluster.groups[ORDERS].content =
+        GroupContent::Service(GroupLabel { service: &STREAMS, data_group: Some(1) });
     for member in &mut cluster.members[..2] {
         member.known.lacks_room = Some(synod_access::LackOfRoom::Disk);
     }

@@ -29,7 +29,7 @@ async fn start(directory: &std::path::Path) -> (Node, [String; 2]) {
     let config = NodeConfig {
         initial_cluster: [("only".to_owned(), url.clone())].into(),
         peer_urls: vec![url],
-        ..NodeConfig::new("only", directory.join("only"))
+        ..NodeConfig::new("only", directory.join("only"), &[])
     };
     let node = Node::start(config, vec![peers]).await.unwrap();
     let (handle, name) = (node.handle(), TEAM.to_owned());

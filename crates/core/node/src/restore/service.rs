@@ -1,37 +1,33 @@
-//! Restores the groups of streams. They keep their ids, because topics name their data groups by id.
+//! Restores the groups of a service. They keep their ids, because a service group names its data groups by id.
 
 use super::history::apply;
 use super::{Filling, GENERATION, RestoreError, RestoredRecord, RestoredState};
 use std::collections::BTreeMap;
 use std::error::Error;
-use synod_catalog::{Service, StreamGroups};
+use synod_catalog::Service;
 use synod_consensus::GroupId;
-use synod_mvcc::{Command, KeySpace, Reader, RevisionPolicy, Txn};
+use synod_mvcc::{Command, KeySpace, ReadError, RevisionPolicy, Txn};
 
-/// Returns the commands that make the service group fit the data groups, given the states of both.
-pub type FitTopics =
-    fn(&Reader, &BTreeMap<GroupId, Reader>) -> Result<Vec<Command>, Box<dyn Error + Send + Sync>>;
-
-/// The groups of streams in a backup.
+/// The groups of a service in a backup.
 #[derive(Clone, Debug)]
-pub struct RestoredStreams<R> {
+pub struct RestoredService<R> {
+    /// Its declaration.
+    pub service: &'static Service,
     /// The service group.
-    pub topics: (GroupId, RestoredState<R>),
+    pub group: (GroupId, RestoredState<R>),
     /// Every data group. One without a state begins empty.
-    pub messages: Vec<(GroupId, Option<RestoredState<R>>)>,
-    /// The states were not saved at one moment.
-    pub fit: FitTopics,
+    pub data: Vec<(GroupId, Option<RestoredState<R>>)>,
 }
 
 impl Filling {
-    pub(super) fn import_streams<E: Error + Send + Sync + 'static>(
+    pub(super) fn import_service<E: Error + Send + Sync + 'static>(
         &mut self,
-        streams: RestoredStreams<impl Iterator<Item = RestoredRecord<E>>>,
+        restored: RestoredService<impl Iterator<Item = RestoredRecord<E>>>,
         policy: RevisionPolicy,
     ) -> Result<(), RestoreError> {
-        let mut data = BTreeMap::new();
-        for (group, state) in streams.messages {
-            self.record_group(StreamGroups::data_group_restored_on(
+        let (service, mut data) = (restored.service, BTreeMap::new());
+        for (group, state) in restored.data {
+            self.record_group(service.data_group_restored_on(
                 &self.meta.reader(),
                 self.store,
                 group,
@@ -43,11 +39,21 @@ impl Filling {
             }
             data.insert(group, self.open(group)?.reader());
         }
-        let (group, state) = streams.topics;
-        self.record_group(Service::Streams.restored_on(&self.meta.reader(), self.store, group))?;
+        let (group, state) = restored.group;
+        self.record_group(service.restored_on(&self.meta.reader(), self.store, group))?;
         self.import(group, state, policy)?;
-        let commands = (streams.fit)(&self.open(group)?.reader(), &data);
+        let Some(data_groups) = service.data_groups() else { return Ok(()) };
+        let commands = (data_groups.fit)(&self.open(group)?.reader(), &data);
         self.change(group, &commands.map_err(RestoreError::Source)?)
+    }
+
+    /// Takes the command that records a group, or `None` if its id is taken.
+    fn record_group(
+        &mut self,
+        command: Result<Option<Command>, ReadError>,
+    ) -> Result<(), RestoreError> {
+        let taken = || RestoreError::Source("two groups have the same id".into());
+        apply(&mut self.meta, &command.map_err(RestoreError::engine)?.ok_or_else(taken)?)
     }
 
     fn open(&self, group: GroupId) -> Result<KeySpace, RestoreError> {

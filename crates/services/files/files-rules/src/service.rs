@@ -1,0 +1,26 @@
+//! What the cluster must know of files.
+
+use std::time::Duration;
+use synod_catalog::{Creation, GroupNames, Loss, Pinning, Service, Storage};
+
+/// The declaration of files.
+pub static FILES: Service = Service {
+    name: "files",
+    // The group has no clients before version 3.
+    cluster_version: 2,
+    creation: Creation::WithCluster,
+    // Only writers that resolve an unknown outcome and stores that follow changes read it, and they lag by seconds.
+    history: Duration::from_secs(3600),
+    storage: Storage::Chunks,
+    pinning: Pinning::InPause,
+    restore_advice: None,
+    loss: Loss {
+        description: "all files, because it has no replica of their metadata",
+        flag: "drop-files",
+    },
+    group_names: GroupNames {
+        short: "files",
+        title: "metadata of files",
+        in_sentence: "the metadata of files",
+    },
+};
