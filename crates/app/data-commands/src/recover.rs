@@ -175,10 +175,11 @@ fn describe(name: &str, survivor: &Survivor) -> String {
 mod tests {
     use super::*;
     use clap::FromArgMatches;
+    use synod_server::services::{SERVICES, declarations};
 
     #[test]
     fn each_service_has_a_flag_that_accepts_its_loss_and_no_other() {
-        let services = synod_server::services::declarations();
+        let services = declarations(SERVICES);
         for service in &services {
             let words =
                 ["recover", "--data-dir=d", "--confirm", &format!("--{}", service.loss.flag)];

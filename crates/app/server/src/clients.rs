@@ -10,17 +10,17 @@ use crate::root_password;
 use crate::root_password::RootPassword;
 use crate::root_reset::serve_resets;
 use crate::serve::Failed;
+use crate::services::NodeParts;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{AccessControl, Backend, Context};
-use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, StreamsMonitor};
+use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, RunningServices};
 use synod_cli::signals::StopRequests;
 use synod_consensus::GroupId;
 use synod_files_server::Files;
-use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins};
-use synod_kafka_server::Streams;
+use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins, Site};
 use synod_node::{NodeHandle, StopReason};
-use synod_saga_server::{Sagas, SagasOptions};
+use synod_saga_server::SagasOptions;
 use synod_tls::ServerTls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -37,6 +37,11 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The same after the clients have left, for groups that the node has begun to lead since. With the 5 s for open requests, a stop
 /// stays below the 10 s after which Docker kills.
 const LAST_HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What the cluster's client port serves beside gRPC and etcd's pages: the APIs of services, and the console.
+const SITE: Site = Site(|frontend, calls, others| {
+    RunningServices::add_pages(&frontend, synod_console::SITE.0(frontend.clone(), calls, others))
+});
 
 /// The servers of a node's ports. One that ends stops the node.
 type Servers = JoinSet<Result<(), String>>;
@@ -102,25 +107,22 @@ pub(crate) async fn serve_clients(
     let origins = Origins::of(&plan.cors);
     let mut frontend =
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
-    synod_admin_server::add_file_metrics(&frontend.metrics, files.clone());
     compute.add_metrics(&frontend.metrics);
     if let Some(tls) = ports.sagas.tls.clone() {
         tasks.spawn(tls.watch_files("sagas"));
     }
-    let sagas = Sagas::new(&frontend.access_control, &frontend.metrics, ports.sagas);
-    tasks.spawn(sagas.clone().run());
-    frontend.extensions.insert(sagas);
-    let streams = Streams::new(&frontend.access_control, kafka_addresses(&ports.advertised));
-    tasks.spawn(streams.clone().run());
-    tasks.spawn(StreamsMonitor::install(&mut frontend, streams.clone(), Arc::new(node.clone())));
-    frontend.extensions.insert(streams);
+    let kafka_addresses = kafka_addresses(&ports.advertised);
+    let parts = NodeParts { node: node.clone(), files, sagas: ports.sagas, kafka_addresses };
+    let services = plan.services.iter().map(|it| (it.start)(&parts, &mut frontend)).collect();
+    for task in RunningServices::install(&mut frontend, services) {
+        tasks.spawn(task);
+    }
     let pages = synod_etcd_server::pages(frontend.clone(), &plan.limits);
-    let monitor = Monitor::new(pages, Arc::new(node.clone()), files.clone(), ports.facts);
+    let monitor = Monitor::new(pages, Arc::new(node.clone()), parts.files, ports.facts);
     tasks.spawn(monitor.clone().serve_peers());
     frontend.extensions.insert(monitor);
-    frontend.extensions.insert(files);
     frontend.extensions.insert(ports.advertised);
-    frontend.extensions.insert(crate::sagas::SITE);
+    frontend.extensions.insert(SITE);
     for port in ports.metrics {
         let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
         probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));

@@ -48,6 +48,7 @@ pub use directory::{has_cluster, has_etcd_member};
 pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 
+use services::{SERVICES, ServiceEntry};
 use std::num::NonZero;
 use std::process::ExitCode;
 use synod_cli::exit::{Exit, fail};
@@ -56,10 +57,15 @@ use tokio::runtime::Builder;
 
 /// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
 pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
+    run_with(flags, warnings, SERVICES)
+}
+
+/// Like [`run`], for a node with these services.
+pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
     logging::set_up(flags.log_level);
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let plan = match Plan::of_flags(flags) {
-        Ok(plan) => plan,
+        Ok(plan) => Plan { services: services.to_vec(), ..plan },
         Err(text) => return fail(Exit::Usage, &text),
     };
     if let Err(serve::Failed { exit, text }) = directory::check(&plan) {

@@ -2,6 +2,7 @@
 
 use crate::plan::Plan;
 use crate::serve::Failed;
+use crate::services::declarations;
 use std::path::PathBuf;
 use synod_access::ClusterKind;
 use synod_cli::exit::Exit;
@@ -29,7 +30,7 @@ pub(crate) fn node_config(
         initial_cluster.insert(plan.name.clone(), peer_urls[0].clone());
     }
     let mut defaults =
-        NodeConfig::new(&plan.name, &plan.data_directory, &crate::services::declarations());
+        NodeConfig::new(&plan.name, &plan.data_directory, &declarations(&plan.services));
     if plan.test_cluster {
         defaults.founding_kind = ClusterKind::Test;
         (defaults.trailing_bytes, defaults.log_memory_bytes) =

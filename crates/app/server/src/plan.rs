@@ -7,6 +7,7 @@ use crate::members::{contradictions, unadvertised};
 use crate::protocols::{NodeSettings, Offer};
 use crate::retention::parse_retention;
 use crate::sagas::SagaFlags;
+use crate::services::{SERVICES, ServiceEntry};
 use crate::timing::Timing;
 use crate::tls::{TlsPlan, Urls};
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ pub struct Plan {
     pub(crate) protocols: Vec<Offer<HostPort>>,
     /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
     pub(crate) advertise_kafka: Vec<HostPort>,
+    pub(crate) services: Vec<ServiceEntry>,
     pub(crate) files: FilesFlags,
     pub(crate) sagas: SagaFlags,
     pub(crate) compute: ComputeFlags,
@@ -174,6 +176,7 @@ impl Plan {
             listen_peer,
             listen_metrics,
             protocols,
+            services: SERVICES.to_vec(),
             advertise_kafka: advertised_kafka(&flags.protocols.advertise_kafka_urls)?,
             files: flags.files.clone(),
             sagas: flags.sagas.clone(),

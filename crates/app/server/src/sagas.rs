@@ -5,7 +5,7 @@ use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_cli::duration::parse_duration;
-use synod_frontend::{DescriptorLimit, Site};
+use synod_frontend::DescriptorLimit;
 use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
 use synod_tls::{ClientFiles, ClientTls, Identity, Trust};
 
@@ -16,11 +16,6 @@ const SYSTEM_AUTHORITIES: [&str; 4] = [
     "/etc/ssl/ca-bundle.pem",
     "/etc/ssl/cert.pem",
 ];
-
-/// What the cluster's client port serves beside gRPC and etcd's pages: dtm's API, and the console.
-pub(crate) const SITE: Site = Site(|frontend, calls, others| {
-    synod_saga_server::before(&frontend, synod_console::SITE.0(frontend.clone(), calls, others))
-});
 
 /// See the module's documentation.
 #[derive(Args, Clone, Debug)]

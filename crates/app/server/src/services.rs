@@ -1,9 +1,70 @@
-//! The services of this release.
+//! The services of this release. A new kind of data is a line in [`SERVICES`].
 
+use std::sync::Arc;
+use synod_admin_server::{RunningService, StreamsMonitor};
 use synod_catalog::Service;
+use synod_files_server::{FILES, Files};
+use synod_frontend::Frontend;
+use synod_kafka_rules::STREAMS;
+use synod_kafka_rules::brokers::Address;
+use synod_kafka_server::Streams;
+use synod_node::NodeHandle;
+use synod_saga_rules::SAGAS;
+use synod_saga_server::{Sagas, SagasOptions};
 
-/// The declarations of all services. Backups for older releases need sagas before streams.
+/// A service, as nodes and commands know it.
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceEntry {
+    /// Its groups, and its part in backup, restore, recovery and the safety verdict.
+    pub declaration: &'static Service,
+    /// Creates its part of a node. It may add what its protocols need to the extensions of the frontend.
+    pub start: fn(&NodeParts, &mut Frontend) -> Arc<dyn RunningService>,
+}
+
+/// What services need from the node and its flags, beyond the frontend.
+pub struct NodeParts {
+    pub(crate) node: NodeHandle,
+    pub(crate) files: Files,
+    pub(crate) sagas: SagasOptions,
+    pub(crate) kafka_addresses: Vec<Address>,
+}
+
+/// All services. Backups for older releases need sagas before streams.
+pub static SERVICES: &[ServiceEntry] = &[
+    ServiceEntry { declaration: &FILES, start: start_files },
+    ServiceEntry { declaration: &SAGAS, start: start_sagas },
+    ServiceEntry { declaration: &STREAMS, start: start_streams },
+];
+
+/// The declarations of these services.
 #[must_use]
-pub fn declarations() -> Vec<&'static Service> {
-    vec![&synod_files_server::FILES, &synod_saga_rules::SAGAS, &synod_kafka_rules::STREAMS]
+pub fn declarations(services: &[ServiceEntry]) -> Vec<&'static Service> {
+    services.iter().map(|entry| entry.declaration).collect()
+}
+
+fn start_files(parts: &NodeParts, frontend: &mut Frontend) -> Arc<dyn RunningService> {
+    frontend.extensions.insert(parts.files.clone());
+    Arc::new(parts.files.clone())
+}
+
+fn start_sagas(parts: &NodeParts, frontend: &mut Frontend) -> Arc<dyn RunningService> {
+    Arc::new(Sagas::new(&frontend.access_control, parts.sagas.clone()))
+}
+
+fn start_streams(parts: &NodeParts, frontend: &mut Frontend) -> Arc<dyn RunningService> {
+    let streams = Streams::new(&frontend.access_control, parts.kafka_addresses.clone());
+    Arc::new(StreamsMonitor::new(frontend, streams, Arc::new(parts.node.clone())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn names_are_unique_and_the_released_ones_keep_their_order() {
+        let names: Vec<_> = SERVICES.iter().map(|entry| entry.declaration.name).collect();
+        assert!(names.starts_with(&["files", "sagas", "streams"]));
+        assert_eq!(BTreeSet::from_iter(&names).len(), names.len());
+    }
 }

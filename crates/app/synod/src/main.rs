@@ -16,7 +16,7 @@ use synod_cli::Global;
 use synod_client_commands::EndOrphan;
 use synod_data_commands::{LocalDirectories, recover};
 use synod_lab_commands::{bench, chaos, demo, dev, placement, replay, sim, tune};
-use synod_server::services::declarations;
+use synod_server::services::{SERVICES, declarations};
 use synod_server::{StartFlags, etcd, process};
 
 #[global_allocator]
@@ -150,7 +150,7 @@ fn main() -> ExitCode {
             synod_server::run(*flags, &[])
         }
         Command::Etcd { arguments } => etcd::run(arguments),
-        Command::Recover(flags) => recover::run(&flags, &declarations()),
+        Command::Recover(flags) => recover::run(&flags, &declarations(SERVICES)),
         Command::Placement(command) => placement::run(&command),
         Command::Replay(flags) => replay::run(&flags),
         Command::Sim(flags) => sim::run(&flags),
@@ -163,7 +163,7 @@ fn main() -> ExitCode {
             synod_cli::run(command.run(&global, &LocalDirectories), global.output)
         }
         Command::Data(command) => {
-            synod_cli::run(command.run(&global, &declarations()), global.output)
+            synod_cli::run(command.run(&global, &declarations(SERVICES)), global.output)
         }
         Command::Compute(command) => synod_cli::run(command.run(&global), global.output),
     }

@@ -16,6 +16,7 @@ use synod_client_commands::member::hand_over_progress;
 use synod_data_commands::LocalDirectories;
 use synod_etcd_file::{Accounts, Lease, Moment, SnapshotWriter};
 use synod_etcd_server::Limits;
+use synod_server::services::{SERVICES, declarations};
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 
@@ -70,9 +71,7 @@ async fn run_at(endpoints: &str, arguments: &[&str]) -> Result<Report, Problem> 
     let line = CommandLine::try_parse_from(line).unwrap();
     match line.command {
         Command::Client(command) => command.run(&line.global, &LocalDirectories).await,
-        Command::Data(command) => {
-            command.run(&line.global, &synod_server::services::declarations()).await
-        }
+        Command::Data(command) => command.run(&line.global, &declarations(SERVICES)).await,
     }
 }
 

@@ -7,8 +7,9 @@ pub(crate) mod errors;
 mod get;
 mod metrics;
 mod put;
+mod running;
 
-pub use metrics::add_file_metrics;
+pub(crate) use running::add_calls;
 
 use convert::{headers, name_of, upload_of};
 pub(crate) use errors::not_here;

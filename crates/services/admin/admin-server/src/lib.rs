@@ -1,5 +1,6 @@
 //! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's time, version and placement,
 //! files, key spaces, locks, monitoring, sagas, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! A kind of data adds its calls, pages, metrics, findings and tasks to a node by [`RunningService`].
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
@@ -26,13 +27,14 @@ mod locks;
 mod monitoring;
 mod sagas;
 mod server;
+mod service;
 mod streams;
 mod time;
 mod transactions;
 mod tree;
 
 pub use cluster::ProtocolPorts;
-pub use files::add_file_metrics;
-pub use monitoring::{Monitor, NodeFacts};
+pub use monitoring::{Monitor, NodeFacts, ServiceReport};
 pub use server::{serve, serve_with};
+pub use service::{RunningService, RunningServices};
 pub use streams::StreamsMonitor;

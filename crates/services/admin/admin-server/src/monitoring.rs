@@ -23,12 +23,14 @@ mod own_problems;
 mod pauses;
 mod recent;
 mod reports;
+mod service_report;
 mod traffic;
 mod verdict;
 
 pub use measure::NodeFacts;
 pub use monitor::Monitor;
 pub(crate) use recent::Recent;
+pub use service_report::ServiceReport;
 
 use crate::files::errors::not_here;
 use crate::limits::{DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, SLOW_REQUESTS_MAX};

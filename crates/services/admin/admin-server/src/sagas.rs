@@ -1,5 +1,9 @@
 //! Synod's own Sagas service: shows transactions over services, and lets administrators retry and stop them.
 
+mod running;
+
+pub(crate) use running::add_calls;
+
 use crate::files::not_here;
 use synod_access::{Failure, Refused};
 use synod_api::etcdserverpb::ResponseHeader;

@@ -4,8 +4,10 @@ mod extents;
 mod metrics;
 mod monitor;
 mod progress;
+mod running;
 
 pub use monitor::StreamsMonitor;
+pub(crate) use running::add_calls;
 
 use crate::files::not_here;
 use crate::limits::STREAMS_PAGE_MAX;

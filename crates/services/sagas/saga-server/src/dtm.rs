@@ -57,10 +57,9 @@ struct Api {
     bytes: Semaphore,
 }
 
-/// Puts the API in front of `others`, if the frontend has [`Sagas`] among its extensions.
+/// Puts the API in front of `others`.
 #[must_use]
-pub fn before(frontend: &Frontend, others: Services) -> Services {
-    let Some(sagas) = frontend.extensions.get::<Sagas>().cloned() else { return others };
+pub fn before(sagas: Sagas, frontend: &Frontend, others: Services) -> Services {
     let api = Arc::new(Api {
         frontend: frontend.clone(),
         sagas,

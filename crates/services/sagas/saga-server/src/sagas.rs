@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_access::{Access, AccessControl, GroupFinder};
 use synod_auth::Need;
-use synod_frontend::{DescriptorLimit, Metrics};
+use synod_frontend::{DescriptorLimit, MetricsText};
 use synod_mvcc::{KeyRange, RangeEnd, Reader};
 use synod_saga_rules::{Refusal, Request, SAGAS, Transaction, check_id, store};
 use synod_tls::ClientTls;
@@ -78,24 +78,26 @@ fn rights_key(gid: &str) -> KeyRange {
 }
 
 impl Sagas {
-    /// Adds `synod_sagas_*` to the metrics. Nothing happens to transactions until [`Sagas::run`].
+    /// Nothing happens to transactions until [`Sagas::run`].
     #[must_use]
-    pub fn new(access_control: &AccessControl, metrics: &Metrics, options: SagasOptions) -> Self {
+    pub fn new(access_control: &AccessControl, options: SagasOptions) -> Self {
         let caller =
             Caller::new(Connector { tls: options.tls.clone(), descriptors: options.descriptors });
         let (group, ends, counters) =
             (GroupFinder::new(access_control, &SAGAS), Ends::new(), Counters::default());
-        let sagas = Self(Arc::new(Shared {
+        Self(Arc::new(Shared {
             options,
             group,
             caller,
             ends,
             counters,
             requests: RequestCounters::default(),
-        }));
-        let measured = sagas.clone();
-        metrics.add_families(move |text| measured.0.counters.write(text, measured.health().stuck));
-        sagas
+        }))
+    }
+
+    /// Writes `synod_sagas_*`.
+    pub fn write_counters(&self, text: &mut MetricsText) {
+        self.0.counters.write(text, self.health().stuck);
     }
 
     /// Does this node's part until the future is dropped.

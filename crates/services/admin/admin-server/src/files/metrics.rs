@@ -1,15 +1,13 @@
 //! The metrics of a node's store of chunks.
 
 use synod_files_server::{Condition, Files, StoreStatus};
-use synod_frontend::{Metrics, MetricsText};
+use synod_frontend::MetricsText;
 
-/// Adds `synod_files_*` to the page `/metrics`.
-pub fn add_file_metrics(metrics: &Metrics, files: Files) {
-    metrics.add_families(move |text| {
-        write(text, &files.own_status(), files.is_restore_pending().unwrap_or(false));
-        let help = "Keys of the metadata of files that open commits over several groups hold.";
-        text.single("synod_files_transaction_intents", "gauge", help, files.intents());
-    });
+/// Writes `synod_files_*`.
+pub(super) fn write_all(text: &mut MetricsText, files: &Files) {
+    write(text, &files.own_status(), files.is_restore_pending().unwrap_or(false));
+    let help = "Keys of the metadata of files that open commits over several groups hold.";
+    text.single("synod_files_transaction_intents", "gauge", help, files.intents());
 }
 
 fn write(text: &mut MetricsText, store: &StoreStatus, is_restore_pending: bool) {

@@ -8,14 +8,13 @@ use super::measure::{Meter, NodeFacts};
 use super::measurements::Measurements;
 use super::observation::{Observation, ObservedMember};
 use super::recent::Recent;
-use super::reports::{
-    ChunkReport, Received, Report, SagaReport, Slow, State, StoreReport, Traffic, ask, respond,
-};
-use super::{machine, metrics, own_problems, traffic};
+use super::reports::{Received, Report, Slow, State, Traffic, ask, respond};
+use super::{ServiceReport, machine, metrics, own_problems, traffic};
 use crate::limits::{
     CATCH_UP_PAUSE, CATCH_UP_ROUNDS_MAX, MEASUREMENT_GRACE, OBSERVATION_GAP_MAX, REPORT_TIMEOUT,
     REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
 };
+use crate::service::RunningServices;
 use crate::time::now_milliseconds;
 use futures::future::join_all;
 use std::cmp::Reverse;
@@ -28,9 +27,8 @@ use synod_access::{Access, Failure, InboundStream, KnownMember, Overview, Peers,
 use synod_api::synod::monitoring::v1 as pb;
 use synod_catalog::Gap;
 use synod_consensus::StoreId;
-use synod_files_server::{Condition, Files, Problems};
+use synod_files_server::Files;
 use synod_frontend::{Metrics, Pages};
-use synod_saga_server::Sagas;
 use tokio::io::AsyncReadExt;
 use tokio::time::{sleep, timeout};
 
@@ -43,6 +41,7 @@ struct Shared {
     node: Access,
     peers: Arc<dyn Peers>,
     files: Files,
+    services: RunningServices,
     metrics: Metrics,
     pages: Arc<Pages>,
     meter: Meter,
@@ -95,8 +94,8 @@ impl fmt::Debug for Monitor {
 }
 
 impl Monitor {
-    /// The monitor of the node behind `pages`, which are those of the default key space. Adds the metrics of the disk and of
-    /// backups to its page, and becomes the node's [judge](synod_access::Judge).
+    /// The monitor of the node behind `pages`, which are those of the default key space, with its [`RunningServices`]. Adds the
+    /// metrics of the disk and of backups to its page, and becomes the node's [judge](synod_access::Judge).
     #[must_use]
     pub fn new(pages: Pages, peers: Arc<dyn Peers>, files: Files, facts: NodeFacts) -> Self {
         let frontend = pages.frontend.clone();
@@ -111,6 +110,7 @@ impl Monitor {
             node: frontend.as_node(),
             peers,
             files,
+            services: RunningServices::of(&frontend),
             metrics: frontend.metrics.clone(),
             pages: Arc::new(pages),
             meter: Meter::new(frontend.as_node(), frontend.metrics.usage(), facts),
@@ -178,7 +178,10 @@ impl Shared {
     async fn own_state(&self) -> Result<State, Failure> {
         // First the replicas: the store then answers for at least the pieces that they have.
         let groups = self.node.local_groups()?.into_iter().map(Into::into).collect();
-        let facts = self.files.own_facts().await;
+        let mut report = ServiceReport(State { groups, ..State::default() });
+        for service in self.services.iter() {
+            service.report(&mut report).await;
+        }
         let problems = &self.node.environment().problems;
         own_problems::refresh(
             problems,
@@ -188,23 +191,9 @@ impl Shared {
         let reached = self.node.overview()?.members.into_iter().filter(|it| it.is_connected);
         let (disk_size_bytes, disk_free_bytes) =
             machine::disk_bytes(&self.meter.facts.data_directory).unwrap_or_default();
-        let store = self.files.own_status();
-        let Problems { missing, damaged, lost, .. } = store.problems;
+        problems.current().into_iter().for_each(|problem| report.add_problem(problem));
         Ok(State {
             reached: reached.map(|it| it.member.id).collect(),
-            groups,
-            store: Some(StoreReport {
-                examined_rows: facts.examined_rows.0,
-                lacking: facts.lacking,
-            }),
-            chunks: ChunkReport {
-                stored: store.chunks,
-                repairable: (missing + damaged).saturating_sub(lost),
-                lost,
-                is_full: store.condition == Condition::Full,
-            },
-            sagas: self.pages.frontend.extensions.get().map(Sagas::health).and_then(SagaReport::of),
-            problems: problems.current().into_iter().map(Into::into).collect(),
             machine: pb::MemberReport {
                 uptime_seconds: self.started.elapsed().as_secs(),
                 disk_size_bytes,
@@ -213,6 +202,7 @@ impl Shared {
                 memory_limit_bytes: machine::memory_limit_bytes(),
                 time_milliseconds: now_milliseconds(),
             },
+            ..report.0
         })
     }
 

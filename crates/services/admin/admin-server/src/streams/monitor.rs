@@ -31,7 +31,7 @@ const GROUP_IDLE_AFTER_MS: i64 = 2 * 3_600_000;
 #[derive(Clone)]
 pub struct StreamsMonitor {
     streams: Streams,
-    hosts: Hosts,
+    pub(super) hosts: Hosts,
     series: Arc<Recent<String>>,
 }
 
@@ -42,20 +42,17 @@ impl fmt::Debug for StreamsMonitor {
 }
 
 impl StreamsMonitor {
-    /// Adds the monitor and its metrics to the extensions of `frontend`. The future responds to other members until the node stops.
-    pub fn install(
-        frontend: &mut Frontend,
-        streams: Streams,
-        peers: Arc<dyn Peers>,
-    ) -> impl Future<Output = ()> + use<> {
+    /// Adds its metrics, and `streams` for Kafka's protocol, to the extensions of `frontend`.
+    pub fn new(frontend: &mut Frontend, streams: Streams, peers: Arc<dyn Peers>) -> Self {
         let hosts = Hosts { node: frontend.as_node().in_group(GroupId::META), peers };
         let series = Arc::new(Recent::shared_for(STREAM_SERIES_SHARED_FOR));
-        let monitor = Self { streams, hosts: hosts.clone(), series };
-        frontend.extensions.insert(monitor.clone());
+        frontend.extensions.insert(streams.clone());
+        let monitor = Self { streams, hosts, series };
+        let measured = monitor.clone();
         frontend
             .extensions
-            .insert(RestrictedMetrics(Arc::new(move || Box::pin(monitor.clone().series()))));
-        hosts.serve_peers()
+            .insert(RestrictedMetrics(Arc::new(move || Box::pin(measured.clone().series()))));
+        monitor
     }
 
     pub(super) fn streams(&self) -> &Streams {

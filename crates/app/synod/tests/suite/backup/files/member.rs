@@ -16,6 +16,7 @@ use synod_files_server::{
 };
 use synod_frontend::Frontend;
 use synod_node::{Node, NodeConfig};
+use synod_server::services::{SERVICES, declarations};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, block_in_place};
@@ -43,10 +44,7 @@ pub(super) fn name(key: &str) -> Name {
 
 pub(super) fn config(data: &Path) -> NodeConfig {
     let initial_cluster = [("default".to_owned(), PEER_URL.to_owned())].into();
-    NodeConfig {
-        initial_cluster,
-        ..NodeConfig::new("default", data, &synod_server::services::declarations())
-    }
+    NodeConfig { initial_cluster, ..NodeConfig::new("default", data, &declarations(SERVICES)) }
 }
 
 fn headers() -> Headers {

@@ -1,0 +1,43 @@
+//! Streams as a service of a node.
+
+use super::{Streams, StreamsMonitor};
+use crate::monitoring::ServiceReport;
+use crate::service::{RunningService, limited};
+use futures::future::BoxFuture;
+use synod_api::synod::streams::v1::streams_server::StreamsServer;
+use synod_etcd_server::extension::ServiceBase;
+use synod_frontend::http::Services;
+use synod_frontend::{Frontend, MetricsText};
+use tonic::service::Routes;
+
+/// Without `monitor`, the calls say that this port has no streams.
+pub(crate) fn add_calls(
+    routes: Routes,
+    base: &ServiceBase,
+    monitor: Option<StreamsMonitor>,
+) -> Routes {
+    routes.add_service(limited!(base, StreamsServer, Streams(base.clone(), monitor)))
+}
+
+impl RunningService for StreamsMonitor {
+    fn add_calls(&self, routes: Routes, base: &ServiceBase) -> Routes {
+        add_calls(routes, base, Some(self.clone()))
+    }
+
+    /// Kafka's protocol has ports of its own.
+    fn add_pages(&self, _: &Frontend, others: Services) -> Services {
+        others
+    }
+
+    /// Its series name topics and need other members, so [`StreamsMonitor::new`] adds them as restricted metrics.
+    fn write_metrics(&self, _: &mut MetricsText) {}
+
+    /// Its findings follow from the replicas, and from the problems that it raises when they occur.
+    fn report<'a>(&'a self, _: &'a mut ServiceReport) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
+
+    fn tasks(&self) -> Vec<BoxFuture<'static, ()>> {
+        vec![Box::pin(self.streams().clone().run()), Box::pin(self.hosts.clone().serve_peers())]
+    }
+}
