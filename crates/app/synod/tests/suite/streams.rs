@@ -3,7 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::cluster::Cluster;
+use crate::common::command::{json, restore};
 use crate::common::process::SYNOD;
+use crate::common::teams::at;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use synod_testkit::address;
@@ -50,4 +52,19 @@ fn messages_and_offsets_survive_the_kill_of_each_node() {
         cluster.nodes[node].process().wait_for("ready ");
     }
     assert_eq!(run(&brokers, &["consume", "t", "--from-beginning", "--to-end"], ""), all);
+}
+
+/// The sample was written when its format was new. The group `billing` has read both messages, and a TCC is prepared for ten years.
+#[test]
+fn the_first_backup_of_format_7_is_restored() {
+    let (mut cluster, brokers) = (Cluster::plan("raft", &["a"]), [address::free().to_string()]);
+    let golden = "../../core/backup/tests/golden_with_services";
+    restore(&cluster, &format!("{}/{golden}", env!("CARGO_MANIFEST_DIR")), &[]);
+    let flag = format!("--listen-kafka-urls=http://{}", brokers[0]);
+    cluster.launch_with(0, &[cluster.arguments(0), vec![flag]].concat());
+    cluster.nodes[0].process().wait_for("ready ");
+    let consume = ["consume", "orders", "--from-beginning", "--to-end"];
+    assert_eq!(run(&brokers, &consume, ""), "one\ntwo\n");
+    assert_eq!(run(&brokers, &[&consume[..], &["--group", "billing"]].concat(), ""), "");
+    assert_eq!(json(&at(&cluster, 0, &["saga", "list"]))[0]["gid"], "order-1");
 }

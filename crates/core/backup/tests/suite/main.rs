@@ -221,6 +221,17 @@ fn the_first_backup_with_streams_is_read() {
     assert_eq!(backup.records(&streams.data[0]).map(Result::unwrap).count(), 4);
 }
 
+/// `tests/golden_with_services/` was written by `synod backup create`. `streams.rs` in the suite of the binary restores it.
+#[test]
+fn the_first_backup_of_format_7_is_read() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_services");
+    let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
+    assert!(Verifier::default().verify(&backup).is_empty());
+    let services = backup.manifest().services.iter();
+    let found: Vec<_> = services.map(|it| (&*it.name, it.part.records, it.data.len())).collect();
+    assert_eq!(found, [("sagas", 5, 0), ("streams", 17, 1)]);
+}
+
 #[test]
 fn records_out_of_order_are_refused() {
     let root = tempfile::tempdir().unwrap();
