@@ -8,7 +8,6 @@ use crate::handle::NodeHandle;
 use crate::limits::{ROOM_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::time::Duration;
 use synod_access::{ClusterKind, LackOfRoom, MemberProblem};
-use synod_catalog::Service;
 use synod_consensus::{GroupId, StoreId};
 use synod_group_host::{Admission, Engines};
 use synod_storage::Space;
@@ -215,12 +214,8 @@ impl NodeHandle {
         let is_full = |store| self.lack_of_room(store) == Some(LackOfRoom::Full);
         let has_room_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
-        let is_service = |group| {
-            [Service::Files, Service::Sagas, Service::Streams]
-                .into_iter()
-                .any(|it| self.service_group(it) == Ok(Some(group)))
-        };
-        let streams = self.service_group(Service::Streams).ok().flatten();
+        let is_service = |group| self.service_with_group(group).is_some();
+        let streams = self.stream_groups().ok().and_then(|groups| groups.service);
         for group in self.host().groups() {
             let Some(shared) = self.host().status().group(group) else { continue };
             let mut refuses = shared.with_status(|it| it.group.membership.stores().any(is_full));

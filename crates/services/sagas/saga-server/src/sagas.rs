@@ -4,7 +4,6 @@ use crate::calls::{Caller, Connector};
 use crate::commit::{Change, until_available};
 use crate::dtm::RequestCounters;
 use crate::follow::{Ends, follow};
-use crate::group::Group;
 use crate::limits::{LEADERSHIP_INTERVAL, OPEN_MAX, PAGE_ROWS_MAX};
 use crate::metrics::Counters;
 use crate::{AllowList, Error};
@@ -12,11 +11,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_access::{Access, AccessControl};
+use synod_access::{Access, AccessControl, GroupFinder};
 use synod_auth::Need;
-use synod_frontend::{DescriptorLimit, Metrics};
+use synod_frontend::{DescriptorLimit, MetricsText};
 use synod_mvcc::{KeyRange, RangeEnd, Reader};
-use synod_saga_rules::{Refusal, Request, Transaction, check_id, store};
+use synod_saga_rules::{Refusal, Request, SAGAS, Transaction, check_id, store};
 use synod_tls::ClientTls;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -55,7 +54,7 @@ pub struct Sagas(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
     pub(crate) options: SagasOptions,
-    pub(crate) group: Group,
+    pub(crate) group: GroupFinder,
     pub(crate) caller: Caller,
     pub(crate) ends: Ends,
     pub(crate) counters: Counters,
@@ -79,24 +78,26 @@ fn rights_key(gid: &str) -> KeyRange {
 }
 
 impl Sagas {
-    /// Adds `synod_sagas_*` to the metrics. Nothing happens to transactions until [`Sagas::run`].
+    /// Nothing happens to transactions until [`Sagas::run`].
     #[must_use]
-    pub fn new(access_control: &AccessControl, metrics: &Metrics, options: SagasOptions) -> Self {
+    pub fn new(access_control: &AccessControl, options: SagasOptions) -> Self {
         let caller =
             Caller::new(Connector { tls: options.tls.clone(), descriptors: options.descriptors });
         let (group, ends, counters) =
-            (Group::new(access_control), Ends::new(), Counters::default());
-        let sagas = Self(Arc::new(Shared {
+            (GroupFinder::new(access_control, &SAGAS), Ends::new(), Counters::default());
+        Self(Arc::new(Shared {
             options,
             group,
             caller,
             ends,
             counters,
             requests: RequestCounters::default(),
-        }));
-        let measured = sagas.clone();
-        metrics.add_families(move |text| measured.0.counters.write(text, measured.health().stuck));
-        sagas
+        }))
+    }
+
+    /// Writes `synod_sagas_*`.
+    pub fn write_counters(&self, text: &mut MetricsText) {
+        self.0.counters.write(text, self.health().stuck);
     }
 
     /// Does this node's part until the future is dropped.
@@ -139,7 +140,7 @@ impl Sagas {
         let find = || async {
             access.require_all(&needs).await?;
             match request.may_begin() {
-                true => self.0.group.find_or_create().await,
+                true => self.0.group.find_or_create().await?.ok_or(Error::OldCluster),
                 false => Ok(self.0.group.find().await?.ok_or(Refusal::NotFound)?),
             }
         };
