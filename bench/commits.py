@@ -13,22 +13,22 @@ import json
 import os
 import pathlib
 import re
-import signal
 import socket
 import statistics
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "clients"))
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-from secure_cluster import Failed, expect  # noqa: E402
-from transactions_cluster import PORTS, CommitCluster  # noqa: E402
-from transactions_http import COMMIT_PATH, DEFAULT, RESPONSE_SECONDS, Commit, Key, encoded  # noqa: E402
-from transactions_load import PAIR, Load, get, until_caught  # noqa: E402
+from tests.harness.checks import Failed, expect
+from tests.harness.cluster import Cluster
+from tests.harness.paths import TARGET
+from tests.harness.run import benchmark
+from tests.transactions.api import COMMIT_PATH, DEFAULT, RESPONSE_SECONDS, Commit, Key, encoded
+from tests.transactions.load import PAIR, Load, get, until_caught
+from tests.transactions.nodes import PORTS, await_key_spaces, await_nothing_left, commit_cluster, gauge, replica_hosts
 
 VALUE = "x" * 256
 ENTRIES, SYNCS = "etcd_server_proposals_committed_total", "etcd_disk_wal_fsync_duration_seconds_count"
@@ -108,14 +108,14 @@ def latencies(host: str, operation: Operation, count: int) -> list[float]:
     return seconds
 
 
-def counters(cluster: CommitCluster) -> tuple[float, float]:
+def counters(cluster: Cluster) -> tuple[float, float]:
     """The entries of all key spaces and the fsyncs of all nodes, once everything is cleaned up."""
-    cluster.await_nothing_left()
-    entries = sum(cluster.gauge(ENTRIES, key_space, cluster.members) for key_space in (DEFAULT, *PAIR))
-    return entries, sum(cluster.gauge(SYNCS, DEFAULT, [node]) for node in cluster.members)
+    await_nothing_left(cluster)
+    entries = sum(gauge(cluster, ENTRIES, key_space, cluster.members) for key_space in (DEFAULT, *PAIR))
+    return entries, sum(gauge(cluster, SYNCS, DEFAULT, [node]) for node in cluster.members)
 
 
-def measure_costs(cluster: CommitCluster, rounds: int, requests: int) -> list[list[str]]:
+def measure_costs(cluster: Cluster, rounds: int, requests: int) -> list[list[str]]:
     costs = {operation: Costs() for operation in OPERATIONS}
     for _ in range(rounds):
         for operation, cost in costs.items():
@@ -147,7 +147,7 @@ class Locked:
 
 def lock_keys(load: Load, victims: Sequence[str], outage_seconds: float) -> Locked | None:
     """Kills nodes under load, and starts them again once the keys are unlocked, or after `outage_seconds`."""
-    cluster, hosts = load.cluster, load.cluster.hosts()
+    cluster, hosts = load.cluster, replica_hosts(load.cluster)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         with load.running():
             cluster.kill(*victims)
@@ -157,13 +157,13 @@ def lock_keys(load: Load, victims: Sequence[str], outage_seconds: float) -> Lock
         _, waiting = concurrent.futures.wait([unlocked], outage_seconds)
         cluster.start(*victims)
         locked = Locked(unlocked.result() - killed, bool(waiting))
-    cluster.await_key_spaces()
+    await_key_spaces(cluster)
     load.check_at(ASKED)
-    cluster.await_nothing_left()
+    await_nothing_left(cluster)
     return locked if has_intents else None
 
 
-def measure_locks(cluster: CommitCluster, rounds: int, outage_seconds: float) -> list[list[str]]:
+def measure_locks(cluster: Cluster, rounds: int, outage_seconds: float) -> list[list[str]]:
     def longest(victims: Sequence[str], is_three_phase: bool) -> Locked:
         def attempt() -> Locked | None:
             return lock_keys(Load(cluster, victims[0], is_three_phase), victims, outage_seconds)
@@ -184,16 +184,13 @@ def print_table(rows: list[list[str]]) -> None:
 
 
 @contextlib.contextmanager
-def nodes(arguments: argparse.Namespace, size: int, empty: Sequence[str] = ()) -> Iterator[CommitCluster]:
-    with tempfile.TemporaryDirectory(dir=arguments.directory) as directory:
-        cluster = CommitCluster(pathlib.Path(directory).resolve(), os.path.abspath(arguments.synod),
-                                arguments.consensus, size, empty)
-        with cluster.serving(*PAIR):
-            yield cluster
+def nodes(arguments: argparse.Namespace, size: int, empty: Sequence[str] = ()) -> Iterator[Cluster]:
+    with (benchmark(arguments.synod, arguments.consensus, arguments.directory) as run,
+          commit_cluster(run, PAIR, empty, size) as cluster):
+        yield cluster
 
 
 def parse() -> argparse.Namespace:
-    target = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3, help="default: %(default)s")
     parser.add_argument("--requests", type=int, default=500,
@@ -201,8 +198,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--outage", type=float, default=15, metavar="SECONDS",
                         help="how long killed nodes stay down if keys stay locked; default: %(default)s")
     parser.add_argument("--consensus", choices=("raft", "paxos"), default="raft", help="default: %(default)s")
-    parser.add_argument("--directory", default=target, help="for the nodes' data, on a real disk; default: %(default)s")
-    parser.add_argument("--synod", default=target / "release" / "synod", help="the binary; default: %(default)s")
+    parser.add_argument("--directory", default=TARGET, help="for the nodes' data, on a real disk; default: %(default)s")
+    parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary; default: %(default)s")
     arguments = parser.parse_args()
     if min(arguments.rounds, arguments.requests, arguments.outage) <= 0:
         parser.error("--rounds, --requests and --outage take numbers above 0")
@@ -215,8 +212,6 @@ def parse() -> argparse.Namespace:
 
 def main() -> None:
     arguments = parse()
-    # So that the nodes end with the benchmark.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         with nodes(arguments, 3) as cluster:
             print_table(measure_costs(cluster, arguments.rounds, arguments.requests))

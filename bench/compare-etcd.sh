@@ -66,7 +66,7 @@ measure() {
 }
 
 build_synod
-if [[ " ${CELLS[*]}" == *" etcd-client:"* ]]; then RUST_PROGRAMS="$(clients/build_rust.py)"; fi
+if [[ " ${CELLS[*]}" == *" etcd-client:"* ]]; then RUST_PROGRAMS="$(python3 -m tests.etcd.installs)"; fi
 read -ra ETCDS <<<"${ETCD:-etcd}"
 readonly ETCDS
 for _ in $(seq "$ROUNDS"); do

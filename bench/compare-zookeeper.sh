@@ -35,7 +35,7 @@ if [ ${#CELLS[@]} = 0 ]; then
     )
 fi
 readonly CELLS
-readonly TARGET="${CARGO_TARGET_DIR:-target}/release" CLASSES="${CARGO_TARGET_DIR:-target}/clients/zookeeper/java"
+readonly TARGET="${CARGO_TARGET_DIR:-target}/release" CLASSES="${CARGO_TARGET_DIR:-target}/bench/zookeeper"
 readonly FIRST_PORT="${PORT:-23790}"
 read -ra SYSTEMS <<<"zookeeper ${SYSTEMS:-raft paxos}"
 readonly SYSTEMS
@@ -122,8 +122,8 @@ if [ -n "${LOAD_ONCE:-}" ] && [ ${#CELLS[@]} != 1 ]; then
 fi
 build_synod
 if [ ! -d "$CLASSES" ]; then
-    mvn --quiet --batch-mode --file clients/zookeeper/pom.xml dependency:copy-dependencies \
-        "-DoutputDirectory=$(realpath "$(dirname "$TARGET")")/clients/zookeeper/java"
+    mvn --quiet --batch-mode --file tests/zookeeper/programs/pom.xml dependency:copy-dependencies \
+        "-DoutputDirectory=$(realpath "$(dirname "$TARGET")")/bench/zookeeper"
 fi
 if [ -n "${LOAD_ONCE:-}" ]; then
     for number in "${!SYSTEMS[@]}"; do

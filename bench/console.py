@@ -18,10 +18,11 @@ import signal
 import sys
 import threading
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent / "s3"))
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-import load  # noqa: E402
-from isolation import SMALL_LOADS, TARGET, Dev, checked, running  # noqa: E402
+from bench.isolation import SMALL_LOADS, Dev, checked, running
+from bench.s3 import load
+from tests.harness.paths import TARGET
 
 OVERVIEWS = 10
 WHOLE_EVERY = 10

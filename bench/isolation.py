@@ -27,15 +27,14 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path[1:1] = [str(ROOT / "clients"), str(ROOT / "bench" / "s3")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-import compute_tpch  # noqa: E402
-import load  # noqa: E402
-from client import Client  # noqa: E402
-from compute_queries import IN_STAGES  # noqa: E402
+from bench.s3 import load
+from bench.s3.client import Client
+from tests.compute import tpch as compute_tpch
+from tests.compute.tools import IN_STAGES
+from tests.harness.paths import TARGET
 
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
 SMALL_LOADS = {"8 clients": "--clients=8", "500 per second": "--rate=500"}
 BULK_CLIENTS = 4
 OBJECT_MIB = 16

@@ -17,12 +17,12 @@ import subprocess
 import sys
 from typing import Any
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[1:1] = [str(HERE / "s3"), str(HERE.parent / "clients")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-import load  # noqa: E402
-from isolation import TARGET, Dev, running  # noqa: E402
-from sagas_tools import dtm_server, go_client, postgresql  # noqa: E402
+from bench.isolation import Dev, running
+from bench.s3 import load
+from tests.harness.paths import TARGET
+from tests.sagas.tools import dtm_server, go_client, postgresql
 
 STORAGE = {
     "Synod": "three nodes; the saga and the result of each step are synced on a majority before the next step",

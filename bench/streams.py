@@ -26,7 +26,6 @@ import dataclasses
 import json
 import os
 import pathlib
-import random
 import re
 import signal
 import subprocess
@@ -36,17 +35,17 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[1:1] = [str(HERE / "s3"), str(HERE.parent / "clients")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
-import load  # noqa: E402
-from files_cluster import Run  # noqa: E402
-from isolation import TARGET, WARM_UP_SECONDS  # noqa: E402
-from secure_cluster import CLIENT_PORT  # noqa: E402
-from streams_installs import library  # noqa: E402
-from streams_kafka import Kafka, kafka_cluster  # noqa: E402
-from streams_nodes import StreamsCluster, streams_cluster  # noqa: E402
-from streams_wire import create_topic, leaders  # noqa: E402
+from bench.isolation import WARM_UP_SECONDS
+from bench.s3 import load
+from tests.harness.cluster import CLIENT_PORT, Cluster
+from tests.harness.paths import TARGET
+from tests.harness.run import Run
+from tests.streams.installs import library
+from tests.streams.kafka import Kafka, kafka_cluster
+from tests.streams.nodes import streams_cluster
+from tests.streams.wire import create_topic, leaders
 
 SYSTEMS = {"synod": "Synod", "kafka": "Kafka", "synced": "Kafka, synced"}
 # What Kafka's own start script sets.
@@ -87,7 +86,7 @@ class System:
     """A running cluster."""
 
     name: str
-    nodes: StreamsCluster | Kafka
+    nodes: Cluster | Kafka
     options: argparse.Namespace
     figures: load.Figures
 
@@ -134,7 +133,7 @@ class System:
                           *flags, seconds=seconds)
 
     def puts(self, *flags: str, wrapper: Sequence[str] = ()) -> Any:
-        assert isinstance(self.nodes, StreamsCluster), "only Synod has etcd's API"
+        assert isinstance(self.nodes, Cluster), "only Synod has etcd's API"
         endpoints = ",".join(f"{self.nodes.host(it)}:{CLIENT_PORT}" for it in self.nodes.members)
         return self.bench(endpoints, *flags, wrapper=wrapper)
 
@@ -321,11 +320,11 @@ ONLY_SYNOD = (beside, values, partitions)
 
 
 @contextlib.contextmanager
-def running(system: str, options: argparse.Namespace) -> Iterator[StreamsCluster | Kafka]:
+def running(system: str, options: argparse.Namespace) -> Iterator[Cluster | Kafka]:
     with tempfile.TemporaryDirectory(prefix="streams.", dir=options.directory) as name:
         directory = pathlib.Path(name).resolve()
         if system == "synod":
-            with streams_cluster(Run(options.synod, options.consensus, 1, random.Random(), directory, [])) as cluster:
+            with streams_cluster(Run(options.synod, options.consensus, directory)) as cluster:
                 yield cluster
         else:
             synced = {"log.flush.interval.messages": 1} if system == "synced" else {}

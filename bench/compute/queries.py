@@ -11,25 +11,22 @@ import argparse
 import json
 import os
 import pathlib
-import random
-import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "clients"), str(ROOT / "bench" / "s3")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
-import compute_tpch  # noqa: E402
-import load  # noqa: E402
-from compute_queries import IN_STAGES  # noqa: E402
-from compute_tools import ENGINE, programs, sql, store  # noqa: E402
-from files_cluster import BUCKET, FilesCluster, Run, in_parallel  # noqa: E402
-from key_spaces import processor_seconds  # noqa: E402
-from secure_cluster import CLIENT_PORT, expect  # noqa: E402
+from bench.s3 import load
+from tests.compute import tpch as compute_tpch
+from tests.compute.tools import IN_STAGES, SOURCES, programs, sql, store
+from tests.harness import cargo
+from tests.harness.checks import expect, in_parallel
+from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
+from tests.harness.processes import processor_seconds
+from tests.harness.run import Run, benchmark
 
 STORED = f"s3://{BUCKET}/tpch/"
 PUTS_PER_SECOND = 500
@@ -48,17 +45,17 @@ def parse() -> argparse.Namespace:
     add("--seconds", type=int, default=10, help="of each run of puts; 0 leaves them out; default: %(default)s")
     add("--each", action="store_true", help="also show the CPU time of each query")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
-    add("--synod", type=os.path.abspath, default=ENGINE, metavar="PROGRAM", help="default: %(default)s")
+    add("--synod", type=os.path.abspath, metavar="PROGRAM", help="default: a release build with the engine")
     return parser.parse_args()
 
 
-def cpu_seconds(cluster: FilesCluster) -> float:
+def cpu_seconds(cluster: Cluster) -> float:
     """That of the nodes, and of the clients that have ended."""
     ended = os.times()
     return sum(map(processor_seconds, cluster.processes.values())) + ended.children_user + ended.children_system
 
 
-def on_synod(cluster: FilesCluster, query: compute_tpch.Query, settings: str = "") -> Times:
+def on_synod(cluster: Cluster, query: compute_tpch.Query, settings: str = "") -> Times:
     cpu, wall = cpu_seconds(cluster), time.monotonic()
     rows = sql(cluster, settings + query.over(STORED), at="n1", user=None)
     times = cpu_seconds(cluster) - cpu, time.monotonic() - wall
@@ -68,7 +65,7 @@ def on_synod(cluster: FilesCluster, query: compute_tpch.Query, settings: str = "
 
 def alone(queries: list[compute_tpch.Query], tables: pathlib.Path) -> list[Times]:
     texts = json.dumps([query.over(f"{tables}/") for query in queries])
-    printed = subprocess.run([programs() / "python", ROOT / "clients" / "compute" / "alone.py"], input=texts, text=True,
+    printed = subprocess.run([programs() / "python", SOURCES / "alone.py"], input=texts, text=True,
                              stdout=subprocess.PIPE, check=True).stdout
     return [(cpu, wall) for cpu, wall in json.loads(printed)]
 
@@ -80,7 +77,7 @@ def record(figures: load.Figures, system: str, times: list[Times], each: bool) -
         figures.add(system, "CPU time, s", {f"query {number}": it[0] for number, it in enumerate(times, 1)})
 
 
-def measure_puts(cluster: FilesCluster, query: compute_tpch.Query, seconds: int, figures: load.Figures) -> None:
+def measure_puts(cluster: Cluster, query: compute_tpch.Query, seconds: int, figures: load.Figures) -> None:
     is_over = threading.Event()
 
     def put(name: str) -> float:
@@ -128,11 +125,10 @@ def compare(options: argparse.Namespace, run: Run) -> None:
 
 
 def main() -> None:
-    # Ends the nodes, as Ctrl-C does.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse()
-    with tempfile.TemporaryDirectory(prefix="compare-queries.", dir=options.directory) as directory:
-        compare(options, Run(str(options.synod), "raft", 1, random.Random(), pathlib.Path(directory).resolve(), []))
+    synod = options.synod or cargo.synod(is_release=True, has_engine=True)
+    with benchmark(synod, "raft", options.directory) as run:
+        compare(options, run)
 
 
 if __name__ == "__main__":

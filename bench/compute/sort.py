@@ -12,25 +12,22 @@ import argparse
 import hashlib
 import os
 import pathlib
-import random
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "clients"), str(ROOT / "bench" / "s3")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
-from compute_text import write_text  # noqa: E402
-from compute_tools import ENGINE  # noqa: E402
-from files_cluster import BUCKET, FilesCluster, Run  # noqa: E402
-from files_http import MIB  # noqa: E402
-from files_memory import peak_bytes  # noqa: E402
-from key_spaces import processor_seconds  # noqa: E402
-from load import Figures  # noqa: E402
-from secure_cluster import eventually, expect  # noqa: E402
+from bench.s3.load import Figures
+from tests.compute.text import write_text
+from tests.harness import cargo
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.processes import peak_bytes, processor_seconds
+from tests.harness.run import Run, benchmark
+from tests.harness.s3 import MIB
 
 TEXT, OUTPUT = f"s3://{BUCKET}/text", f"s3://{BUCKET}/sorted"
 
@@ -42,7 +39,7 @@ def parse() -> argparse.Namespace:
     add("--mib", type=int, default=1024, help="the size of the text; default: %(default)s")
     add("--reduces", type=int, default=6, help="the number of parts; default: %(default)s")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
-    add("--synod", type=os.path.abspath, default=ENGINE, metavar="PROGRAM", help="default: %(default)s")
+    add("--synod", type=os.path.abspath, metavar="PROGRAM", help="default: a release build with the engine")
     add("--consensus", default="raft", choices=("raft", "paxos"))
     options = parser.parse_args()
     if min(options.rounds, options.mib, options.reduces) < 1:
@@ -50,11 +47,11 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def by_synod(cluster: FilesCluster, options: argparse.Namespace) -> None:
+def by_synod(cluster: Cluster, options: argparse.Namespace) -> None:
     cluster.run("mapreduce", f"--input={TEXT}", f"--output={OUTPUT}", "--sorted", f"--reduces={options.reduces}")
 
 
-def by_gnu_sort(cluster: FilesCluster, options: argparse.Namespace) -> None:
+def by_gnu_sort(cluster: Cluster, options: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory(dir=cluster.directory) as directory:
         cluster.run("files", "get", TEXT, f"{directory}/text")
         command = ["sort", f"--buffer-size={3 * options.mib}M", "--temporary-directory=.", "--output=sorted", "text"]
@@ -62,15 +59,15 @@ def by_gnu_sort(cluster: FilesCluster, options: argparse.Namespace) -> None:
         cluster.run("files", "put", f"{directory}/sorted", f"{OUTPUT}/part-00000")
 
 
-SYSTEMS: dict[str, Callable[[FilesCluster, argparse.Namespace], None]] = {"Synod": by_synod, "GNU sort": by_gnu_sort}
+SYSTEMS: dict[str, Callable[[Cluster, argparse.Namespace], None]] = {"Synod": by_synod, "GNU sort": by_gnu_sort}
 
 
-def cpu_seconds(cluster: FilesCluster) -> float:
+def cpu_seconds(cluster: Cluster) -> float:
     commands = os.times()
     return commands.children_user + commands.children_system + sum(map(processor_seconds, cluster.processes.values()))
 
 
-def take_output(cluster: FilesCluster) -> str:
+def take_output(cluster: Cluster) -> str:
     """Deletes the output, and waits until its space is free. Returns the hash of its parts, one after the other."""
     digest = hashlib.sha256()
     with tempfile.TemporaryDirectory(dir=cluster.directory) as directory:
@@ -82,7 +79,7 @@ def take_output(cluster: FilesCluster) -> str:
     return digest.hexdigest()
 
 
-def measure(system: str, cluster: FilesCluster, options: argparse.Namespace) -> dict[str, float]:
+def measure(system: str, cluster: Cluster, options: argparse.Namespace) -> dict[str, float]:
     """No run pays for what an earlier one has left to copy or to sync."""
     cluster.await_copies()
     os.sync()
@@ -108,12 +105,10 @@ def compare(options: argparse.Namespace, run: Run) -> None:
 
 
 def main() -> None:
-    # Ends the nodes, as Ctrl-C does.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse()
-    with tempfile.TemporaryDirectory(prefix="compare-sort.", dir=options.directory) as directory:
-        path = pathlib.Path(directory).resolve()
-        compare(options, Run(str(options.synod), options.consensus, 1, random.Random(1), path, []))
+    synod = options.synod or cargo.synod(is_release=True, has_engine=True)
+    with benchmark(synod, options.consensus, options.directory) as run:
+        compare(options, run)
 
 
 if __name__ == "__main__":

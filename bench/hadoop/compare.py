@@ -12,27 +12,23 @@ import argparse
 import dataclasses
 import os
 import pathlib
-import random
 import shutil
-import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Sequence
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "clients"), str(ROOT / "bench" / "s3")]
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
-from files_clients import expect_same  # noqa: E402
-from files_cluster import Run  # noqa: E402
-from files_http import KIB, MIB, Content  # noqa: E402
-from files_memory import peak_bytes  # noqa: E402
-from files_tools import TARGET  # noqa: E402
-from hadoop_hdfs import real_hdfs, superuser  # noqa: E402
-from hadoop_http import WebHdfs, webhdfs  # noqa: E402
-from hadoop_java import SHELL, java  # noqa: E402
-from load import Figures  # noqa: E402
+from bench.s3.load import Figures
+from tests.files.clients import expect_same
+from tests.hadoop.hdfs import real_hdfs, superuser
+from tests.hadoop.java import SHELL, java
+from tests.hadoop.webhdfs import WebHdfs, webhdfs
+from tests.harness import cargo
+from tests.harness.processes import peak_bytes
+from tests.harness.run import Run, benchmark
+from tests.harness.s3 import KIB, MIB, Content
 
 NODES = 3
 SMALL_BYTES = 4 * KIB
@@ -76,11 +72,6 @@ def parse() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def build() -> str:
-    subprocess.run(("cargo", "build", "--quiet", "--release", "-p", "synod"), cwd=ROOT, check=True)
-    return str(TARGET / "release" / "synod")
-
-
 def create(directory: pathlib.Path, count: int, size: int) -> pathlib.Path:
     directory.mkdir()
     for number in range(count):
@@ -119,7 +110,7 @@ def compare(options: argparse.Namespace, run: Run) -> None:
              options.files, "files/s"),
     )
     with (real_hdfs(run.directory / "hdfs", NODES) as hdfs,
-          run.cluster("--files-keep-deleted=0s", size=NODES, has_webhdfs=True) as cluster):
+          run.cluster("--files-keep-deleted=0s", size=NODES, ports=("s3", "webhdfs")) as cluster):
         web, urls, figures = webhdfs(cluster, "n1"), {"hdfs": hdfs.url, "webhdfs": hdfs.web.url()}, Figures()
         systems = [System("Synod", web.url(), web, list(cluster.processes.values())),
                    *(System(f"HDFS, {it}://", urls[it], hdfs.web, hdfs.processes) for it in options.scheme or urls)]
@@ -134,12 +125,9 @@ def compare(options: argparse.Namespace, run: Run) -> None:
 
 
 def main() -> None:
-    # Ends the servers, as Ctrl-C does.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse()
-    synod = options.synod or build()
-    with tempfile.TemporaryDirectory(prefix="compare-hadoop.", dir=options.directory) as directory:
-        compare(options, Run(synod, options.consensus, 1, random.Random(), pathlib.Path(directory).resolve(), []))
+    with benchmark(options.synod or cargo.synod(is_release=True), options.consensus, options.directory) as run:
+        compare(options, run)
 
 
 if __name__ == "__main__":

@@ -23,11 +23,11 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-import load
-import parts
-import servers
+sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from bench.s3 import load, parts, servers
+from tests.harness import cargo
+
 COMPARED = ("objects", "deletes", "names")
 PARTS = (*COMPARED, "upload", "parts", "memory")
 UNITS = {"KiB": 10, "MiB": 20, "GiB": 30}
@@ -76,11 +76,6 @@ def parse() -> argparse.Namespace:
     return options
 
 
-def build() -> str:
-    subprocess.run(("cargo", "build", "--quiet", "--release", "-p", "synod"), cwd=ROOT, check=True)
-    return str(ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release" / "synod")
-
-
 def systems(options: argparse.Namespace, synod: str) -> dict[str, servers.Start]:
     """Prints the version of each system, and returns how to start it."""
     starts: dict[str, servers.Start] = {"Synod": functools.partial(servers.start_synod, synod, options.consensus)}
@@ -117,7 +112,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options, figures = parse(), load.Figures()
     planned = measurements(options)
-    synod = options.synod or build()
+    synod = options.synod or cargo.synod(is_release=True)
     starts, flags = systems(options, synod), ("--sign-payload",) * options.sign_payload
     try:
         for number in range(options.rounds):

@@ -9,7 +9,7 @@ import statistics
 import subprocess
 from collections.abc import Iterator
 
-from client import KEY_ID, REGION, SECRET, TIMEOUT_SECONDS
+from bench.s3.client import KEY_ID, REGION, SECRET, TIMEOUT_SECONDS
 
 
 @dataclasses.dataclass(frozen=True)

@@ -9,9 +9,9 @@ import time
 import urllib.request
 from collections.abc import Callable
 
-import load
-from client import Client, texts
-from servers import NODES, RESERVE_BYTES, Cluster
+from bench.s3 import load
+from bench.s3.client import Client, texts
+from bench.s3.servers import NODES, RESERVE_BYTES, Servers
 
 PAGE_NAMES = 1_000
 # The names of `synod bench` have this prefix, and one directory for each page.
@@ -43,7 +43,7 @@ class Turn:
     """One system's turn in a round."""
 
     system: str
-    cluster: Cluster
+    cluster: Servers
     figures: load.Figures
     synod: str
     seconds: float
@@ -90,7 +90,7 @@ class Turn:
         self.figures.add(self.system, f"etcd's puts during {name}", {"p99, times that before": beside / alone})
 
 
-def require_space(cluster: Cluster, size: Size) -> None:
+def require_space(cluster: Servers, size: Size) -> None:
     """Every client may begin a second put before the load ends."""
     needed = 2 * NODES * size.clients * size.length + RESERVE_BYTES
     if shutil.disk_usage(cluster.directory).free < needed:
@@ -126,7 +126,7 @@ def time_pages(turn: Turn, name: str, client: Client, element: str, count: int, 
     return statistics.median(times)
 
 
-def in_parallel(cluster: Cluster, count: int, request: Callable[[Client, int], object]) -> None:
+def in_parallel(cluster: Servers, count: int, request: Callable[[Client, int], object]) -> None:
     """Sends a request for each number below `count`."""
     def send(first: int) -> None:
         client = Client(cluster.endpoints[first % len(cluster.endpoints)])
@@ -202,7 +202,7 @@ def parts_beside_etcd(count: int, turn: Turn) -> None:
     turn.slowdown_of_etcd(name, seconds, abort)
 
 
-def chunks(cluster: Cluster) -> int:
+def chunks(cluster: Servers) -> int:
     """Returns the number of chunks on all nodes."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     pages = (opener.open(f"http://{endpoint}/metrics").read().decode() for endpoint in cluster.etcd_endpoints)

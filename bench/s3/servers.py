@@ -12,7 +12,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-from client import KEY_ID, REGION, SECRET, Client, Refused
+from bench.s3.client import KEY_ID, REGION, SECRET, Client, Refused
+from tests.harness.cluster import S3_PORT, Cluster
 
 NODES = 3
 START_SECONDS = 120
@@ -43,7 +44,7 @@ class Usage:
         )
 
 
-class Cluster:
+class Servers:
     """The processes of one system."""
 
     def __init__(self, directory: pathlib.Path) -> None:
@@ -118,13 +119,13 @@ class Cluster:
         return self.usage()
 
 
-Start = Callable[[Cluster], None]
+Start = Callable[[Servers], None]
 
 
 @contextlib.contextmanager
-def running(start: Start, parent: pathlib.Path) -> Iterator[Cluster]:
+def running(start: Start, parent: pathlib.Path) -> Iterator[Servers]:
     """Runs a new cluster, and removes it with its data."""
-    cluster = Cluster(pathlib.Path(tempfile.mkdtemp(prefix="compare-s3.", dir=parent)).resolve())
+    cluster = Servers(pathlib.Path(tempfile.mkdtemp(prefix="compare-s3.", dir=parent)).resolve())
     try:
         start(cluster)
         cluster.await_puts()
@@ -136,20 +137,16 @@ def running(start: Start, parent: pathlib.Path) -> Iterator[Cluster]:
         shutil.rmtree(cluster.directory)
 
 
-def start_synod(program: str, consensus: str, cluster: Cluster) -> None:
-    cluster.endpoints, cluster.etcd_endpoints, peers = cluster.addresses(), cluster.addresses(), cluster.addresses()
-    members = ",".join(f"n{node}=http://{peer}" for node, peer in enumerate(peers))
-    for node in range(NODES):
-        cluster.spawn(
-            program, "start", f"--name=n{node}", f"--data-dir=n{node}", f"--consensus={consensus}",
-            f"--initial-cluster={members}", f"--listen-peer-urls=http://{peers[node]}",
-            f"--listen-client-urls=http://{cluster.etcd_endpoints[node]}",
-            f"--listen-s3-urls=http://{cluster.endpoints[node]}",
-            f"--files-reserve-bytes={RESERVE_BYTES}", "--files-keep-deleted=0s",
-        )
+def start_synod(program: str, consensus: str, cluster: Servers) -> None:
+    nodes = Cluster(cluster.directory, program, consensus,
+                    [f"--files-reserve-bytes={RESERVE_BYTES}", "--files-keep-deleted=0s"], NODES)
+    cluster.endpoints, cluster.etcd_endpoints = nodes.addresses(S3_PORT), nodes.addresses()
+    for name in nodes.members:
+        nodes.launch(name, program)
+        cluster.processes.append(nodes.processes[name])
 
 
-def start_garage(program: str, cluster: Cluster) -> None:
+def start_garage(program: str, cluster: Servers) -> None:
     """Both syncs are on, so that it promises what Synod does."""
     cluster.endpoints, peers = cluster.addresses(), cluster.addresses()
 
@@ -180,7 +177,7 @@ def start_garage(program: str, cluster: Cluster) -> None:
     garage(0, "key", "allow", "--create-bucket", KEY_ID)
 
 
-def start_seaweedfs(program: str, cluster: Cluster) -> None:
+def start_seaweedfs(program: str, cluster: Servers) -> None:
     """A master, three volume servers and one gateway. It does not sync."""
     def free_port() -> int:
         """Its parts expect each other's gRPC at a fixed distance from HTTP."""

@@ -1,28 +1,19 @@
-"""What clients do on each day of `ageing.py`. A feature that stores data adds a class to `KINDS`."""
+"""What clients do on each day of `test_ageing.py`. A feature that stores data adds a class to `KINDS`."""
 
 import contextlib
 import dataclasses
-import importlib
-import logging
 import subprocess
 from typing import Any
 
-from files_http import KIB, AccessKey, Content, Gateway
-from hadoop_http import WebHdfs
-from lifecycle_data import client_tls
-from sagas_http import Coordinator, saga
-from sagas_tools import Service, base_url
-from secure_cluster import (
-    KAFKA_PORT,
-    ROOT_USER,
-    S3_PORT,
-    WEBHDFS_PORT,
-    ZOOKEEPER_PORT,
-    SecureCluster,
-    eventually,
-    expect,
-)
-from streams_installs import library
+from tests.cluster.lifecycle_data import client_tls
+from tests.hadoop.webhdfs import WebHdfs
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import KAFKA_PORT, ROOT_USER, S3_PORT, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.s3 import KIB, AccessKey, Content, Gateway
+from tests.sagas.api import Coordinator, saga
+from tests.sagas.tools import Service, base_url
+from tests.streams.installs import library
+from tests.zookeeper.installs import kazoo
 
 # The node of the clients that stay connected.
 HOME = "n1"
@@ -43,7 +34,7 @@ class Day:
 class Kind:
     """One kind of data. Its constructor connects the clients that stay."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         self.cluster = cluster
 
     def live(self, day: Day) -> None:
@@ -56,7 +47,7 @@ class Kind:
 class Keys(Kind):
     """Keys, leases and locks, beside one watch that lasts."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
         self.seen = cluster.directory / "watched"
         revision = cluster.read("put", "day", "day-0")["revision"]
@@ -82,7 +73,7 @@ class Keys(Kind):
 class KeySpaces(Kind):
     """Commits with ids over two key spaces, and each week a key space that is deleted again."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
         cluster.run("keyspace", "create", "orders", "--port=24001")
 
@@ -102,15 +93,14 @@ class KeySpaces(Kind):
 class Znodes(Kind):
     """Sessions with watches and ephemeral znodes, beside one session that lasts."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
-        logging.getLogger("kazoo").setLevel(logging.CRITICAL)
         self.old = self.connect(HOME, ROOT_USER, stack)
         self.old.create("/old", ephemeral=True)
 
     def connect(self, node: str, user: tuple[str, str], stack: contextlib.ExitStack) -> Any:
         files = self.cluster.directory
-        client = importlib.import_module("kazoo.client").KazooClient(
+        client = kazoo("client").KazooClient(
             hosts=f"{self.cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30, use_ssl=True, ca=files / "ca.pem",
             certfile=files / "me.pem", keyfile=files / "me.key", auth_data=[("digest", ":".join(user))])
         stack.callback(client.close)
@@ -151,7 +141,7 @@ class Files(Kind):
 class Sagas(Kind):
     """A saga that succeeds, and a TCC transaction that its client abandons. Both are left to expire."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
         self.service = stack.enter_context(Service().running())
         self.token = cluster.run("saga", "token", ROOT_USER[0]).strip()
@@ -166,7 +156,7 @@ class Topics(Kind):
     """A topic that is deleted, and a producer and a consumer group that are left to expire. One consumer and two
     producers last; one of those is quiet for weeks."""
 
-    def __init__(self, cluster: SecureCluster, stack: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
         self.kafka = library("confluent_kafka")
         for topic in ("events", "rare"):

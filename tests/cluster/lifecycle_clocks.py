@@ -1,51 +1,18 @@
-"""The step of `lifecycle.py` in which the members' wall clocks are wrong."""
+"""The step of `test_lifecycle.py` in which the members' wall clocks are wrong."""
 
 import datetime
 import json
-import pathlib
-import struct
-import subprocess
 import time
-from collections.abc import Sequence
 
-from lifecycle_data import Topics
-from secure_cluster import NAMES, SecureCluster, eventually, expect
+from tests.cluster.lifecycle_data import Topics
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import DAY_SECONDS, Cluster
 
-DAY_SECONDS = 24 * 3600
 # Its messages expire after more than one round of the members' samples.
 CANARY, CANARY_RETENTION = "app-canary", "retention.ms=6000"
 
 
-class ShiftableCluster(SecureCluster):
-    """Each node has a wall clock of its own. The certificates are two months old, for clocks that are behind."""
-
-    def __init__(self, directory: pathlib.Path, synod: str, consensus: str) -> None:
-        self.directory = directory
-        source = pathlib.Path(__file__).resolve().parent / "shifted_clock.c"
-        subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", directory / "shift.so", source, "-ldl"],
-                       check=True)
-        for name in (*NAMES, "openssl"):
-            (directory / f"{name}.shift").write_bytes(bytes(8))
-        self.shift(-60, "openssl")
-        super().__init__(directory, synod, consensus)
-
-    def shift(self, days: int, *names: str) -> None:
-        for name in names:
-            with open(self.directory / f"{name}.shift", "r+b") as file:
-                file.write(struct.pack("q", days * DAY_SECONDS))
-
-    def shifted(self, name: str) -> list[str]:
-        return ["env", f"LD_PRELOAD={self.directory}/shift.so", f"CLOCK_SHIFT_FILE={self.directory}/{name}.shift"]
-
-    def openssl(self, words: str) -> None:
-        subprocess.run([*self.shifted("openssl"), "openssl", *words.split()], cwd=self.directory, check=True,
-                       capture_output=True)
-
-    def launch(self, name: str, binary: str, *more: str, wrapper: Sequence[str] = ()) -> None:
-        super().launch(name, binary, *more, wrapper=[*wrapper, *self.shifted(name)])
-
-
-def await_finding(cluster: SecureCluster, kind: str, text: str) -> None:
+def await_finding(cluster: Cluster, kind: str, text: str) -> None:
     def is_found() -> None:
         findings = json.loads(cluster.attempt("--output=json", "cluster", "health").stdout or "{}").get("findings", [])
         expect(any(it["kind"] == kind and text in it["text"] for it in findings), f"no {kind} for {text}: {findings}")
@@ -53,30 +20,30 @@ def await_finding(cluster: SecureCluster, kind: str, text: str) -> None:
     eventually(is_found)
 
 
-def await_state(cluster: SecureCluster, state: str) -> None:
-    for name in NAMES:
+def await_state(cluster: Cluster, state: str) -> None:
+    for name in cluster.members:
         eventually(lambda: expect((found := cluster.read("cluster", "clock", at=name))["state"] == state,
                                   f"the time of {name} is not {state}: {found}"))
 
 
 def send_canaries(topics: Topics) -> None:
     """One for each partition, so for each data group."""
-    producer = topics.kafka.Producer(topics.settings(NAMES[0]))
+    producer = topics.kafka.Producer(topics.settings("n1"))
     for partition in range(topics.partitions):
         producer.produce(CANARY, b"tweet", partition=partition)
     expect(producer.flush(60) == 0, "the canaries are not written")
 
 
-def canaries(cluster: SecureCluster) -> int:
+def canaries(cluster: Cluster) -> int:
     partitions = cluster.read("topic", "describe", CANARY)["partitions"]
     expect(all(it["end_offset"] is not None for it in partitions), f"not all partitions respond: {partitions}")
     return sum(it["end_offset"] - it["start_offset"] for it in partitions)
 
 
-def set_each_clock_wrong(cluster: ShiftableCluster, topics: Topics) -> None:
+def set_each_clock_wrong(cluster: Cluster, topics: Topics) -> None:
     """Retention must go on by the right time. The caller checks afterwards that no other data has expired."""
     cluster.run("topic", "create", CANARY, f"--partitions={topics.partitions}", f"--config={CANARY_RETENTION}")
-    for name in NAMES:
+    for name in cluster.members:
         for days in (30, -30):
             cluster.shift(days, name)
             await_finding(cluster, "clock-offset", f"clock of {name}")
@@ -87,15 +54,15 @@ def set_each_clock_wrong(cluster: ShiftableCluster, topics: Topics) -> None:
             cluster.shift(0, name)
 
 
-def set_all_clocks_wrong(cluster: ShiftableCluster, topics: Topics) -> None:
+def set_all_clocks_wrong(cluster: Cluster, topics: Topics) -> None:
     """Expiry must pause, and resume when the clocks are right again."""
     for shifts, state, cause in (((30,) * 5, "jumped", "ahead"), ((30, 20, 10, -10, -20), "disagreement", "agrees")):
-        for name, days in zip(NAMES, shifts, strict=True):
+        for name, days in zip(cluster.members, shifts, strict=True):
             cluster.shift(days, name)
         await_state(cluster, state)
         await_finding(cluster, "time-unconfirmed", cause)
         send_canaries(topics)
-    cluster.shift(0, *NAMES)
+    cluster.shift(0, *cluster.members)
     await_state(cluster, "confirmed")
     # The canaries of the jump arrived a month in the future. Their retention begins a minute after it is undone.
     eventually(lambda: expect(canaries(cluster) == 0, "retention does not resume"), 200)

@@ -1,12 +1,10 @@
-"""The kinds of data that `lifecycle.py` follows. A feature that stores data or opens a port adds a class to `KINDS`."""
+"""The kinds of data of `test_lifecycle.py`. A feature that stores data or opens a port adds a class to `KINDS`."""
 
 import abc
 import contextlib
 import dataclasses
 import http.client
-import importlib
 import json
-import logging
 import socket
 import ssl
 import threading
@@ -14,13 +12,10 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
-from files_cluster import create_key
-from files_disk import INLINE_BYTES_MAX, copies, marks_of_parts
-from files_http import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
-from hadoop_http import Status, WebHdfs, expect_exception
-from sagas_http import Coordinator, saga
-from sagas_tools import Service, base_url
-from secure_cluster import (
+from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
+from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import (
     CLIENT_PORT,
     KAFKA_PORT,
     PEER_PORT,
@@ -29,13 +24,14 @@ from secure_cluster import (
     S3_PORT,
     WEBHDFS_PORT,
     ZOOKEEPER_PORT,
-    Failed,
-    SecureCluster,
+    Cluster,
     User,
-    eventually,
-    expect,
 )
-from streams_installs import library
+from tests.harness.s3 import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
+from tests.sagas.api import Coordinator, saga
+from tests.sagas.tools import Service, base_url
+from tests.streams.installs import library
+from tests.zookeeper.installs import kazoo
 
 # May read and write `app/`.
 APP = ("app", "password of app")
@@ -51,7 +47,7 @@ KEY_SECRET_FILE = "key-secret"
 class Kind(abc.ABC):
     """One kind of data, with what the cluster has acknowledged of it."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
 
     @abc.abstractmethod
@@ -67,7 +63,7 @@ class Kind(abc.ABC):
         """Checks that a node refuses clients without the right."""
 
 
-def add_user(cluster: SecureCluster, user: tuple[str, str], /, **options: Any) -> None:
+def add_user(cluster: Cluster, user: tuple[str, str], /, **options: Any) -> None:
     (cluster.directory / "new-password").write_text(user[1])
     cluster.run("user", "add", user[0], "--new-password-file=new-password", **options)
 
@@ -170,12 +166,11 @@ class Billing(KeySpace):
 class Znodes(Kind):
     """ZooKeeper's tree with versions, ACLs and the counters of sequential znodes, through kazoo."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
-        self.kazoo = importlib.import_module("kazoo.client")
-        self.errors = importlib.import_module("kazoo.exceptions")
-        self.security = importlib.import_module("kazoo.security")
-        logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+        self.kazoo = kazoo("client")
+        self.errors = kazoo("exceptions")
+        self.security = kazoo("security")
 
     @contextlib.contextmanager
     def session(self, node: str, user: User) -> Iterator[Any]:
@@ -244,7 +239,7 @@ class Members(Kind):
         raise Failed(f"the peer port of {node} takes a client's certificate")
 
 
-def client_tls(cluster: SecureCluster) -> ssl.SSLContext:
+def client_tls(cluster: Cluster) -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=cluster.directory / "ca.pem")
     context.load_cert_chain(cluster.directory / "me.pem", cluster.directory / "me.key")
     return context
@@ -253,7 +248,7 @@ def client_tls(cluster: SecureCluster) -> ssl.SSLContext:
 class Files(Kind):
     """Objects with their headers, and the access keys and rights of users, from cluster version 3 on."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.contents: dict[str, Content] = {}
         self.headers: dict[str, list[str | None]] = {}
@@ -271,7 +266,7 @@ class Files(Kind):
 
     def begin(self, node: str) -> None:
         self.cluster.run("role", "grant-permission", "app", "readwrite", "--files=app")
-        self.key, self.guest_key = create_key(self.cluster, APP[0]), create_key(self.cluster, GUEST[0])
+        self.key, self.guest_key = self.cluster.create_key(APP[0]), self.cluster.create_key(GUEST[0])
         self.cluster.run("user", "key", "export-secret", KEY_SECRET_FILE)
         gateway = self.gateway(node)
         eventually(lambda: gateway.request("PUT", "app").expect(200, "creating a bucket"))
@@ -340,7 +335,7 @@ class Directories(Kind):
     # S3 would not create this bucket.
     top = "/App_Data"
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         # All are inline: `Files` follows chunks.
         self.contents: dict[str, Content] = {}
@@ -361,7 +356,7 @@ class Directories(Kind):
             if self.cluster.read("cluster", "status")["version"] < 3:
                 return
             self.cluster.run("role", "grant-permission", "app", "readwrite", f"--files={self.top[1:]}")
-            self.key, self.guest_key = create_key(self.cluster, APP[0]), create_key(self.cluster, GUEST[0])
+            self.key, self.guest_key = self.cluster.create_key(APP[0]), self.cluster.create_key(GUEST[0])
             eventually(lambda: self.web(node).change("MKDIRS", self.top))
         web, staged, done = self.web(node), f"{self.top}/staged", f"{self.top}/step={step}"
         self.contents[f"{done}/zürich a+b"] = content = Content(f"directories {step}", INLINE_BYTES_MAX)
@@ -400,7 +395,7 @@ class Commits(Kind):
 
     places = ("", "in orders ", "in billing ")
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.steps: list[int] = []
 
@@ -455,7 +450,7 @@ class Commits(Kind):
 class Sagas(Kind):
     """Finished and open transactions, and their tokens, from cluster version 3 on. Each step ends the open ones."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.statuses: dict[str, str] = {}
         self.token = self.guest_token = ""
@@ -502,7 +497,7 @@ class Topics(Kind):
 
     topic, group, partitions, retention = "app-events", "app-readers", 5, "123456789"
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.kafka, self.admin = library("confluent_kafka"), library("confluent_kafka.admin")
         # Each partition has one message of each, and the group has read all but the last.
@@ -616,7 +611,7 @@ class Console(Kind):
 class Definitions(Kind):
     """The views of SQL and their owners, from cluster version 3 on. Only a binary with the engine has any."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self.steps: list[int] = []
 
@@ -642,7 +637,7 @@ class Definitions(Kind):
 class Monitoring(Kind):
     """The cluster's health, and its records of backups from cluster version 3 on."""
 
-    def __init__(self, cluster: SecureCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         # The newest first. A restore begins without any.
         self.backups: list[str] = []

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Steps a cluster of three nodes, with TLS and users, through a year, and checks that it does not grow.
 
     clients/ageing.py [--consensus raft|paxos] [--days COUNT] [--without EXPIRY] [--synod BINARY]
@@ -8,7 +7,6 @@ each kind, files, descriptors, memory, metric series and the work of a restart a
 middle of the run, and in its last week.
 """
 
-import argparse
 import collections
 import concurrent.futures
 import contextlib
@@ -16,23 +14,24 @@ import json
 import os
 import pathlib
 import re
-import signal
-import tempfile
 import time
 
-from ageing_days import HOME, KINDS, WEEK, Day
-from files_cluster import create_key
-from installs import use_python_packages
-from lifecycle import HERE, TARGET
-from lifecycle_data import add_user, client_tls
-from sagas_http import send
-from secure_cluster import CLIENT_PORT, ROOT_USER, Failed, SecureCluster, eventually, expect
+import pytest
+
+from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day
+from tests.cluster.lifecycle_data import add_user, client_tls
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import CLIENT_PORT, ROOT_USER, Cluster
+from tests.harness.run import Run
+from tests.sagas.api import send
 
 NODES = ("n1", "n2", "n3")
 # It alone is restarted, so the others show what a year of uptime leaves in memory.
 RESTARTED = "n3"
 # The first is from the production guide. With the others, a day fills buffers as a busy day would.
 FLAGS = ("--auto-compaction-retention=1h", "--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
+# The first weeks fill the cluster.
+DAYS, DAYS_MIN = 365, 60
 TEN_YEARS = "87600h"
 # The flag that switches each expiry off, and a figure that must then grow.
 EXPIRIES = {
@@ -54,14 +53,8 @@ Figures = dict[str, list[float]]
 
 
 class Ageing:
-    def __init__(self, cluster: SecureCluster, flags: list[str]) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.tls = cluster, client_tls(cluster)
-        self.flags = ["--initial-cluster=" + ",".join(f"{it}={cluster.peer_url(it)}" for it in NODES), *flags]
-
-    def start(self, *nodes: str) -> None:
-        for node in nodes:
-            self.cluster.launch(node, self.cluster.synod, *self.flags)
-        self.cluster.await_ready(*nodes)
 
     def is_healthy(self) -> None:
         self.cluster.run("cluster", "health")
@@ -73,7 +66,7 @@ class Ageing:
         run("role", "grant-permission", name, "readwrite", "--prefix", f"{name}/")
         for role in (name, "root"):
             run("user", "grant-role", name, role)
-        return Day(number, NODES[number % len(NODES)], name, (name, "password"), create_key(self.cluster, name))
+        return Day(number, NODES[number % len(NODES)], name, (name, "password"), self.cluster.create_key(name))
 
     def end_day(self, day: Day) -> None:
         self.cluster.run("user", "delete", day.name)
@@ -106,7 +99,7 @@ class Ageing:
     def measure_restart(self) -> dict[str, float]:
         """The work until the node is ready. The time on the wall depends on the machine's other load."""
         self.cluster.stop(RESTARTED)
-        self.start(RESTARTED)
+        self.cluster.start(RESTARTED)
         ticks = self.process_file(RESTARTED, "stat").read_text().rsplit(")", 1)[1].split()[11:13]
         read_bytes = int(self.process_file(RESTARTED, "io").read_text().split()[1])
         eventually(self.is_healthy)
@@ -118,7 +111,7 @@ class Ageing:
         ends = (middle, days)
         weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
         began = time.monotonic()
-        self.start(*NODES)
+        self.cluster.start(*NODES)
         with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
             kinds = [kind(self.cluster, stack) for kind in KINDS]
             for number in range(1, days + 1):
@@ -163,37 +156,24 @@ def growth(middle: Figures, end: Figures, weeks: int) -> list[str]:
     return grown
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--consensus", choices=("raft", "paxos"), default="raft", help="default: raft")
-    parser.add_argument("--days", type=int, default=365, help="default: 365; at least 60")
-    parser.add_argument("--without", action="append", default=[], choices=EXPIRIES,
-                        help="switch this expiry off, and expect the check to notice; can be repeated")
-    parser.add_argument("--synod", default=TARGET / "debug" / "synod", help="the binary; default: %(default)s")
-    arguments = parser.parse_args()
-    if arguments.days < 60:
-        parser.error("--days: the first weeks fill the cluster, so at least 60 are needed")
-    # So that the nodes end with the check.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    use_python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt")
-    with tempfile.TemporaryDirectory() as directory:
-        cluster = SecureCluster(pathlib.Path(directory), os.path.abspath(arguments.synod), arguments.consensus)
-        try:
-            flags = [*FLAGS, *(EXPIRIES[it][0] for it in arguments.without)]
-            middle = min(180, arguments.days // 2)
-            grown = growth(*Ageing(cluster, flags).live(middle, arguments.days), (arguments.days - middle) // WEEK)
-        except (Failed, SystemExit) as failure:
-            cluster.print_logs()
-            raise SystemExit(f"failed: {failure}") from failure
-        finally:
-            cluster.kill(*cluster.running())
-    print(*(f"  GROWS {line}" for line in grown), sep="\n")
-    if unnoticed := [it for it in arguments.without if not any(EXPIRIES[it][1] in line for line in grown)]:
-        raise SystemExit(f"failed: the check does not notice that these expiries are off: {unnoticed}")
-    if grown and not arguments.without:
-        raise SystemExit("failed: the cluster grows with its age")
-    print("the check notices each expiry that is off" if arguments.without else "no other figure grows")
+def grown_with_age(run: Run, days: int, *flags: str) -> list[str]:
+    middle = min(180, days // 2)
+    with run.secure_nodes(*FLAGS, *flags, size=len(NODES)) as cluster:
+        return growth(*Ageing(cluster).live(middle, days), (days - middle) // WEEK)
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.consensus("raft")
+@pytest.mark.timeout(1800)
+def test_nothing_grows(run: Run) -> None:
+    """No figure grows between day 180 and day 365, except for the one record that each deleted key space leaves."""
+    grown = grown_with_age(run, run.scaled(DAYS, DAYS_MIN))
+    expect(not grown, "\n".join(["the cluster grows with its age:", *grown]))
+
+
+@pytest.mark.consensus("paxos")
+@pytest.mark.parametrize("expiry", [pytest.param(it, marks=[pytest.mark.huge] * (it != "sagas")) for it in EXPIRIES])
+def test_notices_missing_expiry(run: Run, expiry: str) -> None:
+    """With one expiry switched off, its records are found to grow."""
+    flag, figure = EXPIRIES[expiry]
+    grown = grown_with_age(run, DAYS_MIN, flag)
+    expect(any(figure in line for line in grown), f"the {figure} are not among {grown}")

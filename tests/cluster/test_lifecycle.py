@@ -1,37 +1,26 @@
-#!/usr/bin/env python3
-"""Takes one cluster of five nodes, with TLS, users and every kind of data, through its life by the documented commands.
+"""Takes one cluster, with TLS, users and every kind of data, through its life by the documented commands.
 
     clients/lifecycle.py [--consensus raft|paxos] [--synod BINARY] [--released BINARY]
 
 After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
-The check runs in a network namespace of its own, which it slows down with `tc` while it replaces disks.
 """
 
-import argparse
 import contextlib
-import os
-import pathlib
 import re
 import shlex
-import signal
 import subprocess
-import sys
-import tempfile
 import time
 from collections.abc import Iterator
 
-from cluster import TIMEOUT_SECONDS
-from installs import release, use_python_packages
-from lifecycle_clocks import ShiftableCluster, set_all_clocks_wrong, set_each_clock_wrong
-from lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Monitoring, Sagas, Topics
-from secure_cluster import NAMES, Failed, eventually, expect
-from streams_installs import library
+import pytest
 
-HERE = pathlib.Path(__file__).resolve().parent
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target"))
-# The release that the cluster begins with.
-RELEASED = "61394d7"
-EXISTING = "--initial-cluster-state=existing"
+from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_wrong
+from tests.cluster.lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Members, Monitoring, Sagas, Topics
+from tests.harness.cargo import SECOND_RELEASE, release
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
+from tests.harness.cluster import EXISTING, Cluster
+from tests.harness.run import Run
+
 # These nodes write tables often, and may compress them only once the released binary cannot come back.
 TUNED_NODES, TUNING = ("n1", "n3", "n5"), ("--compression=lz4", "--flush-bytes=65536")
 # Exit codes of a node or of `synod recover`.
@@ -52,13 +41,14 @@ def slow_network() -> Iterator[None]:
 class Lifecycle:
     """The steps, which follow the procedures in docs/guides/."""
 
-    def __init__(self, cluster: ShiftableCluster, released: str) -> None:
-        self.cluster, self.old, self.new = cluster, released, cluster.synod
+    def __init__(self, cluster: Cluster, first: str) -> None:
+        """The nodes begin with the binary `first`."""
+        self.cluster, self.old, self.new = cluster, first, cluster.synod
         self.kinds = [kind(cluster) for kind in KINDS]
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
         self.monitoring = next(kind for kind in self.kinds if isinstance(kind, Monitoring))
         self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
-        self.writes = 0
+        self.names, self.writes = cluster.members, 0
         self.began = time.monotonic()
 
     def check(self, step: str, *, writes: bool = True) -> None:
@@ -114,8 +104,8 @@ class Lifecycle:
             eventually(self.is_healthy)
 
     def begin(self) -> None:
-        self.start(self.old, *NAMES)
-        self.check(f"five nodes of {RELEASED}")
+        self.start(self.old, *self.names)
+        self.check("the nodes have started")
 
     def upgrade(self) -> None:
         self.exchange(self.new, "n1", "n2", "n3")
@@ -132,14 +122,25 @@ class Lifecycle:
         self.cluster.run("cluster", "status", at="n2")
         self.cluster.stop("n2")
         self.cluster.launch("n2", self.old)
-        expect(self.cluster.processes.pop("n2").wait(60) == UNKNOWN_FORMAT, f"{RELEASED} opens an upgraded directory")
+        expect(self.cluster.processes.pop("n2").wait(60) == UNKNOWN_FORMAT,
+               f"{SECOND_RELEASE} opens an upgraded directory")
         self.start(self.new, "n2")
         self.check("the cluster version is raised")
 
     def restart(self) -> None:
-        self.cluster.kill(*NAMES)
-        self.start(self.new, *NAMES)
+        self.cluster.kill(*self.names)
+        self.start(self.new, *self.names)
         self.check("all nodes were killed and started again")
+
+    def lose_leader(self) -> None:
+        lost = self.cluster.kill_leader()
+        for node in self.cluster.running():
+            for kind in self.kinds:
+                # These two would report the loss.
+                if not isinstance(kind, Members | Monitoring):
+                    eventually(lambda: kind.compare(node))
+        self.start(self.new, lost)
+        self.check(f"the leader {lost} was killed and started again")
 
     def wrong_clocks(self) -> None:
         set_each_clock_wrong(self.cluster, self.topics)
@@ -164,7 +165,7 @@ class Lifecycle:
         """As docs/guides/members.md says, and without any other pause."""
         bulk = self.files.add_bulk(BULK_FILES)
         with slow_network():
-            for name in NAMES:
+            for name in self.names:
                 eventually(lambda: self.cluster.run("member", "check", name), TIMEOUT_SECONDS)
                 lost = self.member_ids()[name]
                 self.cluster.kill(name)
@@ -172,7 +173,7 @@ class Lifecycle:
                 eventually(lambda: self.replace(name, lost), TIMEOUT_SECONDS)
                 self.cluster.launch(name, self.new, EXISTING)
                 self.cluster.await_ready(name)
-        eventually(lambda: self.cluster.run("member", "check", NAMES[0]), TIMEOUT_SECONDS)
+        eventually(lambda: self.cluster.run("member", "check", self.names[0]), TIMEOUT_SECONDS)
         self.check("all disks are replaced in turn, on a slow network")
         self.files.delete(bulk)
 
@@ -197,12 +198,12 @@ class Lifecycle:
         self.check("a deleted key space is restored")
 
     def restore_cluster(self) -> None:
-        elsewhere = min(set(NAMES) - set(self.hosts("orders")))
+        elsewhere = min(set(self.names) - set(self.hosts("orders")) or self.names)
         self.cluster.run("backup", "create", "backups", at=elsewhere)
         self.cluster.run("backup", "remove", "backups", "--keep=1")
         self.cluster.run("backup", "verify", "backups")
-        self.cluster.kill(*NAMES)
-        self.cluster.wipe(*NAMES)
+        self.cluster.kill(*self.names)
+        self.cluster.wipe(*self.names)
         self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
                          f"--key-secret-file={KEY_SECRET_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
@@ -211,21 +212,21 @@ class Lifecycle:
         eventually(lambda: expect(self.cluster.read("cluster", "clock")["state"] == "restored", "expiry does not wait"))
         self.cluster.run("cluster", "clock", "accept")
         self.check("all disks are lost, and the backup is restored")
-        self.add_members(*NAMES[1:])
+        self.add_members(*self.names[1:])
         self.cluster.run("cluster", "apply")
         eventually(lambda: expect(not self.cluster.read("cluster", "plan")["has_begun"], "the plan is not done"))
-        self.check("the restored cluster has five members")
+        self.check("the restored cluster has all members")
 
     def recover(self) -> None:
         """Loses three nodes. One survivor lacks `orders`; it is continued, and the other one saves what it lacks."""
         hosts = {name: set(self.hosts(name)) for name in ("orders", "billing")}
-        pairs = [(one, other) for one in NAMES for other in NAMES if one not in hosts["orders"]
+        pairs = [(one, other) for one in self.names for other in self.names if one not in hosts["orders"]
                  and all({one, other} & it for it in hosts.values())]
         survivor, helper = pairs[0]
         # Every replica has every write once each node has read it.
         self.check("nothing is in flight", writes=False)
-        self.cluster.kill(*NAMES)
-        self.cluster.wipe(*(set(NAMES) - {survivor, helper}))
+        self.cluster.kill(*self.names)
+        self.cluster.wipe(*(set(self.names) - {survivor, helper}))
         self.files.lost, lost_for_good = self.files.lacking_at(survivor), self.files.lacking_at(survivor, helper)
         absent = [name for name, members in hosts.items() if survivor not in members]
         recover = ("recover", f"--data-dir={survivor}")
@@ -240,7 +241,7 @@ class Lifecycle:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
         self.check(f"the majority is lost, and {survivor} continues with key spaces from {helper}")
         self.cluster.wipe_all_but_chunks(helper)
-        self.add_members(*(name for name in NAMES if name != survivor))
+        self.add_members(*(name for name in self.names if name != survivor))
         self.files.lost = lost_for_good
         self.check("the recovered cluster has five members")
         self.check("it has what was written last", writes=False)
@@ -250,43 +251,23 @@ class Lifecycle:
         return [replica["member"] for replica in listed[key_space]["replicas"]]
 
 
-def check(consensus: str, synod: str, released: str) -> None:
-    print(consensus, flush=True)
-    with tempfile.TemporaryDirectory() as directory:
-        cluster = ShiftableCluster(pathlib.Path(directory), synod, consensus)
+@pytest.mark.consensus("raft", "paxos")
+@pytest.mark.timeout(2400)
+def test_whole(run: Run) -> None:
+    """Five nodes are upgraded from the second release, and go through every step of `Lifecycle`."""
+    need("tc")
+    released = release(SECOND_RELEASE)
+    with run.secure_nodes(has_own_clocks=True) as cluster:
         life = Lifecycle(cluster, released)
-        try:
-            for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.replace_member,
-                         life.replace_all_disks, life.restore_key_space, life.restore_cluster, life.recover):
-                step()
-        except (Failed, SystemExit) as failure:
-            cluster.print_logs()
-            raise SystemExit(f"failed: {failure}") from failure
-        finally:
-            cluster.kill(*cluster.running())
+        for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.replace_member,
+                     life.replace_all_disks, life.restore_key_space, life.restore_cluster, life.recover):
+            step()
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--consensus", choices=("raft", "paxos"), help="consensus protocol; default: both")
-    parser.add_argument("--synod", default=TARGET / "debug" / "synod", help="the binary; default: %(default)s")
-    parser.add_argument("--released", help=f"the binary of {RELEASED}; default: built from the history")
-    parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
-    arguments = parser.parse_args()
-    # So that the nodes end with the check.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    use_python_packages(TARGET / "clients" / "lifecycle", HERE / "lifecycle.txt")
-    synod, released = map(os.path.abspath, (arguments.synod, arguments.released or release(RELEASED, TARGET)))
-    if not arguments.isolated:
-        # This is the last installation that needs the network.
-        library("confluent_kafka")
-        again = [sys.executable, *sys.argv, f"--synod={synod}", f"--released={released}", "--isolated"]
-        os.execvp("unshare", ["unshare", "--map-root-user", "--net", *again])
-    subprocess.run("ip link set lo up".split(), check=True)
-    for consensus in [arguments.consensus] if arguments.consensus else ["raft", "paxos"]:
-        check(consensus, synod, released)
-    print("nothing was lost, and every client without rights was refused")
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.smoke
+def test_small(run: Run) -> None:
+    """Three nodes of this binary lose their leader, a disk, a key space, and all disks."""
+    with run.secure_nodes(size=3) as cluster:
+        life = Lifecycle(cluster, run.synod)
+        for step in (life.begin, life.lose_leader, life.replace_member, life.restore_key_space, life.restore_cluster):
+            step()

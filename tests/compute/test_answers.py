@@ -4,13 +4,16 @@ import json
 import pathlib
 from typing import Any
 
-from compute_queries import IN_STAGES
-from compute_tools import duckdb, expect_refusal, rows_of, sql, store
-from files_cluster import BUCKET, Run, in_parallel
-from files_tools import HERE
-from secure_cluster import expect
+import pytest
 
-QUERIES = HERE / "compute" / "answers.sql"
+from tests.compute.tools import IN_STAGES, SOURCES, duckdb, expect_refusal, rows_of, sql, store
+from tests.harness.checks import expect, in_parallel
+from tests.harness.cluster import BUCKET
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
+
+QUERIES = SOURCES / "answers.sql"
 # The number of files of each table, and of rows in a file.
 TABLES = {"t": (7, 60), "u": (4, 10)}
 
@@ -41,7 +44,7 @@ def comparable(rows: list[list[Any]]) -> list[str]:
     return sorted(map(json.dumps, rows))
 
 
-def answers(run: Run) -> None:
+def test_answers(run: Run) -> None:
     """Subqueries with NULLs, joins without equality, set operations and windows return DuckDB's rows."""
     queries = [line for line in QUERIES.read_text().splitlines() if line and not line.startswith("--")]
     tables = write_tables(run)

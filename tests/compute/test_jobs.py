@@ -17,10 +17,14 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from compute_tools import add_user, expect_refusal, sql, store
-from files_cluster import BUCKET, FilesCluster, Run
-from secure_cluster import CLIENT_PORT, REFUSED, eventually, expect
+import pytest
+
+from tests.compute.tools import add_user, expect_refusal, sql, store
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, Cluster
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
 
 ROOT = f"s3://{BUCKET}"
 WORDS = b"b\na\nb\n"
@@ -39,7 +43,7 @@ exec cat
 class HeldJob:
     """A MapReduce job whose mapper waits until the scenario releases it."""
 
-    def __init__(self, cluster: FilesCluster, name: str) -> None:
+    def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster, self.output, self.release_file = cluster, f"{ROOT}/{name}", cluster.directory / f"{name}-release"
         (cluster.directory / "mapper.sh").write_text(MAPPER)
         self.words = ["mapreduce", "--input", f"{ROOT}/words.txt", "--output", self.output,
@@ -71,12 +75,12 @@ class HeldJob:
         eventually(lambda: expect(not any(it() for it in is_alive), "a mapper still runs"))
 
 
-def store_inputs(cluster: FilesCluster) -> None:
+def store_inputs(cluster: Cluster) -> None:
     store(cluster, f"{ROOT}/words.txt", WORDS)
     store(cluster, f"{ROOT}/numbers.csv", b"n\n1\n2\n")
 
 
-def expect_files(cluster: FilesCluster, *outputs: str) -> None:
+def expect_files(cluster: Cluster, *outputs: str) -> None:
     """Nothing exists but the inputs and these outputs; in particular, no staging directory."""
     listed = cluster.run("--output=json", "files", "ls", "--recursive", f"{ROOT}/")
     names = {json.loads(line)["key"].split("/")[0] for line in listed.splitlines()}
@@ -84,7 +88,7 @@ def expect_files(cluster: FilesCluster, *outputs: str) -> None:
 
 
 @contextlib.contextmanager
-def client(cluster: FilesCluster, *words: str, stderr: int = subprocess.PIPE,
+def client(cluster: Cluster, *words: str, stderr: int = subprocess.PIPE,
            **options: Any) -> Iterator[subprocess.Popen[str]]:
     # Under `nohup`, or in the background of a script, the client would inherit that these signals are ignored.
     command = ["env", "--default-signal=HUP,INT", *cluster.command(*words, **options)]
@@ -96,7 +100,7 @@ def client(cluster: FilesCluster, *words: str, stderr: int = subprocess.PIPE,
             it.kill()
 
 
-def running_job(cluster: FilesCluster) -> str:
+def running_job(cluster: Cluster) -> str:
     """The id of the only job that runs, once it has tasks."""
     def find() -> str:
         jobs = cluster.read("job", "list", "--running")
@@ -106,17 +110,17 @@ def running_job(cluster: FilesCluster) -> str:
     return eventually(find)
 
 
-def metrics(cluster: FilesCluster, name: str) -> dict[str, int]:
+def metrics(cluster: Cluster, name: str) -> dict[str, int]:
     with urllib.request.urlopen(f"http://{cluster.host(name)}:{CLIENT_PORT}/metrics", timeout=TIMEOUT_SECONDS) as page:
         found = re.findall(r"^synod_compute_(\w+) (\d+)$", page.read().decode(), re.M)
     return {key: int(value) for key, value in found}
 
 
-def total(cluster: FilesCluster, metric: str) -> int:
+def total(cluster: Cluster, metric: str) -> int:
     return sum(metrics(cluster, name)[metric] for name in cluster.running())
 
 
-def job_leader(cluster: FilesCluster) -> str:
+def job_leader(cluster: Cluster) -> str:
     """The node that runs a job now."""
     def find() -> str:
         names = [name for name in cluster.running() if metrics(cluster, name)["jobs_running"] > 0]
@@ -126,7 +130,7 @@ def job_leader(cluster: FilesCluster) -> str:
     return eventually(find)
 
 
-def job_survival(run: Run) -> None:
+def test_job_survival(run: Run) -> None:
     """A job ends although its client is killed, then the leader; or although all nodes restart."""
     with run.cluster() as cluster:
         store_inputs(cluster)
@@ -178,7 +182,7 @@ def job_survival(run: Run) -> None:
         expect_files(cluster, "first", "counts.csv", "second", "third")
 
 
-def job_recovery(run: Run) -> None:
+def test_job_recovery(run: Run) -> None:
     """A cluster that is recovered from one node does not run the jobs of the lost one."""
     with run.cluster() as cluster:
         store_inputs(cluster)
@@ -193,7 +197,7 @@ def job_recovery(run: Run) -> None:
         expect_files(cluster)
 
 
-def job_cancels(run: Run) -> None:
+def test_job_cancels(run: Run) -> None:
     """Cancels, Ctrl-C and failures leave nothing behind."""
     with run.cluster() as cluster:
         store_inputs(cluster)
@@ -243,7 +247,7 @@ def job_cancels(run: Run) -> None:
         expect_files(cluster)
 
 
-def job_races(run: Run) -> None:
+def test_job_races(run: Run) -> None:
     """A cancel that races with the end of its job tells the truth, and cancelled tasks free their threads."""
     with run.cluster(size=1) as cluster:
         store_inputs(cluster)
@@ -269,7 +273,7 @@ def job_races(run: Run) -> None:
         expect_files(cluster, *outputs)
 
 
-def job_rights(run: Run) -> None:
+def test_job_rights(run: Run) -> None:
     """Users reach only their own jobs, the audit log has cancels and refusals; a job ends with its user's rights."""
     with run.cluster() as cluster:
         store_inputs(cluster)
@@ -306,7 +310,7 @@ def job_rights(run: Run) -> None:
         expect_files(cluster)
 
 
-def job_progress(run: Run) -> None:
+def test_job_progress(run: Run) -> None:
     """A terminal shows the job's id and a bar, which is gone at the end."""
     with run.cluster(size=1) as cluster:
         store_inputs(cluster)

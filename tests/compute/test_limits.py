@@ -1,9 +1,15 @@
 """Queries that need more than the nodes give them, and members without the engine."""
 
-from compute_tools import WITHOUT_ENGINE, expect_refusal, rows_of, sql, store
-from files_cluster import BUCKET, FilesCluster, Run
-from files_http import MIB
-from secure_cluster import eventually, expect
+import pytest
+
+from tests.compute.tools import expect_refusal, rows_of, sql, store
+from tests.harness import cargo
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import MIB
+
+pytestmark = pytest.mark.engine
 
 NUMBERS = f"'s3://{BUCKET}/numbers.csv'"
 COUNT = 3000
@@ -13,11 +19,11 @@ MEMORY_BYTES_MIN = 32 * MIB
 PAIRS = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b)"
 
 
-def store_numbers(cluster: FilesCluster) -> None:
+def store_numbers(cluster: Cluster) -> None:
     store(cluster, NUMBERS.strip("'"), "\n".join(["n", *map(str, range(COUNT))]).encode())
 
 
-def expect_service(cluster: FilesCluster) -> None:
+def expect_service(cluster: Cluster) -> None:
     """Every node serves on, and has removed the data of the failed job."""
     for node in cluster.members:
         cluster.run("put", "key", "value", at=node)
@@ -30,7 +36,7 @@ def expect_service(cluster: FilesCluster) -> None:
     eventually(is_clean)
 
 
-def check_spilling(cluster: FilesCluster) -> None:
+def check_spilling(cluster: Cluster) -> None:
     """The hash table does not fit, so the query runs again with a join that spills. The others spill at once."""
     many = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b WHERE b.n < 600)"
     expected = [[str(COUNT * 600)]]
@@ -42,7 +48,7 @@ def check_spilling(cluster: FilesCluster) -> None:
         expect(sql(cluster, query) == expected, f"a wrong result of {query}")
 
 
-def limits(run: Run) -> None:
+def test_limits(run: Run) -> None:
     """A query beyond the limit of memory or disk names the limit, its value and its flag. The nodes go on."""
     memory, disk = 64 * MIB, 16 * MIB
     with run.cluster(f"--compute-memory-bytes={memory}", f"--compute-disk-bytes={disk}") as cluster:
@@ -65,12 +71,11 @@ def limits(run: Run) -> None:
             check_spilling(cluster)
 
 
-def engines(run: Run) -> None:
+def test_engines(run: Run) -> None:
     """Members and clients without the engine are named, with the package to install."""
-    count, plain = f"SELECT count(DISTINCT n) FROM {NUMBERS}", str(WITHOUT_ENGINE)
-    expect(WITHOUT_ENGINE.exists(), f"{plain} is missing: copy a binary without the feature `compute` there")
+    count, plain = f"SELECT count(DISTINCT n) FROM {NUMBERS}", cargo.synod()
 
-    def without_engine(cluster: FilesCluster, node: str) -> None:
+    def without_engine(cluster: Cluster, node: str) -> None:
         cluster.stop(node)
         # If it was the leader, the others elect one of themselves. Started at once, it could win again.
         eventually(lambda: cluster.run("member", "list"))

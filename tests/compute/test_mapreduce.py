@@ -13,15 +13,19 @@ import tempfile
 import time
 from collections.abc import Sequence
 
-from cluster import TIMEOUT_SECONDS
-from compute_text import write_text
-from compute_tools import add_user, expect_refusal, store
-from files_cluster import BUCKET, FilesCluster, Run
-from files_http import MIB
-from files_memory import report_peak
-from files_tools import clean_environment
-from hadoop_java import java
-from secure_cluster import REFUSED, eventually, expect
+import pytest
+
+from tests.compute.text import write_text
+from tests.compute.tools import add_user, expect_refusal, store
+from tests.files.test_memory import report_peak
+from tests.hadoop.java import java
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, REFUSED, Cluster
+from tests.harness.processes import clean_environment
+from tests.harness.run import Run
+from tests.harness.s3 import MIB
+
+pytestmark = pytest.mark.engine
 
 TOP = f"s3://{BUCKET}"
 # Hadoop needs many minutes for 1 GiB on two cores.
@@ -58,13 +62,13 @@ class Result:
         return {path.name: path.read_bytes() for path in self.paths()}
 
 
-def write_scripts(cluster: FilesCluster) -> None:
+def write_scripts(cluster: Cluster) -> None:
     """They are not executable."""
     for name, text in SCRIPTS.items():
         (cluster.directory / name).write_text(text + "\n")
 
 
-def stored_text(run: Run, cluster: FilesCluster, size: int) -> pathlib.Path:
+def stored_text(run: Run, cluster: Cluster, size: int) -> pathlib.Path:
     """Stores `TOP/text`, and returns a copy."""
     write_text(path := cluster.directory / "text", size, run.chance)
     store(cluster, f"{TOP}/text", path)
@@ -75,13 +79,13 @@ def job_words(source: str, output: str, *flags: str) -> list[str]:
     return ["mapreduce", f"--input={source}", f"--output={output}", *flags]
 
 
-def fetch(cluster: FilesCluster, url: str) -> pathlib.Path:
+def fetch(cluster: Cluster, url: str) -> pathlib.Path:
     directory = pathlib.Path(tempfile.mkdtemp(dir=cluster.directory))
     cluster.run("files", "get", "--recursive", url, str(directory))
     return directory
 
 
-def synod(cluster: FilesCluster, source: str, *flags: str) -> Result:
+def synod(cluster: Cluster, source: str, *flags: str) -> Result:
     """Runs a job that must succeed, and deletes its output from the cluster."""
     output = f"{TOP}/out"
     ended = subprocess.run(cluster.command("--output=json", *job_words(source, output, *flags)), cwd=cluster.directory,
@@ -98,7 +102,7 @@ def synod(cluster: FilesCluster, source: str, *flags: str) -> Result:
     return result
 
 
-def hadoop(cluster: FilesCluster, source: pathlib.Path, settings: dict[str, str], *words: str) -> Result:
+def hadoop(cluster: Cluster, source: pathlib.Path, settings: dict[str, str], *words: str) -> Result:
     directory = pathlib.Path(tempfile.mkdtemp(dir=cluster.directory))
     for name in SCRIPTS:
         (directory / name).write_text(SCRIPTS[name] + "\n")
@@ -124,7 +128,7 @@ def expect_equal(ours: Result, theirs: Result, what: str) -> None:
            f"{what}: the counters are {ours.counters}, and Hadoop's {expected}")
 
 
-def expect_names(cluster: FilesCluster, names: Sequence[str]) -> None:
+def expect_names(cluster: Cluster, names: Sequence[str]) -> None:
     """The bucket comes to have nothing else at its top, such as a staging directory."""
     def is_clean() -> None:
         found = {name.split("/")[0] for name in cluster.gateway(cluster.running()[0]).names(BUCKET)}
@@ -133,7 +137,7 @@ def expect_names(cluster: FilesCluster, names: Sequence[str]) -> None:
     eventually(is_clean)
 
 
-def words(run: Run) -> None:
+def test_words(run: Run) -> None:
     """Word count over 1 GiB, plain and compressed, has Hadoop's parts and counters."""
     with run.cluster() as cluster:
         write_scripts(cluster)
@@ -150,7 +154,7 @@ def words(run: Run) -> None:
         report_peak(run, cluster, "word count")
 
 
-def streaming(run: Run) -> None:
+def test_streaming(run: Run) -> None:
     """Combiner, separator, key fields, partition keys, sort keys and compression do what they do in Hadoop."""
     with run.cluster() as cluster:
         write_scripts(cluster)
@@ -164,7 +168,7 @@ def streaming(run: Run) -> None:
         compare_keys(run, cluster)
 
 
-def compare_keys(run: Run, cluster: FilesCluster) -> None:
+def compare_keys(run: Run, cluster: Cluster) -> None:
     """No two lines have the same key, because Hadoop leaves their order open."""
     choose, table = run.chance.choice, cluster.directory / "table"
     table.write_text("".join(
@@ -198,7 +202,7 @@ def expect_sorted(result: Result, *flags: str) -> None:
     expect(max(sizes) < 2 * sum(sizes) / len(sizes), f"the parts have {sizes} bytes")
 
 
-def sorted_parts(run: Run) -> None:
+def test_sorted_parts(run: Run) -> None:
     """The parts of a sorted output pass `sort --check`, also after a mapper and with sort keys."""
     with run.cluster() as cluster:
         text = stored_text(run, cluster, run.scaled(256 * MIB, 4 * MIB))
@@ -214,7 +218,7 @@ def sorted_parts(run: Run) -> None:
         expect_sorted(result, "-t ", "-k2,2nr", "-k1,1")
 
 
-def shipping(run: Run) -> None:
+def test_shipping(run: Run) -> None:
     """Small, large and stored files and archives reach the programs; paths on the nodes mix with stored ones."""
     with run.cluster() as cluster:
         here = cluster.directory
@@ -242,7 +246,7 @@ def shipping(run: Run) -> None:
         expect_names(cluster, ["in"])
 
 
-def bad_jobs(run: Run) -> None:
+def test_bad_jobs(run: Run) -> None:
     """Bad input, outputs and programs end with exit code 5, a message that names them, and no output."""
     with run.cluster() as cluster:
         good, output = f"{TOP}/in/good", f"{TOP}/out"
@@ -276,7 +280,7 @@ def bad_jobs(run: Run) -> None:
                        user=add_user(cluster, "alice"))
 
 
-def job_kills(run: Run) -> None:
+def test_job_kills(run: Run) -> None:
     """A node is killed at a random moment of a job, 20 times: each output is complete with _SUCCESS, or absent."""
     with run.cluster() as cluster:
         write_scripts(cluster)

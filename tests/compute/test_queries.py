@@ -5,22 +5,26 @@ import subprocess
 import threading
 import time
 
-import compute_tpch
-from cluster import free_ports
-from compute_tools import rows_of, sql, store
-from files_cluster import BUCKET, FilesCluster, Run, in_parallel
-from files_tools import HERE, clean_environment, output_of, python_programs
-from secure_cluster import eventually, expect
+import pytest
 
-GUIDE = HERE.parent / "docs" / "guides" / "compute.md"
+from tests.compute import tpch as compute_tpch
+from tests.compute.tools import IN_STAGES, rows_of, sql, store
+from tests.files.clients import python_programs
+from tests.harness.checks import eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.paths import ROOT
+from tests.harness.processes import clean_environment, free_ports, output_of
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
+
+GUIDE = ROOT / "docs" / "guides" / "compute.md"
 DIRECTORY = f"s3://{BUCKET}/tpch/"
-# Queries on so little data run as one task, unless they ask for partitions.
-IN_STAGES = "SET datafusion.execution.target_partitions = 6; "
 # No member could answer.
 UNAVAILABLE = 3
 
 
-def dev(run: Run) -> None:
+def test_dev(run: Run) -> None:
     """The first steps of docs/guides/compute.md, word for word, on `synod dev --nodes 3`."""
     log, steps = run.directory / "dev.log", re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]
     (run.directory / "synod").symlink_to(run.synod)
@@ -44,7 +48,7 @@ def dev(run: Run) -> None:
             nodes.terminate()
 
 
-def load(run: Run, cluster: FilesCluster) -> list[compute_tpch.Query]:
+def load(run: Run, cluster: Cluster) -> list[compute_tpch.Query]:
     factor = compute_tpch.factor_for(run.scale)
     store(cluster, DIRECTORY, compute_tpch.tables(factor))
     queries = compute_tpch.queries(factor)
@@ -52,7 +56,7 @@ def load(run: Run, cluster: FilesCluster) -> list[compute_tpch.Query]:
     return queries
 
 
-def tpch(run: Run) -> None:
+def test_tpch(run: Run) -> None:
     """The 22 queries of TPC-H return the official answers through each of five nodes, of which three hold a file."""
     with run.cluster(size=5) as cluster:
         queries = load(run, cluster)
@@ -64,7 +68,7 @@ def tpch(run: Run) -> None:
             run.say(f"through {node}: {settings}{time.monotonic() - started:.1f} s")
 
 
-def kills(run: Run) -> None:
+def test_kills(run: Run) -> None:
     """While nodes are killed 20 times, each answer to a query of TPC-H is right or an error."""
     with run.cluster(size=5) as cluster:
         queries = load(run, cluster)
@@ -108,7 +112,7 @@ def kills(run: Run) -> None:
         run.say(f"{codes.count(0)} right answers, {len(codes) - codes.count(0)} errors")
 
 
-def scheduler(cluster: FilesCluster) -> str:
+def scheduler(cluster: Cluster) -> str:
     """The node that was the last to start a scheduler."""
     def started(node: str) -> str:
         lines = (cluster.directory / f"{node}.log").read_text().splitlines()

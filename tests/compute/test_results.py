@@ -12,13 +12,17 @@ import threading
 import time
 from collections.abc import Iterator
 
-from cluster import TIMEOUT_SECONDS
-from compute_tools import add_user, duckdb, expect_refusal, rows_of, sql, store
-from files_backup import lose_all_disks, restore_words
-from files_cluster import BUCKET, FilesCluster, Run
-from secure_cluster import ROOT_USER, Failed, User, eventually, expect
-from transactions_cluster import PORTS, CommitCluster
-from transactions_http import DEFAULT, Commit, Connection, Key, Outcome, encoded
+import pytest
+
+from tests.compute.tools import add_user, duckdb, expect_refusal, rows_of, sql, store
+from tests.files.test_backups import lose_all_disks, restore_words
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.harness.cluster import BUCKET, ROOT_USER, Cluster, User
+from tests.harness.run import Run
+from tests.transactions.api import DEFAULT, Commit, Connection, Key, Outcome, encoded
+from tests.transactions.nodes import PORTS, await_key_spaces, commit_cluster, connect
+
+pytestmark = pytest.mark.engine
 
 URL = f"s3://{BUCKET}"
 TEAM = next(name for name in PORTS if name != DEFAULT)
@@ -29,15 +33,15 @@ def same(found: object, expected: object, what: str) -> None:
     expect(found == expected, f"{what}: {str(found)[:600]} instead of {str(expected)[:600]}")
 
 
-def refused(cluster: FilesCluster, text: str, *parts: str, user: User = ROOT_USER) -> None:
+def refused(cluster: Cluster, text: str, *parts: str, user: User = ROOT_USER) -> None:
     expect_refusal(cluster, ["sql", text], *parts, user=user)
 
 
-def names(cluster: FilesCluster, prefix: str = "") -> list[str]:
+def names(cluster: Cluster, prefix: str = "") -> list[str]:
     return sorted(name for name in cluster.gateway(cluster.running()[0]).names(BUCKET) if name.startswith(prefix))
 
 
-def copy(run: Run) -> None:
+def test_copy(run: Run) -> None:
     """DuckDB reads from S3 what COPY has written in each format. A COPY that fails leaves nothing."""
     count = run.scaled(200_000, least=20_000)
     rows = ("SELECT value AS id, 'ü, \"' || chr(10) || (value % 100) AS text, nullif(value % 3, 0) AS third "
@@ -63,7 +67,7 @@ def copy(run: Run) -> None:
         check_failures(cluster, rows)
 
 
-def check_order_and_emptiness(cluster: FilesCluster, rows: str, count: int) -> None:
+def check_order_and_emptiness(cluster: Cluster, rows: str, count: int) -> None:
     sql(cluster, f"COPY ({rows} ORDER BY id DESC) TO '{URL}/sorted.parquet'")
     same(duckdb(f"SELECT id FROM '{URL}/sorted.parquet'", cluster), [[it] for it in range(count, 0, -1)], "the order")
     sql(cluster, f"COPY ({rows} ORDER BY id DESC) TO '{URL}/thirds' PARTITIONED BY (third)")
@@ -74,7 +78,7 @@ def check_order_and_emptiness(cluster: FilesCluster, rows: str, count: int) -> N
         same(duckdb(f"SELECT count(id) FROM '{URL}/{name}{pattern}'", cluster), [[0]], name)
 
 
-def check_partition_values(cluster: FilesCluster) -> None:
+def check_partition_values(cluster: Cluster) -> None:
     values = ["", "..", "a/b=c", "100% + *", "__HIVE_DEFAULT_PARTITION__", "値", None]
     rows = ", ".join(f"({'NULL' if it is None else repr(it)}, {at})" for at, it in enumerate(values))
     sql(cluster, f"COPY (SELECT * FROM (VALUES {rows}) t(name, id)) TO '{URL}/odd' PARTITIONED BY (name)")
@@ -82,7 +86,7 @@ def check_partition_values(cluster: FilesCluster) -> None:
     same(cluster.read("sql", f"SELECT name FROM '{URL}/odd' ORDER BY id"), [{"name": it} for it in values], "Synod")
 
 
-def check_failures(cluster: FilesCluster, rows: str) -> None:
+def check_failures(cluster: Cluster, rows: str) -> None:
     before = names(cluster)
     for text, reason in (
             (f"COPY ({rows}) TO '{URL}/one.csv'", "exists already"),
@@ -97,7 +101,7 @@ def check_failures(cluster: FilesCluster, rows: str) -> None:
     eventually(lambda: same(names(cluster), before, "the files after failures"))
 
 
-def definitions(run: Run) -> None:
+def test_definitions(run: Run) -> None:
     """Tables and views are on every node, after a restart, and in a restored backup, also without any bucket."""
     table = f"CREATE EXTERNAL TABLE t STORED AS CSV LOCATION '{URL}/%s.csv'"
     with run.nodes() as cluster:
@@ -132,7 +136,7 @@ def definitions(run: Run) -> None:
             eventually(check)
 
 
-def check_scripts(cluster: FilesCluster, table: str) -> None:
+def check_scripts(cluster: Cluster, table: str) -> None:
     """Scripts from before definitions were stored read what they define."""
     again = cluster.attempt("--output=csv", "sql", f"{table.replace(' ', '  ') % 'a'}; SELECT sum(n) FROM t")
     expect(rows_of(again.stdout) == [["3"]] and "session" not in again.stderr, f"the same definition: {again}")
@@ -144,7 +148,7 @@ def check_scripts(cluster: FilesCluster, table: str) -> None:
     refused(cluster, table % "b", "exists already")
 
 
-def check_changes(cluster: FilesCluster) -> None:
+def check_changes(cluster: Cluster) -> None:
     sql(cluster, "CREATE VIEW w AS SELECT * FROM one; CREATE OR REPLACE VIEW w AS SELECT n + 1 AS n FROM one")
     same(sql(cluster, "CREATE TEMPORARY VIEW w AS SELECT 7; SELECT * FROM w"), [["7"]], "the temporary view")
     sql(cluster, "CREATE VIEW IF NOT EXISTS w AS SELECT 8")
@@ -164,7 +168,7 @@ def put_all(connection: Connection, values: dict[str, str]) -> None:
         connection.post("/v3/kv/txn", {"success": puts[start:start + 128]})
 
 
-def elect_one_of(cluster: CommitCluster, wanted: list[str]) -> None:
+def elect_one_of(cluster: Cluster, wanted: list[str]) -> None:
     """Restarts the node that schedules jobs until another one does, which is wanted."""
     while True:
         eventually(lambda: sql(cluster, "SELECT 1"))
@@ -173,23 +177,21 @@ def elect_one_of(cluster: CommitCluster, wanted: list[str]) -> None:
                         for line in (cluster.directory / f"{name}.log").read_text().splitlines()
                         if "schedules jobs now" in line)
         if leader in wanted:
-            return cluster.await_key_spaces()
+            return await_key_spaces(cluster)
         cluster.kill(leader)
         eventually(lambda: sql(cluster, "SELECT 1"))
         cluster.start(leader)
 
 
-def keys(run: Run) -> None:
+def test_keys(run: Run) -> None:
     """A sum over keys is constant while clients transfer between them, in a key space that the leader does not host."""
-    cluster = CommitCluster(run.directory, run.synod, run.consensus, 5, ["n1", "n2"])
-    with cluster.serving(TEAM):
-        cluster.await_files()
+    with commit_cluster(run, [TEAM], empty=["n1", "n2"]) as cluster:
         elect_one_of(cluster, ["n1", "n2"])
         count = run.scaled(1_000_000, least=10_000)
         # The accounts are at both ends, so that the pages of one scan are read at different times.
         accounts = [f"bank/{'az'[it % 2]}/{it}" for it in range(ACCOUNTS)]
         for key_space in (DEFAULT, TEAM):
-            put_all(cluster.connect("n2", key_space), {name: str(BALANCE) for name in accounts}
+            put_all(connect(cluster, "n2", key_space), {name: str(BALANCE) for name in accounts}
                     | {f"bank/m/{it}": "0" for it in range(count if key_space == TEAM else 10_000)})
         for key_space in (DEFAULT, TEAM):
             halves = " UNION ALL ".join(f"SELECT value FROM keys('bank/{it}/', '{key_space}')" for it in "az")
@@ -203,12 +205,12 @@ def keys(run: Run) -> None:
 
 
 @contextlib.contextmanager
-def transfers(cluster: CommitCluster, key_space: str, accounts: list[str]) -> Iterator[None]:
+def transfers(cluster: Cluster, key_space: str, accounts: list[str]) -> Iterator[None]:
     """Each transfer also writes a key of the default key space, so that those of a team have intents."""
     stopping = threading.Event()
 
     def transfer(client: int) -> int:
-        connection, done = cluster.connect(cluster.members[client]), 0
+        connection, done = connect(cluster, cluster.members[client]), 0
         pair = [Key(key_space, name) for name in accounts[2 * client:2 * client + 2]]
         while not stopping.is_set():
             old = connection.read(pair)
@@ -225,15 +227,15 @@ def transfers(cluster: CommitCluster, key_space: str, accounts: list[str]) -> It
     expect(all(it.result() > 0 for it in clients), "a client has made no transfer")
 
 
-def check_values(cluster: CommitCluster) -> None:
+def check_values(cluster: Cluster) -> None:
     orders = {f"orders/{it}": json.dumps({"customer": it % 2, "total": it}) for it in range(1, 5)}
-    put_all(cluster.connect("n1"), orders | {"orders0": "beyond the prefix"})
+    put_all(connect(cluster, "n1"), orders | {"orders0": "beyond the prefix"})
     store(cluster, f"{URL}/customers.csv", b"id,name\n0,ann\n1,bob\n")
     sql(cluster, "CREATE VIEW orders AS SELECT json_get_int(value, 'customer') AS id, "
                  "(value ->> 'total')::int AS total FROM keys('orders/')")
     join = f"SELECT name, sum(total) FROM orders JOIN '{URL}/customers.csv' USING (id) GROUP BY 1 ORDER BY 1"
     same(sql(cluster, join), [["ann", "6"], ["bob", "4"]], "the join")
-    revision = str(cluster.connect("n1").revision("orders/1"))
+    revision = str(connect(cluster, "n1").revision("orders/1"))
     same(sql(cluster, "SELECT * FROM keys('orders/1')"),
          [["orders/1", orders["orders/1"], revision, revision, "1", "0"]], "the columns")
     cluster.run("put", "--hex", b"raw/1".hex(), "ff00")
@@ -242,7 +244,7 @@ def check_values(cluster: CommitCluster) -> None:
     refused(cluster, "SELECT * FROM keys('', 'nowhere')", "nowhere")
 
 
-def sql_rights(run: Run) -> None:
+def test_sql_rights(run: Run) -> None:
     """Views, keys, settings and outputs go by the rights of whoever sends the statement."""
     with run.cluster() as cluster:
         store(cluster, f"{URL}/secret/a.csv", b"n\n1\n")
@@ -274,7 +276,7 @@ def sql_rights(run: Run) -> None:
         check_team(cluster, ann)
 
 
-def check_team(cluster: FilesCluster, user: User) -> None:
+def check_team(cluster: Cluster, user: User) -> None:
     """A team's key space has its own users, and the cluster's administrator is none of them."""
     cluster.run("keyspace", "create", TEAM, f"--port={PORTS[TEAM]}")
     eventually(lambda: cluster.run("put", "eva/1", "3", port=PORTS[TEAM], user=None))
@@ -312,7 +314,7 @@ class Shell:
 
 
 @contextlib.contextmanager
-def open_shell(cluster: FilesCluster, state: pathlib.Path) -> Iterator[Shell]:
+def open_shell(cluster: Cluster, state: pathlib.Path) -> Iterator[Shell]:
     terminal, own = pty.openpty()
     # With a controlling terminal, Ctrl-C is a signal.
     process = subprocess.Popen(["setsid", "--ctty", *cluster.command("sql")], stdin=own, stdout=own, stderr=own,
@@ -330,7 +332,7 @@ def open_shell(cluster: FilesCluster, state: pathlib.Path) -> Iterator[Shell]:
         os.close(own)
 
 
-def shell(run: Run) -> None:
+def test_shell(run: Run) -> None:
     """The shell keeps its settings, outlives errors, Ctrl-C and its login, and has a history."""
     with run.cluster("--auth-token-ttl=2") as cluster:
         cluster.enable_authentication()

@@ -2,11 +2,15 @@
 
 import subprocess
 
-from cluster import TIMEOUT_SECONDS
-from compute_limits import COUNT
-from compute_tools import add_user, expect_refusal, sql, store
-from files_cluster import BUCKET, FilesCluster, Run
-from secure_cluster import REFUSED, User, eventually, expect
+import pytest
+
+from tests.compute.test_limits import COUNT
+from tests.compute.tools import add_user, expect_refusal, sql, store
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, REFUSED, Cluster, User
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
 
 OWN, SECRET = f"s3://{BUCKET}/ann/", "classified"
 
@@ -26,7 +30,7 @@ def forbidden_queries(name: str) -> list[str]:
     ]
 
 
-def check_reads(cluster: FilesCluster, ann: User) -> None:
+def check_reads(cluster: Cluster, ann: User) -> None:
     local = cluster.directory / "secret.csv"
     local.write_text(f"word\n{SECRET}\n")
     for key in ("secret.csv", "ann.csv", "anna/secret.csv"):
@@ -49,7 +53,7 @@ def check_reads(cluster: FilesCluster, ann: User) -> None:
            "the audit log has no refusal of a file")
 
 
-def check_writes(cluster: FilesCluster, ann: User) -> None:
+def check_writes(cluster: Cluster, ann: User) -> None:
     for target in (f"s3://{BUCKET}/copy.csv", "s3://another/copy.csv", str(cluster.directory / "copy.csv")):
         expect_refusal(cluster, ["sql", f"COPY (SELECT 1) TO '{target}'"], user=ann)
     expect(not (cluster.directory / "copy.csv").exists(), "a user has written to a node's disk")
@@ -57,7 +61,7 @@ def check_writes(cluster: FilesCluster, ann: User) -> None:
     expect_refusal(cluster, ["sql", "SELECT 1"], user=None)
 
 
-def check_withdrawal(cluster: FilesCluster, ann: User) -> None:
+def check_withdrawal(cluster: Cluster, ann: User) -> None:
     table = f"'{OWN}numbers.csv'"
     endless = f"SELECT max(a.n * b.n % (c.n + 1) + d.n) FROM {table} a, {table} b, {table} c, {table} d"
     with subprocess.Popen(cluster.command("sql", endless, user=ann), cwd=cluster.directory, stdout=subprocess.PIPE,
@@ -71,7 +75,7 @@ def check_withdrawal(cluster: FilesCluster, ann: User) -> None:
             query.kill()
 
 
-def rights(run: Run) -> None:
+def test_rights(run: Run) -> None:
     """A user with the right to one prefix can query that and nothing else, neither other files nor a node's disk."""
     with run.cluster(has_tls=True) as cluster:
         cluster.enable_authentication()

@@ -9,9 +9,14 @@ import shutil
 import threading
 import zipfile
 
-from compute_tools import Rows, duckdb, expect_refusal, rows_of, sql, store
-from files_cluster import BUCKET, FilesCluster, Run, in_parallel
-from secure_cluster import REFUSED, expect
+import pytest
+
+from tests.compute.tools import Rows, duckdb, expect_refusal, rows_of, sql, store
+from tests.harness.checks import expect, in_parallel
+from tests.harness.cluster import BUCKET, REFUSED, Cluster
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
 
 URL = f"s3://{BUCKET}"
 # Values with delimiters, quotes and line breaks, some of which look like rows.
@@ -28,7 +33,7 @@ def judged(query: str) -> Rows:
     return [["" if it is None else str(it) for it in row] for row in duckdb(query)]
 
 
-def expect_rows(cluster: FilesCluster, query: str, expected: Rows) -> None:
+def expect_rows(cluster: Cluster, query: str, expected: Rows) -> None:
     rows = sql(cluster, query)
     expect(rows == expected, f"{query} gives {rows[:5]}, not {expected[:5]}")
 
@@ -64,7 +69,7 @@ def write_formats(directory: pathlib.Path, sales: str) -> list[str]:
             "csv/*/*/*.csv", "json/**/*.json", "t.{parquet,none}"]
 
 
-def formats(run: Run) -> None:
+def test_formats(run: Run) -> None:
     """CSV, JSON and Parquet, compressed or not, as a file, a prefix or a pattern, give DuckDB's answers."""
     directory, sales = run.directory / "sales", SALES.format(rows=run.scaled(300_000, 1000))
     directory.mkdir()
@@ -102,7 +107,7 @@ def formats(run: Run) -> None:
         expect("pruning_predicate=" in plan and "{1 group" not in plan, f"Parquet is not pruned and divided: {plan}")
 
 
-def saved_forms(run: Run) -> None:
+def test_saved_forms(run: Run) -> None:
     """A table as spreadsheets and people save it gives the same rows, and stderr says what was assumed."""
     plain = 'id,name,amount,zip\n1,Zoë,12.5,01067\n2,"Bob ""B""",1234.75,80331\n'
     semicolons = plain.replace(",", ";")
@@ -133,7 +138,7 @@ def saved_forms(run: Run) -> None:
         expect_rows(cluster, query.format(f"{URL}/forms/"), sorted(expected * len(forms)))
 
 
-def bad_files(run: Run) -> None:
+def test_bad_files(run: Run) -> None:
     """A missing or damaged file, or one of another kind, gives exit code 5 and one line with its URL."""
     directory = run.directory / "bad"
     directory.mkdir()
@@ -179,7 +184,7 @@ def bad_files(run: Run) -> None:
             expect(ended.returncode == 0 or is_named and ended.stderr.count("\n") == 1, f"at {at}: {ended.stderr}")
 
 
-def replaced(run: Run) -> None:
+def test_replaced(run: Run) -> None:
     """While a file is replaced again and again, each query sees all of one version, or an error that names it."""
     rows = run.scaled(500_000, 20_000)
     with run.cluster() as cluster:

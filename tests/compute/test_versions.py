@@ -1,25 +1,28 @@
 """The engine in a cluster that a release has founded, before its version is raised."""
 
-from compute_tools import add_user, expect_refusal, sql
-from files_cluster import Run
-from files_tools import TARGET
-from installs import release
-from lifecycle import RELEASED
-from secure_cluster import NAMES, SecureCluster, eventually, expect
+import pytest
+
+from tests.compute.tools import add_user, expect_refusal, sql
+from tests.harness.cargo import SECOND_RELEASE, release
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.run import Run
+
+pytestmark = pytest.mark.engine
 
 
-def exchange(cluster: SecureCluster, binary: str) -> None:
-    for name in NAMES:
+def exchange(cluster: Cluster, binary: str) -> None:
+    for name in cluster.members:
         cluster.stop(name)
         cluster.launch(name, binary)
         cluster.await_ready(name)
         eventually(lambda: cluster.run("put", "exchanged", name, at=name))
 
 
-def check_released_features(cluster: SecureCluster, output: str) -> None:
+def check_released_features(cluster: Cluster, output: str) -> None:
     numbers, directory = cluster.directory / "numbers.csv", cluster.directory / output
     table = f"CREATE EXTERNAL TABLE numbers STORED AS CSV LOCATION '{numbers}';"
-    for node in NAMES:
+    for node in cluster.members:
         for query in (f"SELECT sum(n) FROM '{numbers}'", f"{table} SELECT sum(n) FROM numbers"):
             expect(sql(cluster, query, at=node) == [["6"]], f"{query} has a wrong sum on {node}")
     cluster.run("mapreduce", f"--input={numbers}", f"--output={directory}", "--map=cat", "--reduce=wc -l",
@@ -27,7 +30,7 @@ def check_released_features(cluster: SecureCluster, output: str) -> None:
     expect((directory / "part-00000").read_text().split() == ["4"], "a job has a wrong output")
 
 
-def check_refusals(cluster: SecureCluster) -> list[str]:
+def check_refusals(cluster: Cluster) -> list[str]:
     numbers, output = cluster.directory / "numbers.csv", cluster.directory / "refused"
     job = ["mapreduce", f"--input={numbers}", f"--output={output}", "--map=cat"]
     lines = [expect_refusal(cluster, words, "version", "upgrade") for words in (
@@ -47,14 +50,14 @@ def check_refusals(cluster: SecureCluster) -> list[str]:
     return lines
 
 
-def old_cluster(run: Run) -> None:
+def test_old_cluster(run: Run) -> None:
     """At cluster version 2, paths on the nodes work, the rest is refused, and the release opens the data again."""
-    cluster, released = SecureCluster(run.directory, run.synod, run.consensus), release(RELEASED, TARGET)
-    (run.directory / "numbers.csv").write_text("n\n1\n2\n3\n")
-    try:
-        for name in NAMES:
+    released = release(SECOND_RELEASE)
+    with run.secure_nodes() as cluster:
+        (cluster.directory / "numbers.csv").write_text("n\n1\n2\n3\n")
+        for name in cluster.members:
             cluster.launch(name, released)
-        cluster.await_ready(*NAMES)
+        cluster.await_ready(*cluster.members)
         eventually(lambda: cluster.run("put", "founded", "by the release"))
         exchange(cluster, run.synod)
         check_released_features(cluster, "before")
@@ -66,8 +69,3 @@ def old_cluster(run: Run) -> None:
         eventually(lambda: cluster.run("cluster", "upgrade"))
         eventually(lambda: cluster.run("sql", "CREATE OR REPLACE VIEW one AS SELECT 1"))
         check_released_features(cluster, "after")
-    except (Exception, SystemExit):
-        cluster.print_logs()
-        raise
-    finally:
-        cluster.kill(*cluster.running())

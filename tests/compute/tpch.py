@@ -5,9 +5,10 @@ import math
 import pathlib
 import re
 
-from compute_tools import BUILD, Rows, duckdb, programs
-from installs import run
-from secure_cluster import expect
+from tests.compute.tools import BUILD, Rows, duckdb, programs
+from tests.harness.checks import expect
+from tests.harness.installs import built
+from tests.harness.processes import output_of
 
 TABLES = ("customer", "lineitem", "nation", "orders", "part", "partsupp", "region", "supplier")
 # The scale factors for which DuckDB has the answers.
@@ -55,12 +56,8 @@ def factor_for(scale: float) -> float:
 
 def tables(factor: float) -> pathlib.Path:
     """The directory with one file for each table. It is generated once."""
-    directory = BUILD / f"tpch-{factor}"
-    if not directory.exists():
-        partial = BUILD / f"tpch-{factor}.partial"
-        run([programs() / "tpchgen-cli", "parquet", f"--scale-factor={factor}", f"--output-dir={partial}", "--quiet"])
-        partial.rename(directory)
-    return directory
+    return built(BUILD / f"tpch-{factor}", [], lambda place: output_of([
+        programs() / "tpchgen-cli", "parquet", f"--scale-factor={factor}", f"--output-dir={place}/tables"])) / "tables"
 
 
 def queries(factor: float) -> list[Query]:

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import importlib
 import os
 import pathlib
 import shutil
@@ -10,34 +9,31 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import FilesCluster
-from files_tools import HERE, TARGET
-from installs import npm_packages, use_python_packages
-from secure_cluster import CLIENT_PORT, expect
+from tests.harness.checks import TIMEOUT_SECONDS, expect, need
+from tests.harness.cluster import CLIENT_PORT, Cluster
+from tests.harness.installs import npm_packages, python_module
+from tests.harness.paths import INSTALLS, TESTS
 
-BUILD = TARGET / "clients" / "console"
+BUILD, SOURCES = INSTALLS / "console", TESTS / "console" / "programs"
 PHONE, DESKTOP = {"width": 360, "height": 740}, {"width": 1440, "height": 900}
 # Chromium must not call its makers, or look up any name.
 FLAGS = ["--disable-background-networking", "--disable-component-update", "--disable-quic",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*"]
 
 
-@functools.cache
 def library(name: str) -> Any:
-    use_python_packages(BUILD / "python", HERE / "console" / "requirements.txt")
-    return importlib.import_module(name)
+    return python_module(BUILD / "python", SOURCES / "requirements.txt", name)
 
 
 @functools.cache
 def axe() -> str:
-    return (npm_packages(BUILD / "javascript", HERE / "console") / "axe-core" / "axe.min.js").read_text()
+    return (npm_packages(BUILD / "javascript", SOURCES) / "axe-core" / "axe.min.js").read_text()
 
 
 class Tab:
     """A page of the browser, which notes errors of scripts, dialogs, and requests to other servers."""
 
-    def __init__(self, page: Any, cluster: FilesCluster) -> None:
+    def __init__(self, page: Any, cluster: Cluster) -> None:
         self.page, self.cluster = page, cluster
         self.faults: list[str] = []
         self.requests: list[str] = []
@@ -126,12 +122,10 @@ class Tab:
 
 
 @contextlib.contextmanager
-def browser(cluster: FilesCluster) -> Iterator[Tab]:
-    program = shutil.which("chromium")
-    if program is None:
-        raise SystemExit("chromium is missing: install Debian's package of that name")
+def browser(cluster: Cluster) -> Iterator[Tab]:
+    need("chromium")
     with library("playwright.sync_api").sync_playwright() as playwright:
-        with playwright.chromium.launch(executable_path=program, args=FLAGS) as chromium:
+        with playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS) as chromium:
             # The browser does not know the cluster's CA.
             context = chromium.new_context(viewport=DESKTOP, ignore_https_errors=True,
                                            permissions=["clipboard-read", "clipboard-write"])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Uses the web console of real nodes in Chromium. `pages` also writes screenshots of all pages, and says where."""
 
 import contextlib
@@ -8,16 +7,16 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-import scenarios
-from console_browser import BUILD, Tab, browser, library
-from files_cluster import BUCKET, FilesCluster, Run
-from files_http import MIB, Content
-from files_tools import settings
-from sagas_http import Coordinator, saga
-from sagas_tools import ON_LOOPBACK, Service, base_url
-from secure_cluster import CLIENT_PORT, ROOT_USER, S3_PORT, ZOOKEEPER_PORT, eventually, expect
-from streams_nodes import streams_nodes
-from streams_operations import fill as fill_streams
+from tests.console.browser import BUILD, Tab, browser, library
+from tests.files.clients import settings
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import BUCKET, CLIENT_PORT, ROOT_USER, S3_PORT, SAGAS_ON_LOOPBACK, ZOOKEEPER_PORT, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import MIB, Content
+from tests.sagas.api import Coordinator, saga
+from tests.sagas.tools import Service, base_url
+from tests.streams.nodes import streams_nodes
+from tests.streams.test_operations import fill as fill_streams
 
 TEAM_PORT = CLIENT_PORT + 10
 # May read `app/`.
@@ -45,12 +44,12 @@ def programs() -> Iterator[list[subprocess.Popen[bytes]]]:
             process.wait()
 
 
-def background(cluster: FilesCluster, *words: str) -> subprocess.Popen[bytes]:
+def background(cluster: Cluster, *words: str) -> subprocess.Popen[bytes]:
     return subprocess.Popen(cluster.command(*words, user=None), cwd=cluster.directory, stdin=subprocess.DEVNULL,
                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def fill(cluster: FilesCluster, started: list[subprocess.Popen[bytes]]) -> None:
+def fill(cluster: Cluster, started: list[subprocess.Popen[bytes]]) -> None:
     """Gives every page something to show."""
     def run(*words: str) -> str:
         return cluster.run(*words, user=None)
@@ -84,11 +83,11 @@ def fill(cluster: FilesCluster, started: list[subprocess.Popen[bytes]]) -> None:
     zookeeper.close()
 
 
-def pages(run: Run) -> None:
+def test_pages(run: Run) -> None:
     """every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run"""
     pictures = BUILD / "screenshots"
     pictures.mkdir(parents=True, exist_ok=True)
-    with (streams_nodes(run, ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
+    with (streams_nodes(run, SAGAS_ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
           Service().running() as service):
         for name in cluster.members:
             cluster.launch(name, cluster.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
@@ -149,7 +148,7 @@ def pages(run: Run) -> None:
     run.say(f"screenshots are in {pictures}")
 
 
-def names(run: Run) -> None:
+def test_names(run: Run) -> None:
     """names with markup, quotes, control characters or 10,000 characters stay text, also in copied commands"""
     with run.cluster() as cluster, browser(cluster) as tab:
         for number, name in enumerate(NAMES):
@@ -194,7 +193,7 @@ def names(run: Run) -> None:
         expect(fetched == (cluster.directory / "large").read_bytes(), "the command fetches something else")
 
 
-def keyboard(run: Run) -> None:
+def test_keyboard(run: Run) -> None:
     """tables are searched, sorted and paged by keyboard, and an update keeps the user's place"""
     with run.cluster() as cluster, browser(cluster) as tab:
         for first in (0, 100):
@@ -243,7 +242,7 @@ def await_verdict(tab: Tab, pattern: str) -> None:
     tab.page.locator("#verdict", has_text=re.compile(pattern)).wait_for()
 
 
-def failures(run: Run) -> None:
+def test_failures(run: Run) -> None:
     """an open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end"""
     with run.cluster() as cluster, browser(cluster) as tab:
         cluster.run("put", "key", "value")
@@ -285,7 +284,7 @@ def failures(run: Run) -> None:
         expect("has not answered" not in tab.text("#silent"), "the page does not notice that its member is back")
 
 
-def logins(run: Run) -> None:
+def test_logins(run: Run) -> None:
     """with TLS and five nodes, a user sees what it may, and an expired login leads back to the same page"""
     with run.cluster(size=5, has_tls=True) as cluster, browser(cluster) as tab:
         for key in ("app/colour", "secret/plan"):
@@ -341,7 +340,3 @@ def logins(run: Run) -> None:
         with tab.page.expect_navigation():
             tab.page.get_by_role("button", name="Log out").click()
         tab.open("/", "n4", 401)
-
-
-if __name__ == "__main__":
-    scenarios.main(__doc__, "console", (pages, names, keyboard, failures, logins))

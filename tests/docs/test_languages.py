@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs the programs of docs/guides/languages.md as they are written, against `synod dev` in a network namespace.
 
     clients/languages.py [BINARY]
@@ -11,13 +10,17 @@ import pathlib
 import re
 import shlex
 import shutil
-import tempfile
 from collections.abc import Callable
 
-from installs import Command, go_program, maven_libraries, npm_program, python_packages
-from tour import ROOT, TARGET, binary, run_isolated
+import pytest
 
-HERE, BUILD = ROOT / "clients", TARGET / "clients"
+from tests.docs.shell import run_script
+from tests.etcd import installs
+from tests.harness.checks import expect
+from tests.harness.installs import go_program, npm_program
+from tests.harness.paths import ROOT
+from tests.harness.processes import Command
+
 # The lock is taken, the key is put, and the lock is released.
 HISTORY = [("PUT", "greeter"), ("PUT", "greeting"), ("DELETE", "greeter")]
 
@@ -34,9 +37,9 @@ until grep -qs '"end"' history; do kill -0 $watch; sleep 0.1; done
 
 
 def beside(folder: str, directory: pathlib.Path, *names: str) -> None:
-    """Takes the versions of the libraries from the programs of `clients/run`."""
+    """Takes the versions of the libraries from the programs of `tests/etcd/`."""
     for name in names:
-        shutil.copy(HERE / folder / name, directory)
+        shutil.copy(installs.SOURCES / folder / name, directory)
 
 
 def go(source: pathlib.Path) -> Command:
@@ -45,11 +48,11 @@ def go(source: pathlib.Path) -> Command:
 
 
 def python(source: pathlib.Path) -> Command:
-    return [python_packages(BUILD / "python", HERE / "python" / "requirements.txt") / "python", source]
+    return [installs.python(), source]
 
 
 def java(source: pathlib.Path) -> Command:
-    return ["java", "--class-path", maven_libraries(BUILD / "java", HERE / "java" / "pom.xml"), source]
+    return ["java", "--class-path", installs.class_path(), source]
 
 
 def javascript(source: pathlib.Path) -> Command:
@@ -62,28 +65,15 @@ LANGUAGES: dict[str, Callable[[pathlib.Path], Command]] = {
 }
 
 
-def check(file: str, text: str, directory: pathlib.Path) -> None:
-    (directory / file).write_text(text)
-    program = shlex.join(map(str, LANGUAGES[file](directory / file)))
-    printed = run_isolated(SCRIPT.format(synod=shlex.quote(str(binary())), program=program), directory)
-    if printed != "greeting = hello\n":
-        raise SystemExit(f"{file} prints {printed!r}\n{(directory / 'dev.log').read_text()}")
-    events = [json.loads(line) for line in (directory / "history").read_text().splitlines()]
-    history = [(it["event"], it["key_value"]["key"].split("/")[0]) for it in events[:-1]]
-    if history != HISTORY:
-        raise SystemExit(f"{file} leaves the history {history}")
-
-
-def main() -> None:
+@pytest.mark.parametrize("file", LANGUAGES)
+def test_language(synod: str, directory: pathlib.Path, file: str) -> None:
     guide = (ROOT / "docs" / "guides" / "languages.md").read_text()
     programs = dict(re.findall(r"([\w.]+)`:\n\n```\w+\n(.*?)```", guide, re.DOTALL))
-    if programs.keys() != LANGUAGES.keys():
-        raise SystemExit(f"the guide has the programs {list(programs)}")
-    for file, text in programs.items():
-        with tempfile.TemporaryDirectory() as directory:
-            check(file, text, pathlib.Path(directory))
-        print(f"{file} works", flush=True)
-
-
-if __name__ == "__main__":
-    main()
+    expect(programs.keys() == LANGUAGES.keys(), f"the guide has the programs {list(programs)}")
+    (directory / file).write_text(programs[file])
+    program = shlex.join(map(str, LANGUAGES[file](directory / file)))
+    printed = run_script(SCRIPT.format(synod=shlex.quote(synod), program=program), directory)
+    expect(printed == "greeting = hello\n", f"{file} prints {printed!r}")
+    events = [json.loads(line) for line in (directory / "history").read_text().splitlines()]
+    history = [(it["event"], it["key_value"]["key"].split("/")[0]) for it in events[:-1]]
+    expect(history == HISTORY, f"{file} leaves the history {history}")

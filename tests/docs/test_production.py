@@ -1,17 +1,19 @@
-#!/usr/bin/env python3
 """Runs the commands of docs/guides/production.md, in a network and a process namespace of its own.
 
     clients/production.py [BINARY]
 
 The namespace has the guide's addresses, and each machine is a directory. Shell functions replace the commands that need
-real machines: `sudo`, `apt`, `scp` and `systemctl`. packages.py tests the package and its service with a real systemd.
+real machines: `sudo`, `apt`, `scp` and `systemctl`. `tests/packages/` tests the service with a real systemd.
 """
 
 import pathlib
 import re
-import tempfile
 
-from tour import ROOT, binary, run_isolated
+import pytest
+
+from tests.docs.shell import run_script
+from tests.harness.checks import expect, need
+from tests.harness.paths import ROOT
 
 NODES = (1, 2, 3)
 # The first line of the block that the reader runs on each node.
@@ -37,12 +39,12 @@ scp() { local host=${!#}; cp "${@:1:$#-1}" "$machines/${host%:}"; }
 install() { command install "${@/#synod/root}"; }
 systemctl() {
     source etc/default/synod
-    synod start --data-dir data $SYNOD_FLAGS >log 2>&1 &
+    synod start --data-dir data $SYNOD_FLAGS >node.log 2>&1 &
     echo $! >pid
 }
 await_nodes() {
     for node in "$machines"/10.*; do
-        until grep -q '^ready ' "$node/log"; do kill -0 "$(cat "$node/pid")"; sleep 0.1; done
+        until grep -q '^ready ' "$node/node.log"; do kill -0 "$(cat "$node/pid")"; sleep 0.1; done
     done
 }
 
@@ -79,19 +81,11 @@ def script(blocks: list[str]) -> str:
     return "".join([*parts, AFTER])
 
 
-def main() -> None:
-    guide = (ROOT / "docs" / "guides" / "production.md").read_text()
-    blocks = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
-    with tempfile.TemporaryDirectory() as name:
-        directory = pathlib.Path(name)
-        (directory / "bin").mkdir()
-        (directory / "bin" / "synod").symlink_to(binary())
-        printed = run_isolated(script(blocks), directory)
-        if not printed.endswith(f"{DONE}\n"):
-            logs = "".join(f"\n{log.parent.name}:\n{log.read_text()}" for log in sorted(directory.glob("*/log")))
-            raise SystemExit(f"the guide ends early:\n{printed}{logs}")
-    print(f"the {len(blocks)} steps of the production guide work")
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.smoke
+def test_production(synod: str, directory: pathlib.Path) -> None:
+    need("openssl")
+    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "guides" / "production.md").read_text(), re.DOTALL)
+    (directory / "bin").mkdir()
+    (directory / "bin" / "synod").symlink_to(synod)
+    printed = run_script(script(blocks), directory)
+    expect(printed.endswith(f"{DONE}\n"), f"the guide ends early:\n{printed}")

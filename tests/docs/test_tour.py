@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs the README's tour as it is written, in a network and a process namespace of its own.
 
     clients/tour.py [BINARY]
@@ -6,19 +5,17 @@
 Every command must succeed and print the lines that follow it, and nothing may listen beyond loopback.
 """
 
-import os
 import pathlib
 import re
 import shlex
-import subprocess
-import sys
-import tempfile
 
-from cluster import TIMEOUT_SECONDS
-from files_tools import python_programs
+import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
+from tests.docs.shell import run_script
+from tests.files.clients import python_programs
+from tests.harness.checks import expect, need
+from tests.harness.paths import ROOT
+
 # Ends the output of a command, and is followed by its exit code.
 MARK = "end of command: "
 
@@ -63,39 +60,18 @@ def script(tour: list[tuple[str, list[str]]]) -> str:
     return "\n".join(lines)
 
 
-def run_isolated(text: str, directory: pathlib.Path) -> str:
-    """Runs a bash script in a network and a process namespace of its own, and returns its stdout."""
-    (directory / "script").write_text(text)
-    # Every process of the namespace ends with its shell.
-    isolated = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "bash", "script"]
-    return subprocess.run(isolated, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                          timeout=TIMEOUT_SECONDS).stdout
-
-
-def binary() -> pathlib.Path:
-    """The binary that the command line names, or that of `cargo build`."""
-    return pathlib.Path(sys.argv[1] if sys.argv[1:] else TARGET / "debug" / "synod").resolve()
-
-
-def main() -> None:
+@pytest.mark.smoke
+def test_tour(synod: str, directory: pathlib.Path) -> None:
+    need("etcdctl", "curl", "kcat")
     tour = commands()
-    with tempfile.TemporaryDirectory() as name:
-        directory = pathlib.Path(name)
-        (directory / "target" / "debug").mkdir(parents=True)
-        (directory / "target" / "debug" / "synod").symlink_to(binary())
-        (directory / "docs").symlink_to(ROOT / "docs")
-        printed = run_isolated(script(tour), directory)
-        results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
-        if len(results) != len(tour):
-            raise SystemExit(f"the tour ends early:\n{printed}\n{(directory / 'dev.log').read_text()}")
-        for (command, wanted), (output, code) in zip(tour, results, strict=True):
-            if code != "0" or wanted and output.splitlines()[-len(wanted):] != wanted:
-                raise SystemExit(f"`{command}` ends with {code}, and prints:\n{output}")
-        addresses = [line.split()[3] for line in (directory / "listening").read_text().splitlines()]
-        if not addresses or not all(address.startswith("127.") for address in addresses):
-            raise SystemExit(f"the tour listens on {addresses}")
-    print(f"the {len(tour)} commands of the tour work")
-
-
-if __name__ == "__main__":
-    main()
+    (directory / "target" / "debug").mkdir(parents=True)
+    (directory / "target" / "debug" / "synod").symlink_to(synod)
+    (directory / "docs").symlink_to(ROOT / "docs")
+    printed = run_script(script(tour), directory)
+    results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
+    expect(len(results) == len(tour), f"the tour ends early:\n{printed}")
+    for (command, wanted), (output, code) in zip(tour, results, strict=True):
+        expect(code == "0" and (not wanted or output.splitlines()[-len(wanted):] == wanted),
+               f"`{command}` ends with {code}, and prints:\n{output}")
+    addresses = [line.split()[3] for line in (directory / "listening").read_text().splitlines()]
+    expect(bool(addresses) and all(it.startswith("127.") for it in addresses), f"the tour listens on {addresses}")

@@ -1,24 +1,35 @@
-#!/usr/bin/env python3
-"""Builds the programs of `rust/`, and prints their directory."""
+"""Installs the programs that use etcd. As a program, it builds those in Rust, and prints their directory."""
 
-import os
 import pathlib
 
-from installs import python_packages, run
+from tests.harness.cargo import rust_programs
+from tests.harness.installs import maven_libraries, python_packages
+from tests.harness.paths import INSTALLS, TESTS
 
-HERE = pathlib.Path(__file__).resolve().parent
+BUILD, SOURCES = INSTALLS / "etcd", TESTS / "etcd" / "programs"
 
 
-def build_rust(build: pathlib.Path) -> pathlib.Path:
+def python() -> pathlib.Path:
+    """An interpreter with `aetcd`."""
+    return python_packages(BUILD / "python", SOURCES / "python" / "requirements.txt") / "python"
+
+
+def users() -> pathlib.Path:
+    """The directory with Patroni, Traefik, and an interpreter with `tooz`."""
+    return python_packages(BUILD / "users", SOURCES / "users" / "requirements.txt")
+
+
+def class_path() -> str:
+    return maven_libraries(BUILD / "java", SOURCES / "java" / "pom.xml")
+
+
+def rust() -> pathlib.Path:
     """Returns the directory of the programs. `etcd-client` needs `protoc`, which a Python package provides."""
-    python = python_packages(build / "python", HERE / "python" / "requirements.txt") / "python"
-    protoc = build / "protoc"
-    protoc.write_text(f'#!/bin/sh\nexec "{python}" -m grpc_tools.protoc "$@"\n')
+    interpreter, protoc = python(), BUILD / "protoc"
+    protoc.write_text(f'#!/bin/sh\nexec "{interpreter}" -m grpc_tools.protoc "$@"\n')
     protoc.chmod(0o755)
-    run(["cargo", "build", "--release", "--locked", "--quiet", "--manifest-path", HERE / "rust" / "Cargo.toml"],
-        env=dict(os.environ, PROTOC=str(protoc), CARGO_TARGET_DIR=str(build / "rust")))
-    return build / "rust" / "release"
+    return rust_programs(SOURCES / "rust", BUILD / "rust", is_release=True, PROTOC=str(protoc))
 
 
 if __name__ == "__main__":
-    print(build_rust(pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target")).resolve() / "clients"))
+    print(rust())

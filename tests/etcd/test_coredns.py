@@ -3,21 +3,23 @@
 import json
 import pathlib
 
-from cluster import Cluster, free_ports
-from installs import Command, go_program, python_packages
-from users.programs import REQUIREMENTS, output, started, synod, wait_for
+from tests.etcd.installs import BUILD, SOURCES, users
+from tests.harness.checks import eventually, wait_for
+from tests.harness.cluster import Cluster
+from tests.harness.installs import go_program
+from tests.harness.processes import Command, free_ports, output, started
 
-HERE = pathlib.Path(__file__).resolve().parent
 # The zone `synod.test` below the default prefix. The last part of a key only tells records apart.
 ZONE = "/skydns/test/synod"
 
 
-def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> None:
-    server = go_program(HERE / "go" / "coredns", build / "coredns")
-    python = python_packages(build / "users-python", REQUIREMENTS) / "python"
+def test_coredns(cluster: Cluster, directory: pathlib.Path) -> None:
+    """DNS queries for A, AAAA, SRV and TXT records are answered, also after changes and without the leader."""
+    server = go_program(SOURCES / "coredns", BUILD / "coredns")
+    python = users() / "python"
     port, = free_ports(1)
     configuration = directory / "Corefile"
-    endpoints = " ".join(f"http://{client}" for client in cluster.clients)
+    endpoints = " ".join(f"http://{client}" for client in cluster.addresses())
     configuration.write_text(f"""synod.test:{port} {{
         bind 127.0.0.1
         errors
@@ -27,10 +29,10 @@ def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> Non
     }}""")
 
     def put(key: str, **record: str | int) -> None:
-        synod(cluster, "put", f"{ZONE}/{key}", json.dumps(record))
+        eventually(lambda: cluster.run("put", f"{ZONE}/{key}", json.dumps(record)))
 
     def expect(name: str, kind: str, *answers: str) -> None:
-        query: Command = [python, HERE / "python" / "resolve.py", str(port), f"{name}.synod.test", kind]
+        query: Command = [python, SOURCES / "users" / "resolve.py", str(port), f"{name}.synod.test", kind]
         wait_for(f"{name} has the {kind} records {answers}", lambda: output(query).splitlines() == list(answers))
 
     put("web/1", host="192.0.2.1")
@@ -46,10 +48,10 @@ def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> Non
         expect("note", "TXT", '"a text"')
         expect("missing", "A", "NXDOMAIN")
 
-        place = cluster.kill_leader()
+        killed = cluster.kill_leader()
         put("web/2", host="192.0.2.4")
         expect("web", "A", "192.0.2.1", "192.0.2.4")
-        cluster.restart(place)
+        cluster.start(killed)
 
-        synod(cluster, "del", f"{ZONE}/web/1")
+        eventually(lambda: cluster.run("del", f"{ZONE}/web/1"))
         expect("web", "A", "192.0.2.4")

@@ -13,9 +13,10 @@ import subprocess
 import time
 from typing import Any
 
-from cluster import Cluster, free_ports
-from installs import python_packages
-from users.programs import REQUIREMENTS, output, started, wait_for
+from tests.etcd.installs import users
+from tests.harness.checks import Fatal, need, wait_for
+from tests.harness.cluster import Cluster
+from tests.harness.processes import free_ports, output, started
 
 # The shortest that Patroni accepts. Without a renewal for so long, the primary loses its role.
 TTL_SECONDS = 20
@@ -29,7 +30,7 @@ def configuration(name: str, port: int, cluster: Cluster, directory: pathlib.Pat
         "scope": "accounts",
         "name": name,
         "restapi": {"listen": api, "connect_address": api},
-        "etcd3": {"hosts": cluster.clients},
+        "etcd3": {"hosts": cluster.addresses()},
         "watchdog": {"mode": "off"},
         "bootstrap": {
             "dcs": {
@@ -97,8 +98,10 @@ def insert(primary: Instance, event: str) -> None:
     wait_for(f"{primary.name} accepts writes", lambda: primary.sql(statement))
 
 
-def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> None:
-    programs = python_packages(build / "users-python", REQUIREMENTS)
+def test_patroni(cluster: Cluster, directory: pathlib.Path) -> None:
+    """The primary keeps its role when the leader is killed. A switchover and a failover lose no data."""
+    need("pg_config", "psql")
+    programs = users()
     first, second = (Instance(name, cluster, directory, programs) for name in ("first", "second"))
     with contextlib.ExitStack() as machines:
         machines.enter_context(first.running())
@@ -108,14 +111,14 @@ def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> Non
         wait_for("a table was created", lambda: first.sql("CREATE TABLE IF NOT EXISTS events (event text); SELECT 1"))
         insert(first, "start")
 
-        place = cluster.kill_leader()
+        killed = cluster.kill_leader()
         time.sleep(TTL_SECONDS)
         wait_for_roles(primary=first, standby=second)
         insert(first, "node lost")
         timelines = first.sql("SELECT timeline_id FROM pg_control_checkpoint()")
         if timelines != ["1"]:
-            raise SystemExit(f"the loss of a node of Synod changed the primary: timeline {timelines}")
-        cluster.restart(place)
+            raise Fatal(f"the loss of a node of Synod changed the primary: timeline {timelines}")
+        cluster.start(killed)
 
         wait_for("the switchover was accepted", lambda: first.control(
             "switchover", "accounts", "--leader", "first", "--candidate", "second", "--force"))

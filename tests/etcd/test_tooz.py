@@ -2,13 +2,12 @@
 
 import pathlib
 
-from cluster import Cluster
-from installs import python_packages, run
-from users.programs import REQUIREMENTS
-
-MEMBERS = pathlib.Path(__file__).parent / "python" / "members.py"
+from tests.etcd.installs import SOURCES, users
+from tests.harness.cluster import Cluster
+from tests.harness.processes import output_of
 
 
-def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> None:
-    python = python_packages(build / "users-python", REQUIREMENTS) / "python"
-    run([python, MEMBERS, *cluster.clients[:2]], cwd=directory)
+def test_tooz(cluster: Cluster, directory: pathlib.Path) -> None:
+    """Two members of a group, a lock, and the loss of a member."""
+    python = users() / "python"
+    output_of([python, SOURCES / "users" / "members.py", *cluster.addresses()[:2]], cwd=directory)

@@ -5,9 +5,10 @@ import http.server
 import pathlib
 import threading
 
-from cluster import Cluster, free_ports
-from installs import Command, python_packages
-from users.programs import REQUIREMENTS, started, synod, wait_for
+from tests.etcd.installs import users
+from tests.harness.checks import eventually, wait_for
+from tests.harness.cluster import Cluster
+from tests.harness.processes import Command, free_ports, started
 
 
 class Service(http.server.BaseHTTPRequestHandler):
@@ -22,16 +23,17 @@ class Service(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> None:
-    program = python_packages(build / "users-python", REQUIREMENTS) / "traefik"
+def test_traefik(cluster: Cluster, directory: pathlib.Path) -> None:
+    """A route appears, changes while the leader is killed, and disappears."""
+    program = users() / "traefik"
     port, = free_ports(1)
     # By default, Traefik asks its vendor for new versions.
     command: Command = [program, f"--entrypoints.web.address=127.0.0.1:{port}", "--providers.etcd=true",
-                        f"--providers.etcd.endpoints={','.join(cluster.clients)}",
+                        f"--providers.etcd.endpoints={','.join(cluster.addresses())}",
                         "--global.checknewversion=false", "--global.sendanonymoususage=false"]
 
     def put(key: str, value: str) -> None:
-        synod(cluster, "put", f"traefik/http/{key}", value)
+        eventually(lambda: cluster.run("put", f"traefik/http/{key}", value))
 
     def expect(path: str, answer: str | int) -> None:
         def answered() -> bool:
@@ -56,12 +58,12 @@ def check(cluster: Cluster, directory: pathlib.Path, build: pathlib.Path) -> Non
         put("routers/shop/rule", "PathPrefix(`/shop`)")
         expect("/shop/1", "/shop/1")
 
-        place = cluster.kill_leader()
+        killed = cluster.kill_leader()
         put("routers/shop/rule", "PathPrefix(`/store`)")
         expect("/store/1", "/store/1")
         expect("/shop/1", 404)
-        cluster.restart(place)
+        cluster.start(killed)
 
-        synod(cluster, "del", "traefik/http/routers/shop/", "--prefix")
+        eventually(lambda: cluster.run("del", "traefik/http/routers/shop/", "--prefix"))
         expect("/store/1", 404)
         service.shutdown()

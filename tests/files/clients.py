@@ -1,58 +1,39 @@
-"""Real S3 clients behind one interface, and their installation. The programs for libraries are in `s3/`."""
+"""Real S3 clients behind one interface, and their installation. The programs for libraries are in `programs/`."""
 
 import abc
 import contextlib
-import functools
+import filecmp
 import json
-import os
 import pathlib
 import subprocess
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import FilesCluster
-from files_http import REGION
-from installs import Command, conda_program, npm_program, python_packages
-from secure_cluster import Failed, expect
+from tests.harness.checks import Failed, Fatal, expect
+from tests.harness.cluster import Cluster
+from tests.harness.installs import conda_program, npm_program, python_packages
+from tests.harness.paths import INSTALLS, TESTS
+from tests.harness.processes import Command, clean_environment, output_of
+from tests.harness.s3 import REGION
 
-HERE = pathlib.Path(__file__).resolve().parent
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent / "target")).resolve()
-BUILD = TARGET / "clients" / "s3"
+BUILD, SOURCES = INSTALLS / "files", TESTS / "files" / "programs"
 CONDA_VERSIONS = {"rclone": "1.73.3", "restic": "0.18.1", "s5cmd": "2.3.0"}
 
 
-@functools.cache
 def python_programs(requirements: str) -> pathlib.Path:
     """Each file of requirements has its own environment, because they need different versions of botocore."""
-    return python_packages(BUILD / requirements, HERE / "s3" / f"{requirements}.txt")
+    return python_packages(BUILD / requirements, SOURCES / f"{requirements}.txt")
 
 
-@functools.cache
 def javascript() -> Command:
-    return npm_program(BUILD / "javascript", HERE / "s3" / "libraries.mjs")
+    return npm_program(BUILD / "javascript", SOURCES / "libraries.mjs")
 
 
 def program(name: str) -> pathlib.Path:
     return conda_program(BUILD, name, CONDA_VERSIONS[name])
 
 
-def clean_environment(home: pathlib.Path) -> dict[str, str]:
-    """Has none of the user's settings or keys, and keeps clients from looking for a cloud's metadata service."""
-    return {"PATH": os.environ["PATH"], "HOME": str(home), "LANG": "C.UTF-8", "AWS_EC2_METADATA_DISABLED": "true",
-            "NODE_NO_WARNINGS": "1"}
-
-
-def output_of(command: Command, environment: dict[str, str]) -> str:
-    """Runs a client that must succeed."""
-    ended = subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                           timeout=TIMEOUT_SECONDS)
-    expect(ended.returncode == 0, f"`{' '.join(map(str, command))}`: {ended.returncode}, {ended.stdout[-1000:]}"
-                                  f"{ended.stderr[-2000:]}")
-    return ended.stdout
-
-
-def settings(cluster: FilesCluster, node: str) -> dict[str, str]:
+def settings(cluster: Cluster, node: str) -> dict[str, str]:
     """The environment of a client of one node."""
     gateway, authority = cluster.gateway(node), str(cluster.directory / "ca.pem")
     trust = dict.fromkeys(("AWS_CA_BUNDLE", "SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS"), authority) if gateway.tls else {}
@@ -65,13 +46,20 @@ def files_below(tree: pathlib.Path) -> dict[str, pathlib.Path]:
     return {str(path.relative_to(tree)): path for path in sorted(tree.rglob("*")) if path.is_file()}
 
 
+def expect_same(tree: pathlib.Path, other: pathlib.Path) -> None:
+    ours, theirs = files_below(tree), files_below(other)
+    expect(ours.keys() == theirs.keys(), f"the download differs in these names: {ours.keys() ^ theirs.keys()}")
+    differing = [key for key in ours if not filecmp.cmp(ours[key], theirs[key], shallow=False)]
+    expect(not differing, f"the download differs in the bytes of {differing}")
+
+
 class Tool(abc.ABC):
     """A client of one node. A name is `BUCKET/KEY`. What the client reports as an error raises `Failed`."""
 
     # Whether it can name a key with `//`.
     has_empty_segments = True
 
-    def __init__(self, cluster: FilesCluster, node: str) -> None:
+    def __init__(self, cluster: Cluster, node: str) -> None:
         self.cluster, self.node, self.gateway = cluster, node, cluster.gateway(node)
         self.environment = settings(cluster, node)
 
@@ -298,9 +286,9 @@ class Synod(Tool):
 
 
 class Library(Tool):
-    """A program of `s3/`, which takes one call per line of JSON and keeps its connections in between."""
+    """A program of `programs/`, which takes one call per line of JSON and keeps its connections in between."""
 
-    def __init__(self, cluster: FilesCluster, node: str, command: Command) -> None:
+    def __init__(self, cluster: Cluster, node: str, command: Command) -> None:
         super().__init__(cluster, node)
         self.process = subprocess.Popen(command, env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         text=True)
@@ -311,7 +299,7 @@ class Library(Tool):
         print(json.dumps(words, default=str), file=self.process.stdin, flush=True)
         line = self.process.stdout.readline()
         if not line:
-            raise SystemExit(f"the program of a library ended with {self.process.wait()}")
+            raise Fatal(f"the program of a library ended with {self.process.wait()}")
         reply = json.loads(line)
         if "error" in reply:
             raise Failed(f"{' '.join(map(str, words))}: {reply['error']}")
@@ -380,12 +368,12 @@ class DuckDb(Obstore):
         self.delete(f"{bucket}/table.parquet")
 
 
-Factory = Callable[[FilesCluster, str], Tool]
+Factory = Callable[[Cluster, str], Tool]
 
 
 def in_python(requirements: str, library: str, kind: type[Library] = Library) -> Factory:
     return lambda cluster, node: kind(
-        cluster, node, [python_programs(requirements) / "python", HERE / "s3" / "libraries.py", library])
+        cluster, node, [python_programs(requirements) / "python", SOURCES / "libraries.py", library])
 
 
 def in_javascript(library: str) -> Factory:
@@ -411,6 +399,6 @@ TOOLS: dict[str, Factory] = {
 
 
 @contextlib.contextmanager
-def tool(name: str, cluster: FilesCluster, node: str) -> Iterator[Tool]:
+def tool(name: str, cluster: Cluster, node: str) -> Iterator[Tool]:
     with contextlib.closing(TOOLS[name](cluster, node)) as opened:
         yield opened

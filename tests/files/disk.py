@@ -6,7 +6,7 @@ import pathlib
 import struct
 from collections.abc import Iterator
 
-from files_http import KIB, PART_BYTES_MIN, Content
+from tests.harness.s3 import KIB, PART_BYTES_MIN, Content
 
 PAGE_BYTES, BLOCK_BYTES, HEADER_BYTES, LENGTH_OFFSET = 4 * KIB, 64 * KIB, 56, 44
 # Objects up to this size have no chunks.

@@ -10,11 +10,10 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import FilesCluster
-from files_http import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome, Response, hash_of
-from files_tools import Tool
-from secure_cluster import Failed, eventually, expect
+from tests.files.clients import Tool
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome, Response, hash_of
 
 # The hash of each key, or None if it is absent.
 State = dict[str, str | None]
@@ -77,7 +76,7 @@ def read_all(gateway: Gateway, bucket: str, more: Sequence[str] = ()) -> State:
 class Writer(threading.Thread, abc.ABC):
     """Uploads, overwrites, lists and deletes in a bucket of its own, each time through a random node."""
 
-    def __init__(self, cluster: FilesCluster, bucket: str, seed: float, large_bytes: int) -> None:
+    def __init__(self, cluster: Cluster, bucket: str, seed: float, large_bytes: int) -> None:
         super().__init__(daemon=True)
         self.cluster, self.bucket, self.large_bytes = cluster, bucket, large_bytes
         self.chance, self.ledger = random.Random(seed), Ledger()

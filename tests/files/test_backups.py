@@ -15,11 +15,11 @@ import threading
 import time
 from collections.abc import Iterator
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, DISK_BYTES, FREE_SOON, OWN_MOUNTS, FilesCluster, Run
-from files_http import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome
-from files_load import State, read_all
-from secure_cluster import REFUSED, eventually, expect
+from tests.files.load import State, read_all
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, DISK_BYTES, FREE_SOON, OWN_MOUNTS, REFUSED, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome
 
 KEYS_PER_WRITER = 30
 SIZES = (0, 100, 4 * KIB, 5 * KIB, 300 * KIB, MIB)
@@ -81,12 +81,12 @@ def check_moment(found: State, backup: Backup, histories: list[list[Change]], co
     expect(bool(moments), f"the files of {backup.name} were never all like this while it ran: {found}")
 
 
-def saved_files(cluster: FilesCluster) -> set[pathlib.Path]:
+def saved_files(cluster: Cluster) -> set[pathlib.Path]:
     return set(cluster.directory.glob("backups/file-*/*"))
 
 
 @contextlib.contextmanager
-def paused_backup(cluster: FilesCluster) -> Iterator[subprocess.Popen[str]]:
+def paused_backup(cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
     """A backup that pauses once it has begun to save files. Afterwards it runs to its end."""
     before, command = saved_files(cluster), cluster.command("--output=json", "backup", "create", "backups")
     process = subprocess.Popen(command, cwd=cluster.directory, stdout=subprocess.PIPE, text=True)
@@ -101,7 +101,7 @@ def paused_backup(cluster: FilesCluster) -> Iterator[subprocess.Popen[str]]:
         process.kill()
 
 
-def back_up(cluster: FilesCluster, pause_seconds: int) -> Backup:
+def back_up(cluster: Cluster, pause_seconds: int) -> Backup:
     began = time.monotonic()
     with paused_backup(cluster) as process:
         time.sleep(pause_seconds)
@@ -109,24 +109,24 @@ def back_up(cluster: FilesCluster, pause_seconds: int) -> Backup:
     return Backup(json.loads(process.communicate()[0])["backup"], began, time.monotonic())
 
 
-def restore_words(cluster: FilesCluster, name: str) -> list[str]:
+def restore_words(cluster: Cluster, name: str) -> list[str]:
     return ["backup", "restore", "backups", f"--backup={name}", "--name=n1", "--data-dir=n1",
             f"--initial-advertise-peer-urls={cluster.peer_url('n1')}"]
 
 
-def lose_all_disks(cluster: FilesCluster) -> None:
+def lose_all_disks(cluster: Cluster) -> None:
     cluster.kill(*cluster.members)
     cluster.wipe(*cluster.members)
     cluster.members = ["n1"]
 
 
-def bytes_read(cluster: FilesCluster) -> int:
+def bytes_read(cluster: Cluster) -> int:
     """What the nodes have read from files, by the kernel's count."""
     counts = (pathlib.Path(f"/proc/{it.pid}/io").read_text() for it in cluster.processes.values())
     return sum(int(re.findall(r"rchar: (\d+)", it)[0]) for it in counts)
 
 
-def check_incremental(cluster: FilesCluster) -> None:
+def check_incremental(cluster: Cluster) -> None:
     first = cluster.read("backup", "create", "backups")["files"]
     files, read = saved_files(cluster), bytes_read(cluster)
     second = cluster.read("backup", "create", "backups")["files"]
@@ -137,7 +137,7 @@ def check_incremental(cluster: FilesCluster) -> None:
     expect(not added, f"a second backup stores unchanged files again, in {added}")
 
 
-def backups(run: Run) -> None:
+def test_backups(run: Run) -> None:
     """10 backups while clients overwrite and delete. All disks are lost, and each backup restores one moment."""
     constant = {f"constant/{size}": Content(f"constant {size}", size) for size in (*SIZES, 3 * PART_BYTES_MIN + 1)}
     hashes: State = {key: content.hash() for key, content in constant.items()}
@@ -170,7 +170,7 @@ def backups(run: Run) -> None:
         run.say(f"{len(made)} backups during {sum(map(len, histories))} changes")
 
 
-def check_small_target(cluster: FilesCluster) -> None:
+def check_small_target(cluster: Cluster) -> None:
     """The backup's own disk has room for the earlier backup, but not for the files that were stored since."""
     create, verify = (shlex.join(cluster.command("backup", verb, "small")) for verb in ("create", "verify"))
     script = (f"mkdir small && mount -t tmpfs -o size=16m,mode=700 tmpfs small && cp -a backups/. small && "
@@ -181,7 +181,7 @@ def check_small_target(cluster: FilesCluster) -> None:
            f"a backup to a full disk: {ended.stdout}{ended.stderr}")
 
 
-def check_full_cluster(cluster: FilesCluster, names: list[str]) -> None:
+def check_full_cluster(cluster: Cluster, names: list[str]) -> None:
     """A backup holds deleted files, until the cluster needs their space."""
     gateway, filler = cluster.gateway("n1"), Content("filler", 8 * MIB)
     with paused_backup(cluster) as process:
@@ -198,7 +198,7 @@ def check_full_cluster(cluster: FilesCluster, names: list[str]) -> None:
     expect(process.returncode != 0, "a backup succeeds, though its files were freed")
 
 
-def check_flipped_bytes(run: Run, cluster: FilesCluster, backup: str) -> None:
+def check_flipped_bytes(run: Run, cluster: Cluster, backup: str) -> None:
     for path in sorted(saved_files(cluster)):
         intact = path.read_bytes()
         damaged = bytearray(intact)
@@ -212,7 +212,7 @@ def check_flipped_bytes(run: Run, cluster: FilesCluster, backup: str) -> None:
         path.write_bytes(intact)
 
 
-def backups_fail(run: Run) -> None:
+def test_backups_fail(run: Run) -> None:
     """A disk that fills up fails the backup and costs no data. A flipped byte is refused before any restore."""
     kept = {f"kept/{size}": Content(f"kept {size}", size) for size in SIZES}
     hashes: State = {key: content.hash() for key, content in kept.items()}

@@ -4,15 +4,16 @@ import filecmp
 import pathlib
 import re
 import shlex
-import shutil
 import subprocess
-import tempfile
 
-from cluster import free_ports
-from files_cluster import FilesCluster, Run
-from files_http import KIB, MIB, Content
-from files_tools import TOOLS, Tool, clean_environment, files_below, output_of, program, python_programs, settings, tool
-from secure_cluster import Failed, eventually, expect
+import pytest
+
+from tests.files.clients import TOOLS, Tool, expect_same, program, python_programs, settings, tool
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.processes import clean_environment, free_ports, output_of
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content
 
 LARGE = "large.bin"
 # The sizes lie around the limits of inline objects, blocks and chunks.
@@ -32,13 +33,6 @@ def create_tree(run: Run, tree: pathlib.Path) -> dict[str, Content]:
         (tree / key).parent.mkdir(parents=True, exist_ok=True)
         (tree / key).write_bytes(content.whole())
     return contents
-
-
-def expect_same(tree: pathlib.Path, other: pathlib.Path) -> None:
-    ours, theirs = files_below(tree), files_below(other)
-    expect(ours.keys() == theirs.keys(), f"the download differs in these names: {ours.keys() ^ theirs.keys()}")
-    differing = [key for key in ours if not filecmp.cmp(ours[key], theirs[key], shallow=False)]
-    expect(not differing, f"the download differs in the bytes of {differing}")
 
 
 def use(client: Tool, bucket: str, tree: pathlib.Path, contents: dict[str, Content], scratch: pathlib.Path) -> None:
@@ -67,7 +61,7 @@ def use(client: Tool, bucket: str, tree: pathlib.Path, contents: dict[str, Conte
     witness.delete(bucket)
 
 
-def use_restic(cluster: FilesCluster, tree: pathlib.Path, scratch: pathlib.Path) -> None:
+def use_restic(cluster: Cluster, tree: pathlib.Path, scratch: pathlib.Path) -> None:
     gateway = cluster.gateway("n1")
     environment = {**settings(cluster, "n1"), "RESTIC_REPOSITORY": f"s3:{gateway.url()}/restic",
                    "RESTIC_PASSWORD": "password"}
@@ -84,31 +78,26 @@ def use_restic(cluster: FilesCluster, tree: pathlib.Path, scratch: pathlib.Path)
     expect(not gateway.names("restic", "data/"), "restic has not deleted its data")
 
 
-def clients(run: Run) -> None:
-    """Every client uploads, lists, reads and deletes a tree with the key of a user, with and without TLS."""
-    tree, failures = run.directory / "tree", []
+@pytest.mark.parametrize("name", [pytest.param(it, marks=[pytest.mark.smoke] * (it == "aws"))
+                                  for it in (*TOOLS, "restic")])
+def test_clients(run: Run, name: str) -> None:
+    """A client uploads, lists, copies, reads and deletes a tree with the key of a user, with and without TLS."""
+    tree = run.directory / "tree"
     contents = create_tree(run, tree)
     for has_tls in (False, True):
         with run.cluster("--files-keep-deleted=30s", has_tls=has_tls) as cluster:
             cluster.enable_authentication()
-            for name in run.tools or [*TOOLS, "restic"]:
-                label, scratch = name + " with TLS" * has_tls, pathlib.Path(tempfile.mkdtemp(dir=run.directory))
-                try:
-                    if name == "restic":
-                        use_restic(cluster, tree, scratch)
-                    else:
-                        with tool(name, cluster, run.chance.choice(cluster.members)) as client:
-                            use(client, f"tree-of-{name}".replace(".", "-"), tree, contents, scratch)
-                    run.say(f"{label}: ok")
-                except Failed as failure:
-                    run.say(f"{label}: {failure}")
-                    failures.append(label)
-                shutil.rmtree(scratch)
+            scratch = cluster.directory / "scratch"
+            scratch.mkdir()
+            if name == "restic":
+                use_restic(cluster, tree, scratch)
+            else:
+                with tool(name, cluster, run.chance.choice(cluster.members)) as client:
+                    use(client, f"tree-of-{name}".replace(".", "-"), tree, contents, scratch)
             cluster.expect_clean()
-    expect(not failures, f"these clients fail: {', '.join(failures)}")
 
 
-def dev(run: Run) -> None:
+def test_dev(run: Run) -> None:
     """The variables that `synod dev` prints are all that the AWS CLI needs, as soon as they are printed."""
     aws, log, file = python_programs("awscli") / "aws", run.directory / "dev.log", run.directory / "file"
     file.write_bytes(Content("dev", MIB).whole())

@@ -5,13 +5,13 @@ import contextlib
 import time
 from collections.abc import Callable, Sequence
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, FREE_SOON, FilesCluster, Run, in_parallel
-from files_disk import copies, mark_of
-from files_http import KIB, MIB, PART_BYTES_MIN, Content
-from files_load import DirectWriter, ToolWriter, Writer, await_progress, pausing, writing
-from files_tools import tool
-from secure_cluster import eventually, expect
+from tests.files.clients import tool
+from tests.files.disk import copies, mark_of
+from tests.files.load import DirectWriter, ToolWriter, Writer, await_progress, pausing, writing
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, FREE_SOON, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content
 
 # The exit code of a node that its cluster removed.
 REMOVED = 9
@@ -19,11 +19,11 @@ REMOVED = 9
 KILLS_PER_STEP_MAX = 5
 
 
-def direct_writers(run: Run, cluster: FilesCluster, count: int) -> list[Writer]:
+def direct_writers(run: Run, cluster: Cluster, count: int) -> list[Writer]:
     return [DirectWriter(cluster, f"direct-{it}", run.chance.random(), PART_BYTES_MIN + MIB) for it in range(count)]
 
 
-def disturb(run: Run, cluster: FilesCluster, writers: Sequence[Writer]) -> None:
+def disturb(run: Run, cluster: Cluster, writers: Sequence[Writer]) -> None:
     """Kills a random node at a random moment, and starts it again once `writers` have gone on without it."""
     time.sleep(run.chance.random())
     victim = run.chance.choice(cluster.members)
@@ -33,7 +33,7 @@ def disturb(run: Run, cluster: FilesCluster, writers: Sequence[Writer]) -> None:
     cluster.start(victim)
 
 
-def check_end(run: Run, cluster: FilesCluster, writers: Sequence[Writer]) -> None:
+def check_end(run: Run, cluster: Cluster, writers: Sequence[Writer]) -> None:
     cluster.await_copies()
     for writer in writers:
         writer.check_all()
@@ -41,7 +41,7 @@ def check_end(run: Run, cluster: FilesCluster, writers: Sequence[Writer]) -> Non
     cluster.expect_clean()
 
 
-def kills(run: Run) -> None:
+def test_kills(run: Run) -> None:
     """The AWS CLI, boto3 and rclone upload, overwrite, list and delete while 20 nodes are killed."""
     large_bytes = run.scaled(100 * MIB, least=9 * MIB)
     with run.cluster(FREE_SOON) as cluster, contextlib.ExitStack() as tools:
@@ -59,7 +59,7 @@ def kills(run: Run) -> None:
 class Changes:
     """Changes of members. A node is killed during each."""
 
-    def __init__(self, run: Run, cluster: FilesCluster, writers: list[Writer]) -> None:
+    def __init__(self, run: Run, cluster: Cluster, writers: list[Writer]) -> None:
         self.run, self.cluster, self.writers = run, cluster, writers
         self.names = (f"n{number}" for number in range(len(cluster.members) + 1, 256))
 
@@ -100,7 +100,7 @@ class Changes:
 
         def is_removed() -> None:
             removed = self.cluster.attempt("member", "remove", name)
-            expect(self.cluster.peer_url(name) not in self.cluster.peer_urls(), f"{name} stays: {removed.stderr}")
+            expect(not self.cluster.is_listed(name), f"{name} stays: {removed.stderr}")
 
         try:
             self.while_killing(lambda: eventually(is_removed, TIMEOUT_SECONDS))
@@ -121,7 +121,7 @@ class Changes:
         self.run.say(f"{name} has lost its disk and is replaced")
 
 
-def members(run: Run) -> None:
+def test_members(run: Run) -> None:
     """A cluster grows to five, shrinks to three and loses a disk, under kills, completions, deletes and renames."""
     with run.cluster(FREE_SOON) as cluster:
         writers = direct_writers(run, cluster, 3)
@@ -139,7 +139,7 @@ def members(run: Run) -> None:
         check_end(run, cluster, writers)
 
 
-def recovery(run: Run) -> None:
+def test_recovery(run: Run) -> None:
     """Three of five nodes are lost. One survivor continues, the other brings its chunks, and no copy is wasted."""
     contents = {f"{BUCKET}/{it}": Content(str(it), 20 * KIB) for it in range(run.scaled(1000, least=150))}
     with run.cluster(size=5) as cluster:

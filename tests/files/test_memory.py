@@ -1,32 +1,25 @@
 """A node's memory does not grow with the size or the number of transfers."""
 
 import itertools
-import pathlib
-import re
-import subprocess
 import threading
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, FREE_SOON, FilesCluster, Run, in_parallel
-from files_http import BLOCK_BYTES, GIB, MIB, Content, hash_of
-from secure_cluster import expect
+from tests.harness.checks import TIMEOUT_SECONDS, expect, in_parallel
+from tests.harness.cluster import BUCKET, FREE_SOON, Cluster
+from tests.harness.processes import peak_bytes
+from tests.harness.run import Run
+from tests.harness.s3 import BLOCK_BYTES, GIB, MIB, Content, hash_of
 
 RESIDENT_BYTES_MAX = 300 * MIB
 TRANSFERS = 100
 
 
-def peak_bytes(process: subprocess.Popen[bytes]) -> int:
-    """The highest resident memory that a process has had."""
-    return int(re.findall(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{process.pid}/status").read_text())[0]) << 10
-
-
-def report_peak(run: Run, cluster: FilesCluster, what: str) -> int:
+def report_peak(run: Run, cluster: Cluster, what: str) -> int:
     peaks = [peak_bytes(cluster.processes[it]) for it in cluster.members]
     run.say(f"{what}: the nodes' peaks are {', '.join(str(peak // MIB) for peak in peaks)} MiB")
     return max(peaks)
 
 
-def pass_through(run: Run, cluster: FilesCluster) -> int:
+def pass_through(run: Run, cluster: Cluster) -> int:
     """Each file is freed before the next one, so the disk needs room for three copies of one."""
     gateway, name, size, count = cluster.gateway("n1"), f"{BUCKET}/large", run.scaled(GIB), 6
     for number in range(count):
@@ -38,7 +31,7 @@ def pass_through(run: Run, cluster: FilesCluster) -> int:
     return report_peak(run, cluster, f"{count * size // MIB} MiB in and out")
 
 
-def all_at_once(run: Run, cluster: FilesCluster) -> int:
+def all_at_once(run: Run, cluster: Cluster) -> int:
     """No transfer ends before all have begun."""
     gateway, begun = cluster.gateway("n1"), threading.Barrier(2 * TRANSFERS, timeout=TIMEOUT_SECONDS)
     source, upload_bytes = Content("source", run.scaled(32 * MIB, least=MIB)), run.scaled(10 * MIB, least=MIB)
@@ -66,7 +59,7 @@ def all_at_once(run: Run, cluster: FilesCluster) -> int:
     return report_peak(run, cluster, f"{TRANSFERS} uploads and {TRANSFERS} downloads at once")
 
 
-def memory(run: Run) -> None:
+def test_memory(run: Run) -> None:
     """A node needs at most 300 MiB while 6 GiB pass through it, and for 100 uploads and 100 downloads at once."""
     with run.cluster(FREE_SOON) as cluster:
         peak = max(pass_through(run, cluster), all_at_once(run, cluster))

@@ -9,10 +9,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, FREE_SOON, FilesCluster, Run, in_parallel
-from files_http import KIB, Content, Fields, Gateway, Outcome, Response
-from secure_cluster import eventually, expect
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, FREE_SOON, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, Content, Fields, Gateway, Outcome, Response
 
 CLIENTS = 100
 # The node dies at most so long after the clients are let go, in seconds: while their entries are on their way.
@@ -24,7 +24,7 @@ T = TypeVar("T")
 class Race:
     """100 clients of one key, and a node that is killed as they start."""
 
-    def __init__(self, run: Run, cluster: FilesCluster, victim: str, name: str) -> None:
+    def __init__(self, run: Run, cluster: Cluster, victim: str, name: str) -> None:
         self.run, self.cluster, self.victim, self.name = run, cluster, victim, name
         self.start = threading.Barrier(CLIENTS + 1, timeout=TIMEOUT_SECONDS)
         self.survivors = [cluster.gateway(it) for it in cluster.members if it != victim]
@@ -111,7 +111,7 @@ class Race:
         expect(self.stored() in map(self.body, range(CLIENTS)), f"{self.name} has bytes that no client wrote")
 
 
-def conditions(run: Run) -> None:
+def test_conditions(run: Run) -> None:
     """100 clients create, append to and overwrite one key, while the leader is killed."""
     with run.cluster() as cluster:
         for race, rounds in ((Race.create, 5), (Race.append, 2), (Race.overwrite, 5)):
@@ -162,7 +162,7 @@ class Model:
 class Upload:
     """The same in a cluster."""
 
-    def __init__(self, cluster: FilesCluster, name: str, part: int) -> None:
+    def __init__(self, cluster: Cluster, name: str, part: int) -> None:
         self.gateways, self.name, self.part = cluster.gateways(), name, part
         first = self.gateways[0]
         first.request("PUT", name, self.body("old")).expect(200, "a put")
@@ -194,7 +194,7 @@ def without_order(result: Result) -> Result:
     return sorted(result[0]), result[1]
 
 
-def completions(run: Run) -> None:
+def test_completions(run: Run) -> None:
     """A completion meets a part, an abort, an overwrite, a delete and its repetition: in every order, and at once."""
     orders = sorted(set(itertools.permutations(REQUESTS)))
     cases = list(itertools.product(orders, (1, 2)))

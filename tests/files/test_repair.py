@@ -7,11 +7,11 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, DISK_BYTES, FilesCluster, Run, in_parallel
-from files_disk import BLOCK_BYTES, MARK_BYTES, copies, mark_of
-from files_http import KIB, MIB, Content, Outcome, hash_of
-from secure_cluster import eventually, expect
+from tests.files.disk import BLOCK_BYTES, MARK_BYTES, copies, mark_of
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, DISK_BYTES, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content, Outcome, hash_of
 
 # Longer than a writer takes new uploads, plus its lease: a minute each.
 SLOW_SECONDS = 135
@@ -28,7 +28,7 @@ def slowly(blocks: Iterable[bytes], size: int) -> Iterator[bytes]:
         yield block
 
 
-def slow(run: Run) -> None:
+def test_slow(run: Run) -> None:
     """A put and the download of a deleted file take over two minutes, while the stores look for garbage."""
     # The download is far larger than the buffers of its sockets.
     uploaded, deleted = Content("uploaded", 24 * MIB), Content("deleted", 64 * MIB)
@@ -57,7 +57,7 @@ def slow(run: Run) -> None:
         run.say(f"both outlasted {walks} walks")
 
 
-def paused(run: Run) -> None:
+def test_paused(run: Run) -> None:
     """A gateway pauses in a put until it has lost its lease. The put is refused, and its chunks are freed."""
     name, body = f"{BUCKET}/paused", Content("paused", 8 * MIB + 1).whole()
     with run.cluster() as cluster:
@@ -80,7 +80,7 @@ def paused(run: Run) -> None:
         cluster.expect_clean()
 
 
-def catch_up(run: Run) -> None:
+def test_catch_up(run: Run) -> None:
     """A node misses 10,000 puts, and has every copy within a minute of its return."""
     contents = [Content(str(number), 5 * KIB) for number in range(run.scaled(10_000))]
     with run.cluster() as cluster:
@@ -103,7 +103,7 @@ def catch_up(run: Run) -> None:
             expect(copy is not None and copy.read() == content.whole(), f"n3 counts {content}, which it lacks")
 
 
-def full(run: Run) -> None:
+def test_full(run: Run) -> None:
     """The disks fill up: puts get 507, deletes work, the space returns, and no node stops."""
     with run.nodes() as cluster:
         cluster.start_on_small_disks()
@@ -139,12 +139,12 @@ def full(run: Run) -> None:
         cluster.expect_clean()
 
 
-def damage(cluster: FilesCluster, content: Content, nodes: list[str], position: int) -> None:
+def damage(cluster: Cluster, content: Content, nodes: list[str], position: int) -> None:
     for copy in [copies(cluster.directory / node)[mark_of(content)] for node in nodes]:
         copy.flip_bit(position)
 
 
-def repair_during_reads(run: Run, cluster: FilesCluster, contents: list[Content]) -> None:
+def repair_during_reads(run: Run, cluster: Cluster, contents: list[Content]) -> None:
     stopping = threading.Event()
 
     def read(node: str) -> None:
@@ -171,7 +171,7 @@ def repair_during_reads(run: Run, cluster: FilesCluster, contents: list[Content]
             list(readers)
 
 
-def rot(run: Run) -> None:
+def test_rot(run: Run) -> None:
     """Bits flip in one or two copies during reads, which repair them. With all three, the file is reported lost."""
     contents = [Content(str(number), 200 * KIB) for number in range(run.scaled(40, least=4))]
     early, late = Content("lost early", 200 * KIB), Content("lost late", 3 * MIB)

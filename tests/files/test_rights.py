@@ -6,11 +6,12 @@ import time
 import urllib.parse
 from collections.abc import Iterator
 
-from files_cluster import BUCKET, FilesCluster, Run, create_key
-from files_disk import copies, mark_of
-from files_http import KIB, MIB, AccessKey, Content, Fields, Gateway, Response, hash_of
-from files_tools import Aws, Library, tool
-from secure_cluster import Failed, eventually, expect
+from tests.files.clients import Aws, Library, tool
+from tests.files.disk import copies, mark_of
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, AccessKey, Content, Fields, Gateway, Response, hash_of
 
 SMALL = Content("small", 5 * KIB)
 PAGE, OTHER_PAGE = "https://app.example.org", "https://other.example.org"
@@ -22,13 +23,13 @@ def secured(run: Run) -> Iterator[bool]:
         run.say(f"{'with' if has_tls else 'without'} TLS: ok")
 
 
-def add_user(cluster: FilesCluster, name: str, *right: str) -> Gateway:
+def add_user(cluster: Cluster, name: str, *right: str) -> Gateway:
     """Adds a user with a role of the same name. Returns n1, with a key of that user."""
     cluster.run("user", "add", name, "--new-password-file=root-password")
     cluster.run("role", "add", name)
     cluster.run("role", "grant-permission", name, *right)
     cluster.run("user", "grant-role", name, name)
-    return cluster.gateway("n1", create_key(cluster, name))
+    return cluster.gateway("n1", cluster.create_key(name))
 
 
 def expect_no_access(gateway: Gateway, key: str, code: str = "AccessDenied") -> None:
@@ -46,7 +47,7 @@ def expect_no_access(gateway: Gateway, key: str, code: str = "AccessDenied") -> 
         response.expect(403, f"a {what} without the right", code)
 
 
-def check_limits(cluster: FilesCluster) -> None:
+def check_limits(cluster: Cluster) -> None:
     root = cluster.gateway("n1")
     root.store(f"{BUCKET}/secret", SMALL)
     ann = add_user(cluster, "ann", "readwrite", f"--files={BUCKET}/ann/")
@@ -69,7 +70,7 @@ def check_limits(cluster: FilesCluster) -> None:
     expect(root.names(BUCKET) == ["ann/own", "secret"], f"refused requests have left {root.names(BUCKET)}")
 
 
-def check_withdrawals(cluster: FilesCluster) -> None:
+def check_withdrawals(cluster: Cluster) -> None:
     root, right = cluster.gateway("n1"), f"--files={BUCKET}"
     # The node that is told knows at once, and stops the body. Otherwise it must refuse the commit.
     for user, told, sent_first in (("early", "n1", 5 * MIB), ("late", "n2", 16 * MIB - 1), ("keyless", "n1", 5 * MIB)):
@@ -100,7 +101,7 @@ def check_withdrawals(cluster: FilesCluster) -> None:
     raise Failed("a download goes on after its right was withdrawn")
 
 
-def rights(run: Run) -> None:
+def test_rights(run: Run) -> None:
     """Users reach only their files, a right to keys gives none, and a withdrawn right stops an upload."""
     for has_tls in secured(run):
         with run.cluster(has_tls=has_tls) as cluster:
@@ -166,7 +167,7 @@ def check_cors(library: Library) -> None:
     preflight(PAGE).expect(403, "a preflight request after the rules were deleted")
 
 
-def links(run: Run) -> None:
+def test_links(run: Run) -> None:
     """URLs that SDKs presign allow what was signed and nothing else, also to web pages that CORS rules name."""
     for has_tls in secured(run):
         with run.cluster(has_tls=has_tls) as cluster:

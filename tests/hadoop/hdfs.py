@@ -7,12 +7,11 @@ import pathlib
 import subprocess
 from collections.abc import Iterator, Sequence
 
-from cluster import LOG_LINES, TIMEOUT_SECONDS, free_ports
-from files_http import Fields
-from files_tools import clean_environment
-from hadoop_http import WebHdfs
-from hadoop_java import java
-from secure_cluster import eventually, expect
+from tests.hadoop.java import java
+from tests.hadoop.webhdfs import WebHdfs
+from tests.harness.checks import TIMEOUT_SECONDS, Fatal, eventually, expect
+from tests.harness.processes import LOG_LINES, clean_environment, free_ports
+from tests.harness.s3 import Fields
 
 HOST = "127.0.0.1"
 # Also the owner that Synod reports for what has none, so both systems agree on implied directories.
@@ -47,7 +46,7 @@ class Hdfs:
     def fail_if(self, has_failed: bool) -> None:
         if has_failed:
             logs = (log.read_text(errors="replace").splitlines() for log in sorted(self.directory.glob("*.log")))
-            raise SystemExit("\n".join(["HDFS does not start:", *(line for log in logs for line in log[-LOG_LINES:])]))
+            raise Fatal("\n".join(["HDFS does not start:", *(line for log in logs for line in log[-LOG_LINES:])]))
 
     def start(self, data_nodes: int, ports: Iterator[int]) -> None:
         # The jars lack the web pages, but a server needs their directories.

@@ -1,24 +1,22 @@
-"""Hadoop's own clients: their installation, and a JVM that runs their commands. The programs are in `hadoop/`."""
+"""Hadoop's own clients: their installation, and a JVM that runs their commands. The programs are in `programs/`."""
 
 import base64
 import contextlib
 import dataclasses
-import functools
 import json
 import pathlib
 import subprocess
 import threading
-import zlib
 from collections.abc import Iterator, Sequence
 
-from cluster import TIMEOUT_SECONDS
-from files_http import Fields
-from files_tools import HERE, TARGET, clean_environment
-from installs import run
-from secure_cluster import expect
+from tests.harness.checks import TIMEOUT_SECONDS, expect
+from tests.harness.installs import java_programs
+from tests.harness.paths import INSTALLS, TESTS
+from tests.harness.processes import clean_environment
+from tests.harness.s3 import Fields
 
-SOURCES = HERE / "hadoop"
-BUILD = TARGET / "clients" / "hadoop"
+SOURCES = TESTS / "hadoop" / "programs"
+BUILD = INSTALLS / "hadoop"
 SHELL = "org.apache.hadoop.fs.FsShell"
 # Halves the CPU time of a JVM that runs for seconds.
 SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
@@ -26,24 +24,9 @@ SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 SERVICE = "webhdfs://synod"
 
 
-def build_directory(name: str, sources: Sequence[pathlib.Path]) -> pathlib.Path:
-    return BUILD / f"{name}-{zlib.crc32(b''.join(it.read_bytes() for it in sources)):08x}"
-
-
-@functools.cache
 def class_path() -> str:
-    """Fetches the jars and compiles the programs. A directory gets its name once it is complete."""
-    project, programs, partial = SOURCES / "pom.xml", sorted(SOURCES.glob("*.java")), BUILD / "partial"
-    jars, classes = build_directory("jars", [project]), build_directory("classes", [project, *programs])
-    if not jars.exists():
-        run(["mvn", "--quiet", "--batch-mode", "--file", project, "dependency:copy-dependencies",
-             "-DincludeScope=runtime", f"-DoutputDirectory={partial}-jars"])
-        pathlib.Path(f"{partial}-jars").rename(jars)
-    if not classes.exists():
-        run(["javac", "-proc:none", "--class-path", f"{jars}/*", "-d", f"{partial}-classes", *programs])
-        pathlib.Path(f"{partial}-classes").rename(classes)
-    # `SOURCES` has the settings. The working directory has what a server needs besides.
-    return f".:{SOURCES}:{classes}:{jars}/*"
+    """`SOURCES` has the settings. The working directory has what a server needs besides."""
+    return f".:{SOURCES}:{java_programs(BUILD, SOURCES, '-DincludeScope=runtime')}"
 
 
 def java(*words: str) -> list[str]:

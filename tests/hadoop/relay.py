@@ -8,9 +8,9 @@ import socketserver
 import threading
 from collections.abc import Iterator
 
-from files_cluster import FilesCluster
-from files_http import BLOCK_BYTES
-from secure_cluster import WEBHDFS_PORT, expect
+from tests.harness.checks import expect
+from tests.harness.cluster import WEBHDFS_PORT, Cluster
+from tests.harness.s3 import BLOCK_BYTES
 
 
 class Relay(socketserver.ThreadingTCPServer):
@@ -18,7 +18,7 @@ class Relay(socketserver.ThreadingTCPServer):
 
     daemon_threads = True
 
-    def __init__(self, cluster: FilesCluster, node: str, pattern: str, skipped: int) -> None:
+    def __init__(self, cluster: Cluster, node: str, pattern: str, skipped: int) -> None:
         super().__init__(("127.0.0.1", 0), Connection)
         self.cluster, self.node, self.pattern = cluster, node, re.compile(pattern.encode())
         self.skipped, self.lock, self.has_killed = skipped, threading.Lock(), False
@@ -59,7 +59,7 @@ class Connection(socketserver.BaseRequestHandler):
 
 
 @contextlib.contextmanager
-def killing(cluster: FilesCluster, node: str, pattern: str, skipped: int = 0) -> Iterator[list[str]]:
+def killing(cluster: Cluster, node: str, pattern: str, skipped: int = 0) -> Iterator[list[str]]:
     """Yields the addresses of all members; the first leads to `node`, which is started again afterwards.
 
     It is killed when it responds to a request whose first line matches `pattern`, after `skipped` such requests.

@@ -1,20 +1,21 @@
 """The Hadoop shell and Python's `hdfs` on the files that S3 sees, and the first use of `synod dev`."""
 
-import functools
-import importlib
 import pathlib
 import re
 import subprocess
 from typing import Any
 
-from cluster import free_ports
-from files_clients import expect_same
-from files_cluster import BUCKET, FilesCluster, Run
-from files_http import KIB, MIB, PART_BYTES_MIN, Content
-from hadoop_http import WebHdfs, webhdfs
-from hadoop_java import BUILD, SOURCES, Hadoop, hadoop
-from installs import use_python_packages
-from secure_cluster import Failed, eventually, expect
+import pytest
+
+from tests.files.clients import expect_same
+from tests.hadoop.java import BUILD, SOURCES, Hadoop, hadoop
+from tests.hadoop.webhdfs import WebHdfs, webhdfs
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.installs import python_module
+from tests.harness.processes import free_ports
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content
 
 # The sizes lie around the limits of inline objects and chunks. HDFS allows no colon.
 SIZES = {
@@ -38,7 +39,7 @@ def create_tree(directory: pathlib.Path) -> pathlib.Path:
     return tree
 
 
-def expect_tree_in_s3(cluster: FilesCluster, prefix: str) -> None:
+def expect_tree_in_s3(cluster: Cluster, prefix: str) -> None:
     gateway = cluster.gateway("n3")
     keys = {key for key in gateway.names(BUCKET, f"{prefix}/") if not key.endswith("/")}
     expect(keys == {f"{prefix}/{name}" for name in CONTENTS}, f"S3 lists {keys}")
@@ -63,7 +64,7 @@ def expect_tree_in_shell(client: Hadoop, path: str, tree: pathlib.Path, copy: pa
     expect_same(tree, copy)
 
 
-def check_trees(client: Hadoop, cluster: FilesCluster) -> None:
+def check_trees(client: Hadoop, cluster: Cluster) -> None:
     """S3 reads what the shell has written, and the reverse."""
     tree, top = create_tree(cluster.directory), f"/{BUCKET}"
     client.shell("-put", tree.as_uri(), f"{top}/put")
@@ -82,7 +83,7 @@ def check_trees(client: Hadoop, cluster: FilesCluster) -> None:
     expect(not cluster.gateway("n3").names(BUCKET), f"-rm -r leaves {cluster.gateway('n3').names(BUCKET)}")
 
 
-def check_changes(client: Hadoop, cluster: FilesCluster, file: pathlib.Path) -> None:
+def check_changes(client: Hadoop, cluster: Cluster, file: pathlib.Path) -> None:
     def listed(path: str) -> list[str]:
         return client.rows("-ls", "-d", path, columns=COLUMNS)[0]
 
@@ -135,9 +136,9 @@ def check_messages(client: Hadoop, web: WebHdfs, file: pathlib.Path) -> None:
     expect(web.tree("/") == before, f"refused commands leave {web.tree('/')}")
 
 
-def shell(run: Run) -> None:
+def test_shell(run: Run) -> None:
     """The commands of the Hadoop shell, awkward names, the same bytes as through S3, and messages for bad input."""
-    with run.cluster(has_webhdfs=True) as cluster, hadoop(cluster.directory) as client:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         web, file = webhdfs(cluster, "n1"), cluster.directory / "file"
         file.write_bytes(Content("file", 10 * KIB).whole())
         client = client.at(web.url())
@@ -147,24 +148,22 @@ def shell(run: Run) -> None:
         cluster.expect_clean()
 
 
-@functools.cache
-def python_hdfs() -> Any:
-    use_python_packages(BUILD / "python", SOURCES / "requirements.txt")
-    return importlib.import_module("hdfs")
+def library(name: str) -> Any:
+    return python_module(BUILD / "python", SOURCES / "requirements.txt", name)
 
 
 def python_session() -> Any:
     """Ignores the user's proxies and CAs."""
-    python_hdfs()
-    session = importlib.import_module("requests").Session()
+    session = library("requests").Session()
     session.trust_env = False
     return session
 
 
-def python(run: Run) -> None:
+@pytest.mark.smoke
+def test_python(run: Run) -> None:
     """Python's `hdfs` uploads, lists, reads, renames and deletes a tree, and goes on at the next node."""
-    hdfs, top = python_hdfs(), f"/{BUCKET}"
-    with run.cluster(has_webhdfs=True) as cluster:
+    hdfs, top = library("hdfs"), f"/{BUCKET}"
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         urls = ";".join(webhdfs(cluster, it).http_url() for it in cluster.members)
         client, tree = hdfs.InsecureClient(urls, user="ann", session=python_session()), create_tree(cluster.directory)
         client.upload(f"{top}/put", str(tree), n_threads=4)
@@ -192,7 +191,7 @@ def python(run: Run) -> None:
         expect(client.list(top) == [] and client.status(f"{top}/a+b c", strict=False) is None, "delete leaves names")
 
 
-def dev(run: Run) -> None:
+def test_dev(run: Run) -> None:
     """The address that `synod dev` prints is all that the shell needs, as soon as it is printed."""
     log, file = run.directory / "dev.log", run.directory / "visits.csv"
     file.write_bytes(Content("dev", MIB).whole())

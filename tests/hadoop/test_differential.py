@@ -7,12 +7,12 @@ import random
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from files_cluster import Run
-from files_http import Fields, Response
-from hadoop_hdfs import real_hdfs
-from hadoop_http import METHODS, Status, WebHdfs, exception_of, webhdfs
-from hadoop_java import SHORT_LIVED
-from secure_cluster import expect
+from tests.hadoop.hdfs import real_hdfs
+from tests.hadoop.java import SHORT_LIVED
+from tests.hadoop.webhdfs import METHODS, Status, WebHdfs, exception_of, webhdfs
+from tests.harness.checks import expect
+from tests.harness.run import Run
+from tests.harness.s3 import Fields, Response
 
 BUCKET, TOP = "/t", "/t/top"
 # Before each scripted request. `no` and `new` are absent.
@@ -232,9 +232,10 @@ class Comparison:
         return not differing
 
 
-def differential(run: Run) -> None:
+def test_differential(run: Run) -> None:
     """Scripted and random requests get the responses of a real HDFS, and leave the same tree."""
-    with real_hdfs(run.directory / "hdfs", 1, SHORT_LIVED) as hdfs, run.cluster(size=1, has_webhdfs=True) as cluster:
+    with real_hdfs(run.directory / "hdfs", 1, SHORT_LIVED) as hdfs, run.cluster(size=1,
+                                                                                ports=("s3", "webhdfs")) as cluster:
         both = Comparison(hdfs.web, dataclasses.replace(webhdfs(cluster, "n1"), login=hdfs.web.login))
         both.reset(DIRECTORIES, FILES)
         first = both.tree

@@ -3,11 +3,12 @@
 import collections
 import dataclasses
 
-from files_cluster import BUCKET, FilesCluster, Run
-from hadoop_http import WebHdfs, webhdfs
-from hadoop_java import SERVICE, Hadoop, failover, hadoop
-from hadoop_relay import killing
-from secure_cluster import eventually, expect
+from tests.hadoop.java import SERVICE, Hadoop, failover, hadoop
+from tests.hadoop.relay import killing
+from tests.hadoop.webhdfs import WebHdfs, webhdfs
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
 
 INPUT = f"/{BUCKET}/input"
 PARTS = [f"part-r-{number:05}" for number in range(4)]
@@ -58,7 +59,7 @@ def check_output(web: WebHdfs, output: str, counts: dict[str, int], has_succeede
         expect(sorted((word, int(count)) for word, count in rows) == sorted(counts.items()), f"{output} is wrong")
 
 
-def count_words(client: Hadoop, cluster: FilesCluster, output: str, counts: dict[str, int], must_succeed: bool) -> bool:
+def count_words(client: Hadoop, cluster: Cluster, output: str, counts: dict[str, int], must_succeed: bool) -> bool:
     """Returns whether the job has succeeded."""
     ended = client.attempt(INPUT, output, tool="word-count")
     expect(ended.code == 0 or not must_succeed, f"the job for {output} fails: {ended.err[:2000]}")
@@ -72,9 +73,9 @@ def committer(version: int) -> dict[str, str]:
     return {**SETTINGS, "mapreduce.fileoutputcommitter.algorithm.version": str(version)}
 
 
-def jobs(run: Run) -> None:
+def test_jobs(run: Run) -> None:
     """A job's node is killed while it commits: the output has all parts and _SUCCESS, or no _SUCCESS."""
-    with run.cluster(has_webhdfs=True) as cluster, hadoop(cluster.directory) as client:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         web = webhdfs(cluster, "n1")
         counts = store_input(run, web)
         for version in (1, 2):

@@ -3,12 +3,13 @@
 import concurrent.futures
 import time
 
-from files_cluster import BUCKET, FilesCluster, Run, in_parallel
-from files_http import KIB, Content
-from hadoop_http import exception_of, webhdfs
-from hadoop_java import SERVICE, failover, hadoop
-from hadoop_relay import killing
-from secure_cluster import eventually, expect
+from tests.hadoop.java import SERVICE, failover, hadoop
+from tests.hadoop.relay import killing
+from tests.hadoop.webhdfs import exception_of, webhdfs
+from tests.harness.checks import eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, Content
 
 NAMES_MAX = 10_000
 WRITERS = 16
@@ -21,7 +22,7 @@ FIRST, CONTENT = "00000", Content("first", 100 * KIB)
 class Directory:
     """The only directory of the bucket."""
 
-    def __init__(self, cluster: FilesCluster, count: int) -> None:
+    def __init__(self, cluster: Cluster, count: int) -> None:
         self.cluster, self.name, self.files = cluster, "first", [f"{number:05}" for number in range(count)]
         webhdfs(cluster, "n1").change("MKDIRS", self.path())
         in_parallel(self.store, self.files, WRITERS)
@@ -80,9 +81,9 @@ def rename_under_kill(run: Run, directory: Directory, number: int, seconds: floa
     return "acknowledged" if renaming.result() else "done without a response" if found == name else "not done"
 
 
-def renames(run: Run) -> None:
+def test_renames(run: Run) -> None:
     """A directory of 10,000 names is renamed 20 times while nodes are killed: completely or not at all."""
-    with run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         directory, seconds = Directory(cluster, min(NAMES_MAX, run.scaled(NAMES_MAX))), []
         for rename in (directory.rename_by_webhdfs, directory.rename_by_command):
             began = time.monotonic()
@@ -95,9 +96,9 @@ def renames(run: Run) -> None:
         cluster.expect_clean()
 
 
-def limit(run: Run) -> None:
+def test_limit(run: Run) -> None:
     """A directory of 10,001 names is listed, counted and deleted, but not renamed; one of 10,000 is."""
-    with run.cluster(has_webhdfs=True) as cluster, hadoop(cluster.directory) as client:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         directory, web = Directory(cluster, NAMES_MAX + 1), webhdfs(cluster, "n2")
         client, path = client.at(web.url()), directory.path()
         refused = web.request("RENAME", path, destination=f"/{BUCKET}/second")
@@ -120,7 +121,7 @@ def limit(run: Run) -> None:
         expect(not cluster.gateway("n3").names(BUCKET), "-rm -r leaves files")
 
 
-def repeats(run: Run) -> None:
+def test_repeats(run: Run) -> None:
     """A node dies before it responds to a rename or a deletion. The shell repeats it at the next node, and succeeds."""
     steps: tuple[tuple[str, tuple[str, ...], list[str]], ...] = (
         ("RENAME", ("-mv", "/r/d/file", "/r/d/moved"), ["/r/d", "/r/d/moved", "/r/into"]),
@@ -129,7 +130,7 @@ def repeats(run: Run) -> None:
         ("DELETE", ("-rm", "/r/into/e/moved"), ["/r/into", "/r/into/e"]),
         ("DELETE", ("-rm", "-r", "/r/into"), []),
     )
-    with run.cluster(has_webhdfs=True) as cluster, hadoop(cluster.directory) as client:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         web, other = webhdfs(cluster, "n1"), webhdfs(cluster, "n2")
         web.store("/r/d/first", CONTENT)
         web.change("MKDIRS", "/r/into")

@@ -7,14 +7,15 @@ import shlex
 import ssl
 import subprocess
 
-from files_cluster import BUCKET, FilesCluster, Run
-from files_http import KIB, AccessKey, Content, Fields
-from files_rights import add_user
-from files_tools import clean_environment, output_of
-from hadoop_clients import python_hdfs, python_session
-from hadoop_http import WebHdfs, expect_exception, webhdfs
-from hadoop_java import Hadoop, hadoop
-from secure_cluster import eventually, expect
+from tests.files.test_rights import add_user
+from tests.hadoop.java import Hadoop, hadoop
+from tests.hadoop.test_clients import library, python_session
+from tests.hadoop.webhdfs import WebHdfs, expect_exception, webhdfs
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.processes import clean_environment, output_of
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, AccessKey, Content, Fields
 
 # The common name of the clusters' client certificate.
 USER = "me"
@@ -40,7 +41,7 @@ def encoded(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
-def token_variables(cluster: FilesCluster, key: AccessKey, web: WebHdfs) -> dict[str, str]:
+def token_variables(cluster: Cluster, key: AccessKey, web: WebHdfs) -> dict[str, str]:
     """What `synod user key token` exports."""
     variables = {**clean_environment(cluster.directory), "AWS_ACCESS_KEY_ID": key.id,
                  "AWS_SECRET_ACCESS_KEY": key.secret}
@@ -90,7 +91,7 @@ def check_refusals(web: WebHdfs, status: int, exception: str) -> None:
         expect_exception(web.request(op, path, **parameters), status, exception, f"{op} of {path} with {parameters}")
 
 
-def check_requests(cluster: FilesCluster, key: AccessKey) -> None:
+def check_requests(cluster: Cluster, key: AccessKey) -> None:
     anybody = webhdfs(cluster, "n1")
     root, user = anybody.with_key(cluster.key), anybody.with_key(key)
     user.store(f"{OWN}/file", CONTENT)
@@ -111,16 +112,16 @@ def check_requests(cluster: FilesCluster, key: AccessKey) -> None:
     expect(root.tree("/") == before, f"refused requests leave {root.tree('/')}")
 
 
-def check_python(cluster: FilesCluster, key: AccessKey) -> None:
+def check_python(cluster: Cluster, key: AccessKey) -> None:
     session = python_session()
     session.verify = str(cluster.directory / "ca.pem")
-    client = python_hdfs().TokenClient(webhdfs(cluster, "n2").http_url(), f"{key.id}:{key.secret}", session=session)
+    client = library("hdfs").TokenClient(webhdfs(cluster, "n2").http_url(), f"{key.id}:{key.secret}", session=session)
     client.write(f"{OWN}/python", b"written")
     with client.read(f"{OWN}/python") as reader:
         expect(reader.read() == b"written", "Python's client reads other bytes")
 
 
-def check_secrets(cluster: FilesCluster, secrets: list[str]) -> None:
+def check_secrets(cluster: Cluster, secrets: list[str]) -> None:
     audit = (cluster.directory / "n1" / "audit.log").read_text().splitlines()
     expect(any(f'"{USER}"' in it and SECRET[1:] in it and "refused" in it for it in audit),
            f"the audit log lacks the refusals: {audit[-3:]}")
@@ -129,21 +130,21 @@ def check_secrets(cluster: FilesCluster, secrets: list[str]) -> None:
             expect(not any(it in log.read_text(errors="replace") for it in secrets), f"{log} has a secret")
 
 
-def secure(cluster: FilesCluster) -> AccessKey:
+def secure(cluster: Cluster) -> AccessKey:
     """Returns a key of the user with the right to `OWN`."""
     cluster.gateway("n1").store(SECRET[1:], CONTENT)
     cluster.enable_authentication()
     return add_user(cluster, USER, "readwrite", f"--files={OWN[1:]}/").key
 
 
-def trust(cluster: FilesCluster) -> dict[str, str]:
+def trust(cluster: Cluster) -> dict[str, str]:
     return store_settings(cluster.directory, "truststore", "keytool -importcert -noprompt -file ca.pem "
                                                            f"-keystore truststore -storepass {STORE_PASSWORD}")
 
 
-def tokens(run: Run) -> None:
+def test_tokens(run: Run) -> None:
     """With TLS and users, a token reaches only its user's prefix, `user.name` nothing, and no log has a secret."""
-    with run.cluster("--log-level=debug", has_tls=True, has_webhdfs=True) as cluster:
+    with run.cluster("--log-level=debug", has_tls=True, ports=("s3", "webhdfs")) as cluster:
         key, web, file = secure(cluster), webhdfs(cluster, "n1"), cluster.directory / "file"
         file.write_bytes(CONTENT.whole())
         with hadoop(cluster.directory, token_variables(cluster, key, web)) as client:
@@ -159,9 +160,9 @@ def tokens(run: Run) -> None:
         check_secrets(cluster, [key.secret, cluster.key.secret, encoded(field(key.id) + field(key.secret))[:-2]])
 
 
-def certificates(run: Run) -> None:
+def test_certificates(run: Run) -> None:
     """A client certificate names the user. Without one, a client needs `--webhdfs-without-client-certs` and a token."""
-    with run.cluster(has_tls=True, has_webhdfs=True) as cluster, hadoop(cluster.directory) as client:
+    with run.cluster(has_tls=True, ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         key, file = secure(cluster), cluster.directory / "file"
         file.write_bytes(CONTENT.whole())
         cluster.stop("n1")

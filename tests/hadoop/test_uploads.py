@@ -6,13 +6,13 @@ import threading
 from collections.abc import Iterable, Iterator
 from typing import IO
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, Run
-from files_http import BLOCK_BYTES, GIB, KIB, MIB, Content, Exchange, hash_of
-from files_memory import RESIDENT_BYTES_MAX, report_peak
-from hadoop_http import LAST_CHUNK, WebHdfs, chunked, webhdfs
-from hadoop_java import SHELL, SHORT_LIVED, started
-from secure_cluster import expect
+from tests.files.test_memory import RESIDENT_BYTES_MAX, report_peak
+from tests.hadoop.java import SHELL, SHORT_LIVED, started
+from tests.hadoop.webhdfs import LAST_CHUNK, WebHdfs, chunked, webhdfs
+from tests.harness.checks import TIMEOUT_SECONDS, expect
+from tests.harness.cluster import BUCKET
+from tests.harness.run import Run
+from tests.harness.s3 import BLOCK_BYTES, GIB, KIB, MIB, Content, Exchange, hash_of
 
 OLD, NEW = f"/{BUCKET}/old", f"/{BUCKET}/new/file"
 # Within an inline object, within the first chunk, and after several chunks.
@@ -40,9 +40,9 @@ def written(pipe: IO[bytes], blocks: Iterable[bytes]) -> Iterator[bytes]:
     pipe.flush()
 
 
-def broken(run: Run) -> None:
+def test_broken(run: Run) -> None:
     """A stream changes nothing if it breaks off, or if its client or its node is killed."""
-    with run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         web, witness, old = webhdfs(cluster, "n1"), webhdfs(cluster, "n2"), Content("old", 50 * KIB)
         web.store(OLD, old)
         before = witness.tree("/")
@@ -73,7 +73,7 @@ def broken(run: Run) -> None:
         witness.expect_content(OLD, new)
 
 
-def large(run: Run) -> None:
+def test_large(run: Run) -> None:
     """One `-put` of 6 GiB from a pipe is read back into a pipe, and no node needs more than 300 MiB."""
     content, path = Content("large", run.scaled(6 * GIB, least=16 * MIB)), f"/{BUCKET}/large"
 
@@ -90,7 +90,7 @@ def large(run: Run) -> None:
             finally:
                 watchdog.cancel()
 
-    with run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         with shell("-put", "-", webhdfs(cluster, "n1").url() + path) as (pipe, _):
             wanted = hash_of(written(pipe, content.blocks()))
         length = webhdfs(cluster, "n3").status(path)["length"]

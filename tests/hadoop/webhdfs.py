@@ -9,10 +9,9 @@ import urllib.parse
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import FilesCluster
-from files_http import AccessKey, Content, Exchange, Fields, Response, hash_of
-from secure_cluster import WEBHDFS_PORT, expect
+from tests.harness.checks import TIMEOUT_SECONDS, expect
+from tests.harness.cluster import WEBHDFS_PORT, Cluster
+from tests.harness.s3 import AccessKey, Content, Exchange, Fields, Response, hash_of
 
 METHODS = {
     "DELETE": "DELETE",
@@ -130,5 +129,5 @@ class WebHdfs:
         return found
 
 
-def webhdfs(cluster: FilesCluster, node: str) -> WebHdfs:
+def webhdfs(cluster: Cluster, node: str) -> WebHdfs:
     return WebHdfs(cluster.host(node), WEBHDFS_PORT, cluster.tls)

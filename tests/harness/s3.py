@@ -13,8 +13,7 @@ import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
 from xml.etree import ElementTree
 
-from cluster import TIMEOUT_SECONDS
-from secure_cluster import Failed, expect
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, expect
 
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 REGION = "synod"

@@ -16,12 +16,12 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from files_cluster import FilesCluster
-from files_http import MIB
-from monitoring_load import repeating
-from monitoring_prometheus import fetch
-from secure_cluster import CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, expect
-from users.programs import started
+from tests.harness.checks import expect
+from tests.harness.cluster import CLIENT_PORT, PEER_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.processes import started
+from tests.harness.s3 import MIB
+from tests.monitoring.load import repeating
+from tests.monitoring.prometheus import fetch
 
 # Linux's shortest wait before it retransmits.
 RETRANSMISSION_SECONDS = 0.2
@@ -75,7 +75,7 @@ class RelayedConnection(socketserver.BaseRequestHandler):
 
 
 @contextlib.contextmanager
-def behind_relay(cluster: FilesCluster, name: str, *flags: str) -> Iterator[Relay]:
+def behind_relay(cluster: Cluster, name: str, *flags: str) -> Iterator[Relay]:
     """Launches a node."""
     with Relay(cluster.host(name)) as relay:
         threading.Thread(target=relay.serve_forever, daemon=True).start()
@@ -87,7 +87,7 @@ def behind_relay(cluster: FilesCluster, name: str, *flags: str) -> Iterator[Rela
             relay.shutdown()
 
 
-def pausing(cluster: FilesCluster, name: str) -> contextlib.AbstractContextManager[None]:
+def pausing(cluster: Cluster, name: str) -> contextlib.AbstractContextManager[None]:
     """Stops a node for longer than an election timeout, again and again."""
     def pause() -> None:
         cluster.processes[name].send_signal(signal.SIGSTOP)
@@ -98,7 +98,7 @@ def pausing(cluster: FilesCluster, name: str) -> contextlib.AbstractContextManag
 
 
 @contextlib.contextmanager
-def starving(cluster: FilesCluster, name: str) -> Iterator[None]:
+def starving(cluster: Cluster, name: str) -> Iterator[None]:
     """Leaves a node one CPU, on which a program with a higher priority never rests."""
     cpu = {max(os.sched_getaffinity(0))}
     with started([sys.executable, "-c", "while True: pass"], cluster.directory / "busy.log") as busy:
@@ -114,7 +114,7 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def call(cluster: FilesCluster, name: str, method: str, request: Any, port: int = CLIENT_PORT) -> Any:
+def call(cluster: Cluster, name: str, method: str, request: Any, port: int = CLIENT_PORT) -> Any:
     """A call of etcd's KV service, through the JSON gateway."""
     return json.loads(fetch(f"http://{cluster.host(name)}:{port}/v3/kv/{method}", json.dumps(request).encode()))
 
@@ -126,7 +126,7 @@ def sized(data: bytes) -> bytes:
 class ZooKeeper:
     """A session that sends no pings, and lasts for 40 s after its last request."""
 
-    def __init__(self, cluster: FilesCluster, name: str) -> None:
+    def __init__(self, cluster: Cluster, name: str) -> None:
         self.socket = socket.socket()
         # So that a client that reads nothing is soon behind.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)

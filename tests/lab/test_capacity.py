@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Checks `synod bench --max-p99` and `synod bench merge` on real nodes. See README.md.
-
-    clients/tuning_capacity.py [SCENARIO ...] [--consensus raft|paxos]
-"""
+"""Checks `synod bench --max-p99` and `synod bench merge` on real nodes."""
 
 import contextlib
 import json
@@ -14,12 +10,15 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import FilesCluster, Run, in_parallel
-from files_http import ANY_KEY
-from scenarios import main
-from secure_cluster import CLIENT_PORT, S3_PORT, ZOOKEEPER_PORT, eventually, expect
-from tuning_capacity_link import LINK_PORT, slow_link
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import CLIENT_PORT, S3_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import ANY_KEY
+from tests.lab.link import LINK_PORT, slow_link
+
+pytestmark = [pytest.mark.alone, pytest.mark.release]
 
 PORTS = {"etcd": CLIENT_PORT, "zookeeper": ZOOKEEPER_PORT, "s3": S3_PORT}
 # Above the stalls of a virtual machine.
@@ -34,17 +33,13 @@ EXISTS, SYNC = 3, 9
 
 
 @contextlib.contextmanager
-def running(run: Run) -> Iterator[FilesCluster]:
-    with run.nodes() as cluster:
+def running(run: Run) -> Iterator[Cluster]:
+    with run.cluster(ports=("s3", "zookeeper")) as cluster:
         (cluster.directory / "load.toml").write_text(PUTS)
-        for name in cluster.members:
-            cluster.launch(name, run.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
-        cluster.await_ready(*cluster.members)
-        cluster.await_files()
         yield cluster
 
 
-def start(cluster: FilesCluster, *flags: str, protocol: str = "etcd", port: int | None = None) -> subprocess.Popen[str]:
+def start(cluster: Cluster, *flags: str, protocol: str = "etcd", port: int | None = None) -> subprocess.Popen[str]:
     pids = ",".join(str(process.pid) for process in cluster.processes.values())
     command = cluster.command("--output=json", "bench", "--workload=load.toml", f"--protocol={protocol}",
                               f"--pids={pids}", *flags, port=port or PORTS[protocol], user=None)
@@ -62,18 +57,18 @@ def finish(process: subprocess.Popen[str]) -> tuple[int, Any]:
     return process.returncode, json.loads((output or errors).splitlines()[-1])
 
 
-def bench(cluster: FilesCluster, *flags: str) -> tuple[int, Any]:
+def bench(cluster: Cluster, *flags: str) -> tuple[int, Any]:
     return finish(start(cluster, *flags))
 
 
-def throttled_bench(cluster: FilesCluster, protocol: str, *flags: str) -> tuple[int, Any]:
+def throttled_bench(cluster: Cluster, protocol: str, *flags: str) -> tuple[int, Any]:
     """Unlike a CPU quota, a slow link gives the cluster a known capacity, whatever the speed of the machine."""
     hosts = [cluster.host(name) for name in cluster.members]
     with slow_link(hosts, PORTS[protocol], LINK_RATE * VALUE_BYTES):
         return finish(start(cluster, LIMIT, *flags, protocol=protocol, port=LINK_PORT))
 
 
-def search(run: Run, cluster: FilesCluster, protocol: str) -> float:
+def search(run: Run, cluster: Cluster, protocol: str) -> float:
     # Runs of 3 s, of which the first is a warm-up for all protocols but S3.
     seconds = 3 if protocol == "s3" else 2
     code, said = throttled_bench(cluster, protocol, f"--seconds={seconds}", "--html=page.html")
@@ -87,7 +82,7 @@ def search(run: Run, cluster: FilesCluster, protocol: str) -> float:
     return float(found["per_second"])
 
 
-def znode_count(cluster: FilesCluster) -> int:
+def znode_count(cluster: Cluster) -> int:
     with socket.create_connection((cluster.host("n1"), ZOOKEEPER_PORT), TIMEOUT_SECONDS) as connection:
         responses = connection.makefile("rb")
 
@@ -102,7 +97,7 @@ def znode_count(cluster: FilesCluster) -> int:
         return int.from_bytes(ask(struct.pack(">ii", 2, EXISTS) + path + b"\0")[72:76], "big")
 
 
-def key_count(cluster: FilesCluster, protocol: str) -> int:
+def key_count(cluster: Cluster, protocol: str) -> int:
     """Returns how many keys, znodes or objects of the benchmark exist."""
     if protocol == "etcd":
         return int(cluster.read("get", "--prefix", "synod-bench/", "--count")["count"])
@@ -111,7 +106,7 @@ def key_count(cluster: FilesCluster, protocol: str) -> int:
     return znode_count(cluster)
 
 
-def holds(run: Run) -> None:
+def test_holds(run: Run) -> None:
     """The rate that a search finds holds in a separate run, and 1.3 times that rate does not."""
     with running(run) as cluster:
         rate = search(run, cluster, "etcd")
@@ -121,7 +116,7 @@ def holds(run: Run) -> None:
             expect((code, said["threshold"]["verdict"]) == expected, f"exit code {code}, {said}")
 
 
-def protocols(run: Run) -> None:
+def test_protocols(run: Run) -> None:
     """A search finds a rate for ZooKeeper's protocol on Raft, and for S3 on Multi-Paxos."""
     protocol = "zookeeper" if run.consensus == "raft" else "s3"
     with running(run) as cluster:
@@ -129,7 +124,7 @@ def protocols(run: Run) -> None:
         expect(key_count(cluster, protocol) == 0, "keys are left")
 
 
-def no_rate(run: Run) -> None:
+def test_no_rate(run: Run) -> None:
     """A latency that no rate keeps gives the best one seen, and the exit code 1."""
     with running(run) as cluster:
         code, said = bench(cluster, "--max-p99=10us", "--seconds=0.5")
@@ -139,7 +134,7 @@ def no_rate(run: Run) -> None:
         expect(result["best"]["p99_micros"] == min(it["p99_micros"] for it in result["runs"]), f"{said}")
 
 
-def merge(run: Run) -> None:
+def test_merge(run: Run) -> None:
     """Two generators are merged for the time in which both ran."""
     with running(run) as cluster:
         loads = [("--rate=300", "--seconds=4", "--seed=1", "--save=a.json"),
@@ -150,7 +145,7 @@ def merge(run: Run) -> None:
         expect(merged["seconds"] <= 2 and 0.9 <= count / (400 * merged["seconds"]) <= 1.01, f"{merged}")
 
 
-def interrupt(run: Run) -> None:
+def test_interrupt(run: Run) -> None:
     """Ctrl-C leaves no key, znode or object, although writes are in flight."""
     cases = [("etcd", 100, LIMIT), ("etcd", 10 ** 9, LIMIT), ("zookeeper", 100, "--rate=500"), ("s3", 100, LIMIT)]
     with running(run) as cluster:
@@ -164,9 +159,3 @@ def interrupt(run: Run) -> None:
                 code, said = finish(process)
             left = key_count(cluster, protocol)
             expect((code, left) == (INTERRUPTED, 0), f"{protocol}: exit code {code}, {left} keys are left, {said}")
-
-
-SCENARIOS = (holds, protocols, no_rate, merge, interrupt)
-
-if __name__ == "__main__":
-    main(__doc__, "tuning", SCENARIOS)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks `synod chaos`, and with it Synod: see docs/guides/chaos.md."""
 
 import contextlib
@@ -17,14 +16,16 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import scenarios
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, Run, in_parallel
-from files_http import ANY_KEY, MIB, Content, Gateway
-from files_tools import TARGET, clean_environment
-from secure_cluster import Failed, eventually, expect
-from transactions_http import Connection, encoded
-from tuning_chaos_proxy import DroppedWrite, Honest, OldResponse, OldValues, proxy
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET
+from tests.harness.paths import INSTALLS
+from tests.harness.processes import clean_environment
+from tests.harness.run import Run
+from tests.harness.s3 import ANY_KEY, MIB, Content, Gateway
+from tests.lab.proxy import DroppedWrite, Honest, OldResponse, OldValues, proxy
+from tests.transactions.api import Connection, encoded
 
 HOST = "127.0.0.1"
 ROUND_TRIP_MS = 30
@@ -88,7 +89,7 @@ class Chaos:
         ended = self.process.wait(TIMEOUT_SECONDS)
         printed = (self.home / "report").read_text()
         if ended != exit_code:
-            kept = shutil.copytree(self.home, TARGET / "checks" / f"chaos-{self.home.name}")
+            kept = shutil.copytree(self.home, INSTALLS / "logs" / f"chaos-{self.home.name}")
             raise Failed(f"`{' '.join(self.command)}`: exit code {ended}, see {kept}: {printed}{''.join(self.told)}")
         self.expect_nothing_left()
         return json.loads(printed)
@@ -130,7 +131,7 @@ def survives(run: Run, *flags: str) -> Any:
     return report
 
 
-def seeds(run: Run) -> None:
+def test_seeds(run: Run) -> None:
     """20 seeds violate nothing; together they have every kind of fault."""
     first = run.chance.randrange(1_000_000)
 
@@ -153,7 +154,7 @@ def seeds(run: Run) -> None:
         expect(kind in ("cut-link", "delay") or max(outages) > 300, f"{kind} has never caused an outage")
 
 
-def long_faults(run: Run) -> None:
+def test_long_faults(run: Run) -> None:
     """Faults that outlast the timeouts of connections and requests violate nothing."""
     def run_kind(kind: str) -> None:
         report = survives(run, f"--faults={kind}", "--seed=8", "--seconds=14", "--fault-duration=7s")
@@ -164,7 +165,7 @@ def long_faults(run: Run) -> None:
     in_parallel(run_kind, ["partition", "cut-incoming", "cut-outgoing", "pause"], 4)
 
 
-def falsified(run: Run) -> None:
+def test_falsified(run: Run) -> None:
     """One stale read or dropped write, injected between clients and a node, fails the run. An honest proxy does not."""
     cases = [(Honest(), []), (DroppedWrite(), ["lost-write"]), (OldResponse(), ["stale-read"]),
              (OldValues(), ["wrong-read"])]
@@ -195,7 +196,8 @@ def put(node: Connection, key: str) -> float:
     return (time.monotonic() - began) * 1000
 
 
-def zone_latency(run: Run) -> None:
+@pytest.mark.alone
+def test_zone_latency(run: Run) -> None:
     """With five nodes in three zones, a put through the leader takes 1 to 1.3 round trips."""
     with held_open(run, *ZONES, "--faults=none", "--rate=0") as (running, nodes, _):
         leader = next(filter(is_leader, nodes))
@@ -207,7 +209,7 @@ def zone_latency(run: Run) -> None:
     expect(median <= 1.3 * ROUND_TRIP_MS, "puts take more than 1.3 round trips")
 
 
-def lost_zone(run: Run) -> None:
+def test_lost_zone(run: Run) -> None:
     """While a zone is killed or cut off, the others have every key and file, and take writes within 2 s."""
     flags = (*ZONES, "--faults=kill-zone,partition-zone", "--seed=4", "--fault-duration=6s")
     files: dict[str, Content] = {}
@@ -245,7 +247,7 @@ def lost_zone(run: Run) -> None:
     expect(all(it["outage_ms"] <= 2000 for it in faults), "writes did not resume within 2 s")
 
 
-def command(run: Run) -> None:
+def test_command(run: Run) -> None:
     """Clients find the cluster by the environment alone, and the command's exit code is reported and returned."""
     script = f"""set -e
         {run.synod} put greeting hello
@@ -271,7 +273,7 @@ def command(run: Run) -> None:
         expect("foreign-change" in rules_in(running.report(1)), "a deletion has another rule")
 
 
-def ended_node(run: Run) -> None:
+def test_ended_node(run: Run) -> None:
     """A node that ends without a fault fails the run."""
     with held_open(run, "--faults=none", "--rate=0") as (running, _, _):
         os.kill(min(processes_of(running.scratch)), signal.SIGKILL)
@@ -279,7 +281,7 @@ def ended_node(run: Run) -> None:
         expect(rules_in(release(running, exit_code=1)) == ["node-ended"], "its end has another rule")
 
 
-def interrupted(run: Run) -> None:
+def test_interrupted(run: Run) -> None:
     """Ctrl-C leaves nothing: at the start, with a paused node, or a command that ignores it. SIGKILL leaves no node."""
     stubborn = ("--", "sh", "-c", 'trap "" INT TERM; mkfifo never; cat "$PWD/never"')
     pause = ("--faults=pause", "--seed=2", "--fault-duration=4s")
@@ -301,20 +303,20 @@ def interrupted(run: Run) -> None:
         eventually(lambda: expect(not processes_of(running.home), "a node outlasts SIGKILL"))
 
 
-def hang_up(run: Run) -> None:
+def test_hang_up(run: Run) -> None:
     """Under `nohup`, a run outlasts SIGHUP."""
     ended = subprocess.run(["nohup", run.synod, "chaos", "--nodes=1", "--faults=none", "--", "sh", "-c",
                             "kill -HUP $PPID"], capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     expect(ended.returncode == 0 and "No violation" in ended.stdout, f"{ended}")
 
 
-def too_short(run: Run) -> None:
+def test_too_short(run: Run) -> None:
     """A command that ends before the first fault gets a warning."""
     ended = subprocess.run([run.synod, "chaos", "--nodes=1", "--", "true"], capture_output=True, text=True)
     expect(ended.returncode == 0 and "before its first fault" in ended.stderr, f"no warning: {ended}")
 
 
-def bad_input(run: Run) -> None:
+def test_bad_input(run: Run) -> None:
     """Wrong flags and a directory that is not empty are refused with a reason, and change nothing."""
     (used := run.directory / "used").mkdir()
     (used / "mine").write_text("kept")
@@ -334,10 +336,3 @@ def bad_input(run: Run) -> None:
         expect(ended.returncode == code and reason in ended.stderr, f"{flags}: {ended}")
         expect(sorted(run.directory.rglob("*")) == [used, used / "mine"], f"{flags} has changed files")
         expect(not processes_of(run.directory), f"{flags} leaves processes")
-
-
-SCENARIOS = (seeds, long_faults, falsified, zone_latency, lost_zone, command, ended_node, interrupted, hang_up,
-             too_short, bad_input)
-
-if __name__ == "__main__":
-    scenarios.main(__doc__, "chaos", SCENARIOS)

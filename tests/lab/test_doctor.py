@@ -1,8 +1,6 @@
-#!/usr/bin/env python3
 """Produces each cause that `synod doctor` knows on real nodes, and expects it as the first finding."""
 
 import contextlib
-import functools
 import itertools
 import json
 import os
@@ -11,19 +9,17 @@ import signal
 import struct
 import subprocess
 import time
-from collections.abc import Callable, Iterator
 from typing import Any
 
-import scenarios
-from files_cluster import FilesCluster, Run
-from files_http import KIB, MIB
-from files_tools import TARGET
-from installs import release
-from lifecycle import RELEASED
-from monitoring_load import TEAM, TEAM_PORT, create_team, puts, repeating
-from monitoring_prometheus import fetch
-from secure_cluster import CLIENT_PORT, NAMES, ROOT_USER, ZOOKEEPER_PORT, SecureCluster, eventually, expect
-from tuning_doctor_faults import (
+import pytest
+
+from tests.harness.cargo import SECOND_RELEASE, release
+from tests.harness.checks import eventually, expect, need
+from tests.harness.cluster import CLIENT_PORT, ROOT_USER, Cluster
+from tests.harness.processes import started
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB
+from tests.lab.faults import (
     ADD_WATCH,
     EPHEMERAL_SEQUENTIAL,
     GET_CHILDREN,
@@ -35,15 +31,20 @@ from tuning_doctor_faults import (
     pausing,
     starving,
 )
-from users.programs import started
+from tests.monitoring.load import TEAM, TEAM_PORT, create_team, puts, repeating
+from tests.monitoring.prometheus import fetch
+
+pytestmark = pytest.mark.alone
 
 # The exit code of a command for which no member was available.
 UNAVAILABLE = 3
 # Where the clients of this program come from.
 CLIENT = "127.0.0.1"
+# For causes in which the consensus protocol has no part.
+raft_only = pytest.mark.consensus("raft")
 
 
-def doctor(cluster: SecureCluster, *flags: str, **options: Any) -> Any:
+def doctor(cluster: Cluster, *flags: str, **options: Any) -> Any:
     """The report. Multi-Paxos gets half the period, which saves time and tries thresholds with fewer samples."""
     period = ["--seconds=5"] if cluster.consensus == "paxos" else []
     ended = cluster.attempt("--output=json", "doctor", *period, *flags, **options)
@@ -64,7 +65,7 @@ def expect_finding(run: Run, report: Any, kinds: str, member: str, place: int = 
     run.say(f"{found['text']} {found['evidence']}")
 
 
-def expect_first(run: Run, cluster: FilesCluster, kinds: str, member: str, **fields: str) -> None:
+def expect_first(run: Run, cluster: Cluster, kinds: str, member: str, **fields: str) -> None:
     expect_finding(run, doctor(cluster, at="n1", user=None), kinds, member, 0, **fields)
 
 
@@ -72,32 +73,15 @@ def expect_none(report: Any, when: str) -> None:
     expect(not report["findings"] and not report["unobserved"], f"{when}: {report}")
 
 
-@contextlib.contextmanager
-def running(run: Run, *flags: str) -> Iterator[FilesCluster]:
-    with run.nodes(*flags) as cluster:
-        for name in cluster.members:
-            cluster.launch(name, run.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}")
-        cluster.await_ready(*cluster.members)
-        yield cluster
+def running(run: Run, *flags: str) -> contextlib.AbstractContextManager[Cluster]:
+    return run.cluster(*flags, has_bucket=False, ports=("s3", "zookeeper"))
 
 
-def lead(cluster: FilesCluster, name: str) -> None:
+def lead(cluster: Cluster, name: str) -> None:
     eventually(lambda: cluster.run("member", "lead", name, user=None))
 
 
-def with_raft_only(scenario: Callable[[Run], None]) -> Callable[[Run], None]:
-    """For causes in which the consensus protocol has no part."""
-    @functools.wraps(scenario)
-    def once(run: Run) -> None:
-        if run.consensus == "raft":
-            scenario(run)
-        else:
-            run.say("runs only with Raft")
-
-    return once
-
-
-def healthy(run: Run) -> None:
+def test_healthy(run: Run) -> None:
     """Five runs on each protocol find nothing: two on new, idle nodes, and three at half of the highest rate."""
     with running(run) as cluster:
         before = cluster.read("get", "--all", "--count", user=None)
@@ -115,7 +99,7 @@ def healthy(run: Run) -> None:
         run.say(f"no findings when idle, and at {rate} requests per second")
 
 
-def down(run: Run) -> None:
+def test_down(run: Run) -> None:
     """The leader is killed. Its endpoint is the first that doctor tries."""
     with running(run) as cluster:
         lead(cluster, "n1")
@@ -126,8 +110,9 @@ def down(run: Run) -> None:
         expect(report["observed"] == ["n2", "n3"], f"the others are not observed: {report}")
 
 
-def fsync(run: Run) -> None:
+def test_fsync(run: Run) -> None:
     """strace delays every sync of the leader by 100 ms."""
+    need("strace")
     with running(run) as cluster, puts(cluster):
         lead(cluster, "n2")
         delay = ["strace", "--follow-forks", "--trace=fdatasync", "--inject=fdatasync:delay_exit=100ms",
@@ -136,7 +121,7 @@ def fsync(run: Run) -> None:
             expect_first(run, cluster, "fsync-slow", "n2")
 
 
-def paused(run: Run) -> None:
+def test_paused(run: Run) -> None:
     """The leader's process is stopped and continued, which causes elections and late pings."""
     with running(run) as cluster, puts(cluster):
         lead(cluster, "n3")
@@ -144,8 +129,8 @@ def paused(run: Run) -> None:
             expect_first(run, cluster, "process-paused", "n3")
 
 
-@with_raft_only
-def starved(run: Run) -> None:
+@raft_only
+def test_starved(run: Run) -> None:
     """Another program takes a follower's CPU under load."""
     with running(run) as cluster:
         lead(cluster, "n1")
@@ -154,7 +139,7 @@ def starved(run: Run) -> None:
             expect_first(run, cluster, "process-starved process-paused", "n2")
 
 
-def links(run: Run) -> None:
+def test_links(run: Run) -> None:
     """The connections to a node are slow, then lose 10% of their packets, and then are refused."""
     with run.nodes() as cluster, behind_relay(cluster, "n3") as relay:
         cluster.start("n1", "n2")
@@ -167,7 +152,7 @@ def links(run: Run) -> None:
         expect_first(run, cluster, "link-one-way", "n3")
 
 
-def election_timeout(run: Run) -> None:
+def test_election_timeout(run: Run) -> None:
     """Three zones are 70 ms apart, and one member has kept the default timeout."""
     with run.nodes() as cluster, contextlib.ExitStack() as stack:
         timeouts = {"n1": 2000, "n2": 500, "n3": 2000}
@@ -179,14 +164,14 @@ def election_timeout(run: Run) -> None:
         expect_first(run, cluster, "election-timeout-short", "n2")
 
 
-def console_text(cluster: FilesCluster, text: str) -> str:
+def console_text(cluster: Cluster, text: str) -> str:
     page = fetch(f"http://{cluster.host('n1')}:{CLIENT_PORT}/console/doctor").decode()
     expect(text in page, f"the console does not show {text}: {page}")
     return page
 
 
-@with_raft_only
-def range_reads(run: Run) -> None:
+@raft_only
+def test_range_reads(run: Run) -> None:
     """A client keeps listing 4,000 keys of a team's key space. The console shows it too."""
     with running(run) as cluster:
         create_team(cluster)
@@ -202,8 +187,8 @@ def range_reads(run: Run) -> None:
             expect(TEAM in page and "pods" in page, f"the console lacks key space or prefix: {page}")
 
 
-@with_raft_only
-def contention(run: Run) -> None:
+@raft_only
+def test_contention(run: Run) -> None:
     """Six clients increment one key by compare-and-swap. Then twelve want one lock."""
     with running(run) as cluster:
         key = encoded("counter")
@@ -227,8 +212,8 @@ def contention(run: Run) -> None:
             expect_first(run, cluster, "lock-contended", "n2", key="jobs")
 
 
-@with_raft_only
-def watcher(run: Run) -> None:
+@raft_only
+def test_watcher(run: Run) -> None:
     """Of two watchers, one is stopped."""
     with running(run) as cluster:
         put = {"key": encoded("events/a"), "value": encoded("x" * 100 * KIB)}
@@ -242,8 +227,8 @@ def watcher(run: Run) -> None:
             expect(len(report["findings"]) == 1, f"the other watcher does not lag: {report}")
 
 
-@with_raft_only
-def zookeeper(run: Run) -> None:
+@raft_only
+def test_zookeeper(run: Run) -> None:
     """ZooKeeper's clients list many children, lose against a version, queue for a lock, and read no events."""
     with running(run) as cluster, contextlib.ExitStack() as stack:
         def session(name: str) -> ZooKeeper:
@@ -269,8 +254,8 @@ def zookeeper(run: Run) -> None:
         expect_finding(run, report, "watcher-lagging", "n2", 3, client=CLIENT)
 
 
-@with_raft_only
-def history(run: Run) -> None:
+@raft_only
+def test_history(run: Run) -> None:
     """One key is overwritten until its history exceeds the quota."""
     with running(run, f"--quota-backend-bytes={4 * MIB}") as cluster:
         lead(cluster, "n3")
@@ -281,8 +266,8 @@ def history(run: Run) -> None:
         expect(report["findings"][1]["kind"] == "quota-exceeded", f"the symptom is missing: {report}")
 
 
-@with_raft_only
-def leaders(run: Run) -> None:
+@raft_only
+def test_leaders(run: Run) -> None:
     """Two members get as much capacity as the one that leads all key spaces. The remedy helps."""
     with run.nodes() as cluster:
         cluster.launch("n2", run.synod, "--capacity=100")
@@ -312,8 +297,8 @@ def leaders(run: Run) -> None:
         expect_none(doctor(cluster, "--seconds=2", user=None), "after the rebalance")
 
 
-@with_raft_only
-def disk(run: Run) -> None:
+@raft_only
+def test_disk(run: Run) -> None:
     """Another program writes 5 MiB per second to the small disk of a node."""
     with run.nodes() as cluster:
         cluster.start_on_small_disks()
@@ -323,17 +308,17 @@ def disk(run: Run) -> None:
             expect_first(run, cluster, "disk-filling", "n3")
 
 
-@with_raft_only
-def certificate(run: Run) -> None:
+@raft_only
+def test_certificate(run: Run) -> None:
     """Five nodes with TLS and users, one of them of the last release. A peer certificate has 13 days left, a CA 5."""
-    cluster, released = SecureCluster(run.directory, run.synod, run.consensus), release(RELEASED, TARGET)
-    cluster.issue_for_node("n2", "peer-", days=13)
-    try:
-        for name in NAMES:
+    released = release(SECOND_RELEASE)
+    with run.secure_nodes() as cluster:
+        cluster.issue_for_node("n2", "peer-", days=13)
+        for name in cluster.members:
             cluster.launch(name, released if name == "n1" else run.synod)
-        cluster.await_ready(*NAMES)
+        cluster.await_ready(*cluster.members)
         user = ("reader", "password of a reader")
-        (run.directory / "password").write_text(user[1])
+        (cluster.directory / "password").write_text(user[1])
         eventually(lambda: cluster.run("user", "add", user[0], "--new-password-file=password"))
         cluster.is_refused("doctor", at="n3", user=user)
         ended = cluster.attempt("doctor", at="n1")
@@ -341,7 +326,7 @@ def certificate(run: Run) -> None:
         report = doctor(cluster, "--bundle=bundle.json")
         expect_finding(run, report, "certificate-expiring", "n2")
         expect(len(report["findings"]) == 1 and report["unobserved"] == ["n1"], f"with a release: {report}")
-        bundle = (run.directory / "bundle.json").read_text()
+        bundle = (cluster.directory / "bundle.json").read_text()
         leaked = [it for it in (ROOT_USER[1], *user, "PRIVATE", ".pem", CLIENT, str(run.directory)) if it in bundle]
         expect(not leaked and len(json.loads(bundle)["members"]) == 4, f"the bundle has {leaked}, or lacks members")
         cluster.openssl("req -x509 -key peer-ca.key -days 5 -subj /CN=synod-peer-ca -out short-ca.pem")
@@ -350,15 +335,3 @@ def certificate(run: Run) -> None:
         cluster.await_ready("n3")
         texts = [it["text"] for it in doctor(cluster, "--seconds=2")["findings"]]
         expect("The CA that n3 trusts for peers expires soon." in texts, f"with a CA for five days: {texts}")
-    except Exception:
-        cluster.print_logs()
-        raise
-    finally:
-        cluster.kill(*cluster.running())
-
-
-SCENARIOS = (healthy, down, fsync, paused, starved, links, election_timeout, range_reads, contention, watcher,
-             zookeeper, history, leaders, disk, certificate)
-
-if __name__ == "__main__":
-    scenarios.main(__doc__, "tuning", SCENARIOS)

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Checks the verdicts of `synod tune` on real nodes, and what it leaves behind. See README.md.
+"""Checks the verdicts of `synod tune` on real nodes, and what it leaves behind.
 
     clients/tuning_tune.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]
 
@@ -19,9 +18,13 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from files_cluster import Run
-from scenarios import main
-from secure_cluster import CLIENT_PORT, eventually, expect
+import pytest
+
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import CLIENT_PORT
+from tests.harness.run import Run
+
+pytestmark = [pytest.mark.alone, pytest.mark.release]
 
 # One write for each proposal, and a flush for every few writes.
 BAD_SETTINGS = {"--batch-bytes": "1", "--flush-bytes": "65536", "--cache-bytes": "65536"}
@@ -90,7 +93,7 @@ def bench(run: Run, settings: dict[str, str]) -> Any:
         return json.loads(ended.stdout)["result"]
 
 
-def regain(run: Run) -> None:
+def test_regain(run: Run) -> None:
     """From bad settings, the printed flags regain 90% of the loss against the defaults, as `synod bench` sees it."""
     start = [f"{flag}={value}" for flag, value in BAD_SETTINGS.items()]
     said = tune(run, run.scaled(300, least=180), "--workload=puts", "--", *start)
@@ -113,10 +116,9 @@ def regain(run: Run) -> None:
     expect(shares[said["judged_by"]] >= 0.9, f"too little is regained: {shares}")
 
 
-def no_change(run: Run) -> None:
-    """With candidates that change nothing, at most 1 of 20 runs of 30 s claims a gain. Only on Raft."""
-    if run.consensus != "raft":
-        return
+@pytest.mark.consensus("raft")
+def test_no_change(run: Run) -> None:
+    """With candidates that change nothing, at most 1 of 20 runs of 30 s claims a gain."""
     runs = [tune(run, 30, small_workload(run), NO_CHANGE, f"--seed={run.chance.randrange(2 ** 32)}", *QUICK_START)
             for _ in range(run.scaled(20, least=2))]
     verdicts = collections.Counter(it["verdict"] + (f" ({it['cause']})" if it["cause"] else "") for it in runs)
@@ -127,7 +129,7 @@ def no_change(run: Run) -> None:
     expect(confirmed >= 0.75 * len(runs), f"only {confirmed} of {len(runs)} runs have a confirmation")
 
 
-def zones(run: Run) -> None:
+def test_zones(run: Run) -> None:
     """Compares the protocols at a fixed rate across three zones, through ZooKeeper's protocol."""
     said = tune(run, 60, small_workload(run), "--vary=consensus", "--protocol=zookeeper", "--rate=200", "--zones=3",
                 "--zone-delay=30ms")
@@ -137,7 +139,7 @@ def zones(run: Run) -> None:
     run.say(f"{said['candidate']}: {said['verdict']}: {said['reason']}")
 
 
-def small_budget(run: Run) -> None:
+def test_small_budget(run: Run) -> None:
     """Too small a budget is inconclusive and kept, also during the first run; a running cluster sees nothing."""
     large = run.directory / "large.toml"
     large.write_text("keys = 1000000000\nvalue_bytes = 8\nmix = { read = 1 }\n")
@@ -151,7 +153,7 @@ def small_budget(run: Run) -> None:
         expect(revision == 2, f"the running cluster was written to: revision {revision}")
 
 
-def bad_input(run: Run) -> None:
+def test_bad_input(run: Run) -> None:
     """Wrong flags, workloads and directories are refused with their reason."""
     (run.directory / "wrong.toml").write_text("keys = 10\nmix = { dance = 1 }\n")
     for words, code, reason in (
@@ -194,7 +196,7 @@ def on_terminal(run: Run) -> Iterator[tuple[subprocess.Popen[bytes], int]]:
             os.close(errors)
 
 
-def interrupt(run: Run) -> None:
+def test_interrupt(run: Run) -> None:
     """A terminal shows a progress bar. Ctrl-C and SIGTERM at any moment leave no process and no data."""
     for number in range(run.scaled(8, least=2)):
         with on_terminal(run) as (process, terminal):
@@ -207,9 +209,3 @@ def interrupt(run: Run) -> None:
             (os.kill if number % 2 else os.killpg)(process.pid, sent)
             expect(process.wait(30) == 128 + sent, f"exit code {process.returncode} after {sent.name}")
         expect_nothing_left(run)
-
-
-SCENARIOS = (bad_input, interrupt, small_budget, zones, regain, no_change)
-
-if __name__ == "__main__":
-    main(__doc__, "tuning", SCENARIOS)

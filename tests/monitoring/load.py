@@ -6,12 +6,12 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 
-from files_cluster import BUCKET, FilesCluster
-from files_http import KIB, Content
-from hadoop_http import webhdfs
-from monitoring_prometheus import PROXY_METRICS_PORT, fetch
-from secure_cluster import CLIENT_PORT, ZOOKEEPER_PORT, Failed, eventually, expect
-from users.programs import started
+from tests.hadoop.webhdfs import webhdfs
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import BUCKET, CLIENT_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.processes import started
+from tests.harness.s3 import KIB, Content
+from tests.monitoring.prometheus import PROXY_METRICS_PORT, fetch
 
 TEAM, TEAM_PORT, PROXY_PORT, SERVER_PORT = "orders", 22401, 22480, 22481
 # Few keys: a benchmark first writes all of them at full speed, which is no light load.
@@ -42,20 +42,20 @@ def repeating(request: Callable[[], object], may_fail: bool = False, pause_secon
         repeated.result()
 
 
-def puts(cluster: FilesCluster) -> contextlib.AbstractContextManager[None]:
+def puts(cluster: Cluster) -> contextlib.AbstractContextManager[None]:
     """Puts through n1, whatever becomes of them."""
     url = f"http://{cluster.host('n1')}:{CLIENT_PORT}/v3/kv/put"
     return repeating(lambda: fetch(url, b'{"key": "YQ==", "value": "Yg=="}'), may_fail=True)
 
 
-def create_team(cluster: FilesCluster, quota: str = "1GiB") -> None:
+def create_team(cluster: Cluster, quota: str = "1GiB") -> None:
     cluster.run("keyspace", "create", TEAM, f"--port={TEAM_PORT}", f"--quota={quota}")
     for name in cluster.members:
         eventually(lambda: cluster.run("put", "a", "b", at=name, port=TEAM_PORT))
 
 
 @contextlib.contextmanager
-def bench(cluster: FilesCluster, port: int, *flags: str, watchers: int = 0) -> Iterator[None]:
+def bench(cluster: Cluster, port: int, *flags: str, watchers: int = 0) -> Iterator[None]:
     (cluster.directory / f"{port}.toml").write_text(WORKLOAD.format(watchers=watchers))
     endpoints = ",".join(f"{cluster.host(name)}:{port}" for name in cluster.members)
     command = [cluster.synod, "bench", f"--endpoints={endpoints}", f"--workload={port}.toml", "--rate=20",
@@ -66,7 +66,7 @@ def bench(cluster: FilesCluster, port: int, *flags: str, watchers: int = 0) -> I
 
 
 @contextlib.contextmanager
-def all_protocols(cluster: FilesCluster) -> Iterator[None]:
+def all_protocols(cluster: Cluster) -> Iterator[None]:
     """Requests that must succeed: etcd's in two key spaces, ZooKeeper's, S3's and WebHDFS's."""
     create_team(cluster)
     content = Content("load", 8 * KIB)
@@ -82,7 +82,7 @@ def all_protocols(cluster: FilesCluster) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def web_server(cluster: FilesCluster) -> Iterator[None]:
+def web_server(cluster: Cluster) -> Iterator[None]:
     """A server of the service `web`."""
     host, site = cluster.host("n1"), cluster.directory / "site"
     site.mkdir(exist_ok=True)
@@ -92,7 +92,7 @@ def web_server(cluster: FilesCluster) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def proxy(cluster: FilesCluster) -> Iterator[None]:
+def proxy(cluster: Cluster) -> Iterator[None]:
     """`synod proxy web`, and requests to it."""
     host = cluster.host("n1")
     command = cluster.command("proxy", "web", f"--listen={host}:{PROXY_PORT}",
@@ -103,7 +103,7 @@ def proxy(cluster: FilesCluster) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def registered(cluster: FilesCluster) -> Iterator[None]:
+def registered(cluster: Cluster) -> Iterator[None]:
     """Registers `web_server` once it runs. The registration outlives it."""
     command = cluster.command("service", "register", "web", f"{cluster.host('n1')}:{SERVER_PORT}", user=None)
     with started([*command], cluster.directory / "register.log", cwd=cluster.directory):

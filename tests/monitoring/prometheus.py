@@ -4,35 +4,26 @@ import contextlib
 import json
 import pathlib
 import re
-import shutil
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS, free_ports
-from files_cluster import FilesCluster, Run
-from secure_cluster import ZOOKEEPER_PORT, Failed, eventually, expect
-from tour import ROOT
-from users.programs import started
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
+from tests.harness.cluster import METRICS_PORT, Cluster
+from tests.harness.paths import ROOT
+from tests.harness.processes import free_ports, started
+from tests.harness.run import Run
 
 RULES, DASHBOARD = (ROOT / "packaging" / "monitoring" / name for name in ("alerts.yml", "dashboard.json"))
 JOB, PROXY_JOB = "synod", "synod-proxy"
-METRICS_PORT, PROXY_METRICS_PORT = 22381, 22382
+PROXY_METRICS_PORT = METRICS_PORT + 1
+MONITORED_PORTS = ("zookeeper", "s3", "webhdfs", "metrics")
 # What the rules become for faults, so that each takes seconds. Every other threshold stays.
 HASTY = ((r"for: \w+", "for: 3s"), (r"\[\d+[mh]\]", "[20s]"), (r"> 48 \* 3600", "> 20"))
 # More than the shortened `for`, at a scrape per second.
 FIRST_SCRAPES = 5
-
-
-class MonitoredCluster(FilesCluster):
-    """Serves every protocol, and its metrics without TLS."""
-
-    def node_flags(self, name: str, binary: str) -> list[str]:
-        host = self.host(name)
-        return [*super().node_flags(name, binary), f"--listen-metrics-urls=http://{host}:{METRICS_PORT}",
-                f"--listen-zookeeper-urls=http://{host}:{ZOOKEEPER_PORT}"]
 
 
 def fetch(url: str, body: bytes | None = None) -> bytes:
@@ -86,9 +77,9 @@ def write_config(directory: pathlib.Path, jobs: dict[str, list[str]], is_hasty: 
 
 
 @contextlib.contextmanager
-def watching(cluster: MonitoredCluster, is_hasty: bool = True, has_proxy: bool = False) -> Iterator[Prometheus]:
+def watching(cluster: Cluster, is_hasty: bool = True, has_proxy: bool = False) -> Iterator[Prometheus]:
     """Starts Prometheus for nodes that run."""
-    expect(shutil.which("prometheus") is not None, "prometheus is missing: on Debian, install prometheus")
+    need("prometheus")
     jobs = {JOB: [f"{cluster.host(name)}:{METRICS_PORT}" for name in cluster.members]}
     if has_proxy:
         jobs[PROXY_JOB] = [f"{cluster.host('n1')}:{PROXY_METRICS_PORT}"]
@@ -100,17 +91,10 @@ def watching(cluster: MonitoredCluster, is_hasty: bool = True, has_proxy: bool =
         yield prometheus
 
 
-@contextlib.contextmanager
-def nodes(run: Run, *flags: str, has_tls: bool = False) -> Iterator[MonitoredCluster]:
+def nodes(run: Run, *flags: str) -> contextlib.AbstractContextManager[Cluster]:
     """Three nodes that have yet to be started."""
-    cluster = MonitoredCluster(run.directory, run.synod, run.consensus, 3, has_tls, flags, has_webhdfs=True)
-    with cluster.supervised():
-        yield cluster
+    return run.nodes(*flags, ports=MONITORED_PORTS)
 
 
-@contextlib.contextmanager
-def running(run: Run, *flags: str, has_tls: bool = False) -> Iterator[MonitoredCluster]:
-    with nodes(run, *flags, has_tls=has_tls) as cluster:
-        cluster.start(*cluster.members)
-        cluster.await_files()
-        yield cluster
+def running(run: Run, *flags: str, has_tls: bool = False) -> contextlib.AbstractContextManager[Cluster]:
+    return run.cluster(*flags, ports=MONITORED_PORTS, has_tls=has_tls)

@@ -18,19 +18,18 @@ import threading
 import time
 from collections.abc import Callable, Generator
 
-from files_cluster import BUCKET, DISK_BYTES, FilesCluster, Run
-from files_http import KIB, MIB, Content
-from files_repair import damage
-from monitoring_load import TEAM, TEAM_PORT, create_team, proxy, puts, registered, repeating, web_server
-from monitoring_prometheus import Prometheus, nodes, running, watching
-from sagas_http import Coordinator, saga
-from sagas_tools import ON_LOOPBACK, Service, base_url
-from scenarios import Scenario
-from secure_cluster import CLIENT_PORT, PEER_PORT, eventually, expect
-from users.programs import started
+from tests.files.test_repair import damage
+from tests.harness.checks import eventually, expect, need
+from tests.harness.cluster import BUCKET, CLIENT_PORT, DISK_BYTES, PEER_PORT, SAGAS_ON_LOOPBACK, Cluster
+from tests.harness.processes import started
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content
+from tests.monitoring.load import TEAM, TEAM_PORT, create_team, proxy, puts, registered, repeating, web_server
+from tests.monitoring.prometheus import Prometheus, nodes, running, watching
+from tests.sagas.api import Coordinator, saga
+from tests.sagas.tools import Service, base_url
 
-Steps = Generator[tuple[FilesCluster, Prometheus], None, None]
-FAULTS: list[Scenario] = []
+Steps = Generator[tuple[Cluster, Prometheus], None, None]
 CAUSED: set[str] = set()
 # The exit code of a command line that `synod` does not understand.
 USAGE = 2
@@ -47,7 +46,7 @@ def await_silence(prometheus: Prometheus, names: tuple[str, ...]) -> None:
     eventually(are_silent)
 
 
-def await_firing(run: Run, cluster: FilesCluster, prometheus: Prometheus, names: tuple[str, ...]) -> None:
+def await_firing(run: Run, cluster: Cluster, prometheus: Prometheus, names: tuple[str, ...]) -> None:
     """Also runs the commands that the alerts suggest."""
     fired: dict[str, dict[str, str]] = {}
 
@@ -68,28 +67,25 @@ def await_firing(run: Run, cluster: FilesCluster, prometheus: Prometheus, names:
         expect(program == "synod" and ended.returncode != USAGE, f"`{command}` is no command: {ended.stderr}")
 
 
-def causes(*names: str) -> Callable[[Callable[[Run], Steps]], None]:
-    def register(fault: Callable[[Run], Steps]) -> None:
+def causes(*names: str) -> Callable[[Callable[[Run], Steps]], Callable[[Run], None]]:
+    """Turns a fault into a test of these alerts."""
+    def test_of(fault: Callable[[Run], Steps]) -> Callable[[Run], None]:
         @functools.wraps(fault)
-        def scenario(run: Run) -> None:
+        def test(run: Run) -> None:
             with contextlib.closing(fault(run)) as steps:
-                try:
-                    await_silence(next(steps)[1], names)
-                    await_firing(run, *next(steps), names)
-                    await_silence(next(steps)[1], names)
-                except Exception as failure:
-                    # So that the nodes' logs are printed.
-                    steps.throw(failure)
+                await_silence(next(steps)[1], names)
+                await_firing(run, *next(steps), names)
+                await_silence(next(steps)[1], names)
                 expect(next(steps, None) is None, "the fault has a fourth step")
 
-        FAULTS.append(scenario)
-        CAUSED.update(names)
+        return test
 
-    return register
+    CAUSED.update(names)
+    return test_of
 
 
 @causes("SynodScrapeFails", "SynodMemberDown", "SynodKeySpaceDegraded")
-def member(run: Run) -> Steps:
+def test_member(run: Run) -> Steps:
     """A node is killed."""
     with running(run) as cluster:
         create_team(cluster)
@@ -102,7 +98,7 @@ def member(run: Run) -> Steps:
 
 
 @causes("SynodNoLeader", "SynodKeySpaceDown", "SynodRequestsFail")
-def quorum(run: Run) -> Steps:
+def test_quorum(run: Run) -> Steps:
     """Two of three nodes are killed."""
     with running(run) as cluster:
         create_team(cluster)
@@ -115,7 +111,7 @@ def quorum(run: Run) -> Steps:
 
 
 @causes("SynodClusterDown")
-def outage(run: Run) -> Steps:
+def test_outage(run: Run) -> Steps:
     """All nodes are killed."""
     with running(run) as cluster, watching(cluster) as prometheus:
         yield cluster, prometheus
@@ -126,7 +122,7 @@ def outage(run: Run) -> Steps:
 
 
 @causes("SynodLeaderUnstable")
-def elections(run: Run) -> Steps:
+def test_elections(run: Run) -> Steps:
     """The leadership moves from member to member."""
     with running(run) as cluster, watching(cluster) as prometheus:
         yield cluster, prometheus
@@ -137,8 +133,9 @@ def elections(run: Run) -> Steps:
 
 
 @causes("SynodDiskSlow", "SynodRequestsSlow")
-def slow_disks(run: Run) -> Steps:
+def test_slow_disks(run: Run) -> Steps:
     """strace delays every sync by 600 ms. A scrape that waited for one would time out."""
+    need("strace")
     with running(run, PATIENT) as cluster, puts(cluster), watching(cluster) as prometheus:
         yield cluster, prometheus
         attach = [f"--attach={process.pid}" for process in cluster.processes.values()]
@@ -173,7 +170,7 @@ class LinkConnection(socketserver.BaseRequestHandler):
 
 
 @causes("SynodNetworkSlow")
-def slow_network(run: Run) -> Steps:
+def test_slow_network(run: Run) -> Steps:
     """A relay delays the traffic to one node's peer port by 200 ms in each direction."""
     with nodes(run, PATIENT) as cluster, Link(cluster.host("n3")) as link:
         threading.Thread(target=link.serve_forever, daemon=True).start()
@@ -190,7 +187,7 @@ def slow_network(run: Run) -> Steps:
 
 
 @causes("SynodDiskNearlyFull", "SynodFilesRefused", "SynodFilesDegraded")
-def full_disk(run: Run) -> Steps:
+def test_full_disk(run: Run) -> Steps:
     """Another program fills the disk of a node, which then misses a file."""
     with nodes(run) as cluster:
         cluster.start_on_small_disks()
@@ -206,7 +203,7 @@ def full_disk(run: Run) -> Steps:
             yield cluster, prometheus
 
 
-def fill(cluster: FilesCluster, port: int) -> None:
+def fill(cluster: Cluster, port: int) -> None:
     """Puts until the quota refuses it."""
     numbers = itertools.count()
 
@@ -218,7 +215,7 @@ def fill(cluster: FilesCluster, port: int) -> None:
 
 
 @causes("SynodQuotaNearlyUsed", "SynodAlarmRaised")
-def quota(run: Run) -> Steps:
+def test_quota(run: Run) -> Steps:
     """The default key space exceeds its quota."""
     with running(run, f"--quota-backend-bytes={2 * MIB}") as cluster, watching(cluster) as prometheus:
         yield cluster, prometheus
@@ -232,7 +229,7 @@ def quota(run: Run) -> Steps:
 
 
 @causes("SynodKeySpaceQuotaNearlyUsed", "SynodKeySpaceAlarmRaised")
-def team_quota(run: Run) -> Steps:
+def test_team_quota(run: Run) -> Steps:
     """A team's key space exceeds its quota."""
     with running(run) as cluster:
         create_team(cluster, quota="1MiB")
@@ -245,7 +242,7 @@ def team_quota(run: Run) -> Steps:
 
 
 @causes("SynodKeySpacePortClosed")
-def taken_port(run: Run) -> Steps:
+def test_taken_port(run: Run) -> Steps:
     """Another program takes the port of a key space while a node restarts."""
     with running(run) as cluster:
         create_team(cluster)
@@ -259,7 +256,7 @@ def taken_port(run: Run) -> Steps:
 
 
 @causes("SynodConnectionsNearLimit")
-def connections(run: Run) -> Steps:
+def test_connections(run: Run) -> Steps:
     """A client opens 450 connections to a node that may open 1,000 files."""
     with nodes(run) as cluster:
         cluster.launch("n3", run.synod, wrapper=["prlimit", "--nofile=1000"])
@@ -290,19 +287,19 @@ def rotting(run: Run, damaged: list[str]) -> Steps:
 
 
 @causes("SynodDiskCorruptsData")
-def bit_rot(run: Run) -> Steps:
+def test_bit_rot(run: Run) -> Steps:
     """A bit flips in one replica of a file."""
     return rotting(run, ["n2"])
 
 
 @causes("SynodFilesLost")
-def lost_file(run: Run) -> Steps:
+def test_lost_file(run: Run) -> Steps:
     """A bit flips in every replica of a file."""
     return rotting(run, ["n1", "n2", "n3"])
 
 
 @causes("SynodBackupOld")
-def old_backup(run: Run) -> Steps:
+def test_old_backup(run: Run) -> Steps:
     """Regular backups stop."""
     with running(run) as cluster, watching(cluster) as prometheus:
         def backups() -> contextlib.AbstractContextManager[None]:
@@ -317,7 +314,7 @@ def old_backup(run: Run) -> Steps:
 
 
 @causes("SynodBackupMissing")
-def no_backup(run: Run) -> Steps:
+def test_no_backup(run: Run) -> Steps:
     """A cluster with backups is replaced by one without. The alert's own command repairs that."""
     with running(run) as cluster:
         cluster.run("backup", "create", "backups")
@@ -332,9 +329,9 @@ def no_backup(run: Run) -> Steps:
 
 
 @causes("SynodSagasStuck")
-def stuck_saga(run: Run) -> Steps:
+def test_stuck_saga(run: Run) -> Steps:
     """The service of a saga fails for more than a minute."""
-    with running(run, ON_LOOPBACK) as cluster, watching(cluster) as prometheus, Service().running() as service:
+    with running(run, SAGAS_ON_LOOPBACK) as cluster, watching(cluster) as prometheus, Service().running() as service:
         yield cluster, prometheus
         Coordinator(base_url(cluster, "n1")).expect(200, "submit", saga("order", service.url, "fail"))
         eventually(lambda: expect("sagas-stuck" in cluster.attempt("-o=json", "cluster", "health").stdout, "well"), 120)
@@ -345,7 +342,7 @@ def stuck_saga(run: Run) -> Steps:
 
 
 @causes("SynodCertificateExpires")
-def certificate(run: Run) -> Steps:
+def test_certificate(run: Run) -> Steps:
     """A node gets a certificate for 13 days."""
     with running(run, has_tls=True) as cluster, watching(cluster) as prometheus:
         yield cluster, prometheus
@@ -356,7 +353,7 @@ def certificate(run: Run) -> Steps:
 
 
 @causes("SynodProxyRequestsFail")
-def dead_server(run: Run) -> Steps:
+def test_dead_server(run: Run) -> Steps:
     """The only server behind a proxy ends, and stays registered."""
     with running(run) as cluster, registered(cluster), proxy(cluster), watching(cluster, has_proxy=True) as prometheus:
         with web_server(cluster):
@@ -367,7 +364,7 @@ def dead_server(run: Run) -> Steps:
 
 
 @causes("SynodProxyHasNoServers")
-def no_servers(run: Run) -> Steps:
+def test_no_servers(run: Run) -> Steps:
     """The registration of the only server behind a proxy expires."""
     with running(run) as cluster, web_server(cluster), proxy(cluster), watching(cluster, has_proxy=True) as prometheus:
         with registered(cluster):

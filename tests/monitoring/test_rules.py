@@ -1,31 +1,28 @@
-#!/usr/bin/env python3
-"""Checks the alert rules and the dashboard of packaging/monitoring with Prometheus and real nodes. See README.md.
-
-    clients/monitoring.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]
-"""
+"""Checks the alert rules and the dashboard of packaging/monitoring with Prometheus and real nodes."""
 
 import json
+import pathlib
 import re
 import subprocess
 import time
 
-from files_cluster import Run
-from monitoring_faults import CAUSED, FAULTS
-from monitoring_load import all_protocols, proxy, registered, web_server
-from monitoring_prometheus import DASHBOARD, JOB, PROXY_JOB, RULES, Prometheus, running, watching
-from scenarios import main
-from secure_cluster import eventually, expect
-from tour import ROOT
+from tests.harness.checks import eventually, expect, need
+from tests.harness.paths import ROOT
+from tests.harness.run import Run
+from tests.monitoring.load import all_protocols, proxy, registered, web_server
+from tests.monitoring.prometheus import DASHBOARD, JOB, PROXY_JOB, RULES, Prometheus, running, watching
+from tests.monitoring.test_alerts import CAUSED
 
 NORMAL_SECONDS = 600
 
 
-def rules(run: Run) -> None:
+def test_rules(directory: pathlib.Path) -> None:
     """promtool accepts the rules, and each alert has a scenario and a line in the guide."""
+    need("promtool")
     subprocess.run(["promtool", "check", "rules", "--lint-fatal", RULES], check=True)
     alerts = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
     expect(alerts == CAUSED, f"alerts without a scenario, or the reverse: {sorted(alerts ^ CAUSED)}")
-    guide, config = (ROOT / "docs/guides/monitoring.md").read_text(), run.directory / "prometheus.yml"
+    guide, config = (ROOT / "docs/guides/monitoring.md").read_text(), directory / "prometheus.yml"
     config.write_text(re.findall(r"```yaml\n(.*?)```", guide, re.DOTALL)[0])
     subprocess.run(["promtool", "check", "config", "--syntax-only", config], check=True)
     listed = set(re.findall(r"^\| `(Synod\w+)`", guide, re.MULTILINE))
@@ -49,7 +46,7 @@ def expect_dashboard_data(prometheus: Prometheus) -> int:
     return len(targets)
 
 
-def normal(run: Run) -> None:
+def test_normal(run: Run) -> None:
     """In ten minutes of load on every protocol, the rules as shipped are silent, and the dashboard has data."""
     seconds = run.scaled(NORMAL_SECONDS, least=60)
     with running(run, f"--quota-backend-bytes={2 ** 30}", "--auto-compaction-retention=1h", has_tls=True) as cluster:
@@ -65,7 +62,3 @@ def normal(run: Run) -> None:
             expect(not due, f"alerts have been pending all the time: {due}")
             prometheus.expect_healthy_rules()
         run.say(f"silent for {seconds} s; {queries} queries have data")
-
-
-if __name__ == "__main__":
-    main(__doc__, "monitoring", (rules, *FAULTS, normal))

@@ -11,13 +11,13 @@ import shutil
 from collections.abc import Iterator
 from typing import Any
 
-from containers_runtime import Container, Image, Probe, output_of
-from installs import Command, conda_program
-from packages import PACKAGES, ROOT
-from secure_cluster import eventually, expect
-from users.programs import started
+from tests.harness.checks import eventually, expect
+from tests.harness.installs import conda_program
+from tests.harness.paths import INSTALLS, ROOT
+from tests.harness.processes import Command, output_of, started
+from tests.packages.runtime import Container, Image, Probe
 
-EXAMPLES, TOOLS = ROOT / "docs" / "examples", PACKAGES.parent / "clients" / "containers"
+EXAMPLES, TOOLS = ROOT / "docs" / "examples", INSTALLS / "containers"
 KUBERNETES_VERSION = "1.34.3"
 # The check has a network of its own.
 API_PORT, STORE_PORT = 6443, 2379
@@ -25,7 +25,6 @@ API_PORT, STORE_PORT = 6443, 2379
 
 @functools.cache
 def tools() -> dict[str, pathlib.Path]:
-    """Installs them, which needs the machine's network."""
     server = conda_program(TOOLS, "kube-apiserver", KUBERNETES_VERSION, "kubernetes-server")
     return {
         "compose": conda_program(TOOLS, "docker-compose", "5.5.1"),
@@ -35,14 +34,15 @@ def tools() -> dict[str, pathlib.Path]:
 
 
 def compose(image: Image, directory: pathlib.Path) -> list[Container]:
-    project = json.loads(output_of(tools()["compose"], "--file", EXAMPLES / "compose.yaml", "config", "--format=json"))
+    project = json.loads(output_of([tools()["compose"], "--file", EXAMPLES / "compose.yaml", "config",
+                                    "--format=json"]))
     containers = []
     for name, service in project["services"].items():
         [volume], (kind, *test) = service["volumes"], service["healthcheck"]["test"]
         expect((service["image"], service["read_only"], volume["target"], kind) == (image.name, True, "/data", "CMD"),
                f"{name} is {service}")
         # A new volume gets the owner and the mode of the image's directory.
-        output_of("cp", "--archive", "--no-target-directory", image.root / "data", directory / volume["source"])
+        output_of(["cp", "--archive", "--no-target-directory", image.root / "data", directory / volume["source"]])
         containers.append(Container(name, name, service["command"], service.get("environment", {}),
                                     directory / volume["source"], {}, Probe(tuple(test)), []))
     return containers
@@ -53,7 +53,7 @@ def control_plane(image: Image, directory: pathlib.Path) -> Iterator[dict[str, s
     """Runs the controllers and an API server on Synod that admits only `restricted` pods. Yields kubectl's setup."""
     directory.mkdir()
     key, config, token = directory / "accounts.key", directory / "kubeconfig", os.urandom(16).hex()
-    output_of("openssl", "genrsa", "-out", key, "2048")
+    output_of(["openssl", "genrsa", "-out", key, "2048"])
     (directory / "tokens").write_text(f"{token},check,check,system:masters\n")
     (directory / "admission").write_text(json.dumps({
         "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
@@ -80,7 +80,7 @@ def control_plane(image: Image, directory: pathlib.Path) -> Iterator[dict[str, s
     controllers: Command = [tools()["controllers"], f"--kubeconfig={config}", "--leader-elect=false",
                             "--secure-port=0", "--controllers=statefulset,serviceaccount,disruption"]
     with started(store, directory / "store.log"), started(server, directory / "server.log", env=variables):
-        eventually(lambda: output_of("kubectl", "get", "--raw=/readyz", env=variables))
+        eventually(lambda: output_of(["kubectl", "get", "--raw=/readyz"], environment=variables))
         with started(controllers, directory / "controllers.log", env=variables):
             yield variables
 
@@ -90,11 +90,11 @@ def created_objects(image: Image, directory: pathlib.Path) -> dict[str, list[Any
     [commands] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/guides/containers.md").read_text(), re.DOTALL)
     shutil.copy(EXAMPLES / "kubernetes.yaml", directory)
     with control_plane(image, directory / "control-plane") as variables:
-        output_of("bash", "-euo", "pipefail", "-c", commands, cwd=directory, env=variables)
+        output_of(["bash", "-euo", "pipefail", "-c", commands], cwd=directory, environment=variables)
 
         def get() -> dict[str, list[Any]]:
-            items = json.loads(output_of("kubectl", "get", "pods,services,secrets,poddisruptionbudgets,statefulsets",
-                                         "--namespace=synod", "--output=json", env=variables))["items"]
+            items = json.loads(output_of(["kubectl", "get", "pods,services,secrets,poddisruptionbudgets,statefulsets",
+                                         "--namespace=synod", "--output=json"], environment=variables))["items"]
             found = {item["kind"]: [it for it in items if it["kind"] == item["kind"]] for item in items}
             [budget] = found["PodDisruptionBudget"]
             covered = (budget["status"]["expectedPods"], budget["status"]["desiredHealthy"])

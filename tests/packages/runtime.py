@@ -7,20 +7,14 @@ import os
 import pathlib
 import signal
 import subprocess
-from types import TracebackType
 from typing import Any
 
-from cluster import LOG_LINES, TIMEOUT_SECONDS
-from network import CLIENT_PORT, HOSTS_MAX, NETWORK
-from secure_cluster import expect
+from tests.harness.checks import TIMEOUT_SECONDS, Fatal, expect
+from tests.harness.network import HOSTS_MAX, Network
+from tests.harness.processes import output_of
 
-
-def output_of(*command: object, **options: Any) -> str:
-    """Runs a command that must succeed."""
-    words = [str(word) for word in command]
-    ended = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, **options)
-    expect(ended.returncode == 0, f"`{' '.join(words)}`: {ended.returncode}, {ended.stdout}{ended.stderr}")
-    return str(ended.stdout)
+# That of the image.
+CLIENT_PORT = 2379
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,11 +28,11 @@ class Image:
         """umoci verifies the digests."""
         layout = directory / "layout"
         layout.mkdir()
-        output_of("tar", "--extract", "--file", archive, "--directory", layout)
+        output_of(["tar", "--extract", "--file", archive, "--directory", layout])
         [manifest] = json.loads((layout / "index.json").read_text())["manifests"]
         name = manifest["annotations"]["io.containerd.image.name"]
-        output_of("umoci", "raw", "unpack", "--image", f"{layout}:{name.split(':')[1]}", directory / "root")
-        config = json.loads(output_of("skopeo", "inspect", "--config", f"oci-archive:{archive}"))["config"]
+        output_of(["umoci", "raw", "unpack", "--image", f"{layout}:{name.split(':')[1]}", directory / "root"])
+        config = json.loads(output_of(["skopeo", "inspect", "--config", f"oci-archive:{archive}"]))["config"]
         return Image(name, config, directory / "root")
 
 
@@ -68,7 +62,7 @@ class Container:
 class Runtime:
     """Runs containers. A name resolves only while its container runs."""
 
-    def __init__(self, image: Image, network: str, directory: pathlib.Path) -> None:
+    def __init__(self, image: Image, network: Network, directory: pathlib.Path) -> None:
         self.image, self.network, self.directory = image, network, directory
         self.hosts_file = directory / "hosts"
         self.numbers = itertools.cycle(range(1, HOSTS_MAX + 1))
@@ -81,15 +75,13 @@ class Runtime:
     def __enter__(self) -> "Runtime":
         return self
 
-    def __exit__(self, kind: object, failure: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(self, *_: object) -> None:
         for process in self.processes.values():
             process.kill()
             process.wait()
-        for log in sorted(self.directory.glob("*.log")) if failure else []:
-            print(f"{log.stem}:", *log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n  ")
 
     def address(self, host: str) -> str:
-        return f"{NETWORK}.{100 + self.hosts[host]}"
+        return self.network.hosts[self.hosts[host]].address
 
     def publish_names(self) -> None:
         self.hosts_file.write_text("".join(f"{self.address(host)} {host}\n" for host in self.hosts))
@@ -101,7 +93,7 @@ class Runtime:
         variables = [*(it.split("=", 1) for it in config["Env"]), *container.environment.items()]
         mounts = {"/": self.image.root, "/etc/hosts": self.hosts_file, **container.read_only_mounts}
         return [
-            "nsenter", f"--net=/run/netns/{self.network}-{self.hosts[container.host]}",
+            "nsenter", f"--net={self.network.hosts[self.hosts[container.host]].path}",
             "setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--no-new-privs",
             "bwrap", "--unshare-user", "--unshare-pid", "--as-pid-1", "--die-with-parent", "--clearenv",
             *(word for name, value in variables for word in ("--setenv", name, value)),
@@ -135,11 +127,11 @@ class Runtime:
         self.end(container, signal.SIGKILL)
 
     def synod(self, container: Container, *words: str) -> str:
-        return output_of(*self.command(container, "synod", *words))
+        return output_of([*self.command(container, "synod", *words)])
 
     def passes(self, container: Container, probe: Probe) -> bool:
         if (code := self.processes[container.name].poll()) is not None:
-            raise SystemExit(f"{container.name} has ended with {code}")
+            raise Fatal(f"{container.name} has ended with {code}")
         url = f"http://{self.address(container.host)}:{probe.port}{probe.path}"
         command = self.command(container, *probe.command) if probe.command else [
             "curl", "--fail", "--noproxy", "*", "--max-time", "10", url]
@@ -158,5 +150,5 @@ class Runtime:
         """A snapshot needs temporary files. The JSON gateway is the simplest way to one, where it needs no login."""
         if "SYNOD_CACERT" not in container.environment:
             url = f"http://{self.address(container.host)}:{CLIENT_PORT}/v3/maintenance/snapshot"
-            sent = output_of("curl", "--fail", "--noproxy", "*", "--data", "{}", url)
+            sent = output_of(["curl", "--fail", "--noproxy", "*", "--data", "{}", url])
             expect(all("result" in json.loads(line) for line in sent.splitlines()), f"a snapshot fails: {sent[-300:]}")

@@ -1,32 +1,48 @@
-#!/usr/bin/env python3
-"""Starts the image that `packaging/build` has made, as the examples of docs/guides/containers.md say. Needs root.
+"""Starts the image that `packaging/build` has made, as the examples of docs/guides/containers.md say.
 
 Each container has a host of its own in a private network, and another address after each restart.
 """
 
-import argparse
 import json
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
-import tempfile
 from collections.abc import Callable
 
-from containers_examples import compose, kubernetes, tools
-from containers_runtime import Container, Image, Runtime, output_of
-from files_cluster import EXISTING
-from network import run_inside
-from packages import PACKAGES, ROOT
-from secure_cluster import eventually, expect, passes
+import pytest
+
+from tests.harness.checks import eventually, expect, need, need_root
+from tests.harness.cluster import EXISTING
+from tests.harness.network import Network
+from tests.harness.paths import ROOT
+from tests.harness.processes import output_of
+from tests.packages.examples import compose, kubernetes
+from tests.packages.runtime import Container, Image, Runtime
+
+pytestmark = [pytest.mark.huge, pytest.mark.alone]
 
 
-def check_archive(archive: pathlib.Path, image: Image, directory: pathlib.Path) -> None:
+@pytest.fixture
+def archive(packages: pathlib.Path) -> pathlib.Path:
+    [found] = packages.glob("synod-[0-9]*-image.tar")
+    return found
+
+
+@pytest.fixture
+def image(archive: pathlib.Path, directory: pathlib.Path) -> Image:
+    need_root()
+    need("umoci", "skopeo", "bwrap")
+    # For the user of the image.
+    directory.chmod(0o755)
+    return Image.unpack(archive, directory)
+
+
+def test_archive(archive: pathlib.Path, image: Image, directory: pathlib.Path) -> None:
     """Docker's format has the same image, and the same binary gives the same archive."""
     copied = directory / "copied"
-    output_of("skopeo", "--insecure-policy", "copy", f"docker-archive:{archive}:{image.name}", f"dir:{copied}")
-    config = json.loads(output_of("skopeo", "inspect", "--config", f"dir:{copied}"))
+    output_of(["skopeo", "--insecure-policy", "copy", f"docker-archive:{archive}:{image.name}", f"dir:{copied}"])
+    config = json.loads(output_of(["skopeo", "inspect", "--config", f"dir:{copied}"]))
     expect(config["config"] == image.config, f"Docker would get {config}")
     binary, again = image.root / "usr/bin/synod", directory / "again.tar"
     version, seconds = image.name.split(":")[1], int(binary.stat().st_mtime)
@@ -87,32 +103,11 @@ def check_cluster(runtime: Runtime, containers: list[Container]) -> None:
     expect_value("after a rolling restart")
 
 
-def check_example(read: Callable[[Image, pathlib.Path], list[Container]], image: Image, network: str,
-                  directory: pathlib.Path) -> None:
-    directory.mkdir()
-    containers = read(image, directory)
-    with Runtime(image, network, directory) as runtime:
+@pytest.mark.parametrize("read", [compose, kubernetes])
+def test_example(read: Callable[[Image, pathlib.Path], list[Container]], image: Image, directory: pathlib.Path) -> None:
+    """The example's cluster survives a rolling restart, the loss of its quorum, and the loss of a volume."""
+    network, place = Network(), directory / "example"
+    place.mkdir()
+    containers = read(image, place)
+    with Runtime(image, network, place) as runtime:
         check_cluster(runtime, containers)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--inside", help=argparse.SUPPRESS)
-    inside = parser.parse_args().inside
-    tools()
-    network = run_inside(inside)
-    [archive] = PACKAGES.glob("synod-[0-9]*-image.tar")
-    with tempfile.TemporaryDirectory() as name:
-        directory = pathlib.Path(name)
-        # For the user of the image.
-        directory.chmod(0o755)
-        image = Image.unpack(archive, directory)
-        results = [passes("archive", lambda: check_archive(archive, image, directory))]
-        for read in (compose, kubernetes):
-            place = directory / read.__name__
-            results.append(passes(read.__name__, lambda: check_example(read, image, network, place)))
-    sys.exit(0 if all(results) else 1)
-
-
-if __name__ == "__main__":
-    main()

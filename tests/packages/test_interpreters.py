@@ -1,13 +1,15 @@
-#!/usr/bin/env python3
-"""Checks that the system call filter of synod-compute lets interpreters run. Needs strace and systemd-analyze."""
+"""Checks that the system call filter of synod-compute lets interpreters run."""
 
 import pathlib
 import re
-import shutil
 import subprocess
-import tempfile
 
-PACKAGING = pathlib.Path(__file__).resolve().parent.parent / "packaging"
+import pytest
+
+from tests.harness.checks import Fatal, expect, need
+from tests.harness.paths import ROOT
+
+PACKAGING = ROOT / "packaging"
 UNIT = (PACKAGING / "synod.service", PACKAGING / "compute.conf")
 JAVA = "class Copy { public static void main(String[] all) throws Exception { System.in.transferTo(System.out); } }"
 # Each copies its input, as a map program would.
@@ -40,33 +42,17 @@ def calls_of(program: tuple[str, ...], directory: pathlib.Path, *options: str) -
     command = ["strace", "--follow-forks", "--output=trace", *options, *program]
     ended = subprocess.run(command, cwd=directory, input="line\n", capture_output=True, text=True)
     if (ended.returncode, ended.stdout) != (0, "line\n"):
-        raise SystemExit(f"{program[0]} fails: {ended}")
+        raise Fatal(f"{program[0]} fails: {ended}")
     return set(re.findall(r"^\d+ +(\w+)\(", (directory / "trace").read_text(), flags=re.MULTILINE))
 
 
-def check(program: tuple[str, ...], directory: pathlib.Path, allowed: set[str]) -> None:
-    denied = ",".join(sorted(calls_of(program, directory) - allowed))
-    if denied:
+@pytest.mark.huge
+@pytest.mark.parametrize("program", PROGRAMS, ids=lambda it: str(it[0]))
+def test_interpreter(directory: pathlib.Path, program: tuple[str, ...]) -> None:
+    """It copies its input, also if the calls that the filter denies fail."""
+    need("strace", "systemd-analyze", program[0])
+    (directory / "Copy.java").write_text(JAVA)
+    if denied := ",".join(sorted(calls_of(program, directory) - expand(setting("SystemCallFilter")))):
         errors = setting("SystemCallErrorNumber")
-        if not errors:
-            raise SystemExit(f"the filter kills {program[0]} for {denied}")
+        expect(bool(errors), f"the filter kills {program[0]} for {denied}")
         calls_of(program, directory, f"--inject={denied}:error={errors[-1]}")
-    print(f"{program[0]} runs; denied calls: {denied or 'none'}")
-
-
-def main() -> None:
-    allowed = expand(setting("SystemCallFilter"))
-    with tempfile.TemporaryDirectory(prefix="synod-interpreters-") as name:
-        directory = pathlib.Path(name)
-        (directory / "Copy.java").write_text(JAVA)
-        for program in PROGRAMS:
-            if shutil.which(program[0]):
-                check(program, directory, allowed)
-            elif program[0] == "pypy3":
-                print("pypy3 is not installed, and not checked")
-            else:
-                raise SystemExit(f"install {program[0]}")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,19 +1,24 @@
-#!/usr/bin/env python3
-"""Installs the packages that `packaging/build` has made into empty directories, and uses them there. See README.md."""
+"""Installs the packages that `packaging/build` has made into empty directories, and uses them there."""
 
-import os
 import pathlib
 import re
 import shutil
-import socket
 import subprocess
-import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-SERVICE = ROOT / "clients" / "service"
-PACKAGES = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "packages"
-# `synod dev` uses two neighbouring ports for each node.
-DEV_PORTS = 6
+import pytest
+
+from tests.harness.cargo import cargo
+from tests.harness.checks import Fatal, expect, need, need_root
+from tests.harness.paths import TARGET, TESTS
+
+# Each worker of pytest builds the packages anew, so no other test may use them meanwhile.
+pytestmark = [pytest.mark.huge, pytest.mark.alone, pytest.mark.usefixtures("packages")]
+
+SERVICE, PACKAGES = TESTS / "packages" / "service", TARGET / "packages"
+BASE_PORT = 20000
+# The libraries for other projects, with the crates that they depend on.
+LIBRARIES = ("synod-api", "synod-balance", "synod-client", "synod-consensus", "synod-lock", "synod-placement",
+             "synod-random")
 # Only ends a script that hangs.
 BOOT_SECONDS_MAX = 600
 NAMES = ("synod", "synod-compute")
@@ -25,25 +30,8 @@ def run(*command: object) -> str:
     done = subprocess.run([str(part) for part in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     print(f"$ {' '.join(map(str, command))}\n{done.stdout}", flush=True)
     if done.returncode != 0:
-        raise SystemExit(f"{command[0]} ended with exit code {done.returncode}")
+        raise Fatal(f"{command[0]} ended with exit code {done.returncode}")
     return str(done.stdout)
-
-
-def expect(holds: bool, what: str) -> None:
-    if not holds:
-        raise SystemExit(f"not so: {what}")
-
-
-def is_free(port: int) -> bool:
-    with socket.socket() as one:
-        return one.connect_ex(("127.0.0.1", port)) != 0
-
-
-def free_base_port() -> int:
-    for base in range(20000, 30000, DEV_PORTS):
-        if all(is_free(port) for port in range(base, base + DEV_PORTS)):
-            return base
-    raise SystemExit("no ports are free")
 
 
 def deb_of(package: str) -> pathlib.Path:
@@ -51,24 +39,25 @@ def deb_of(package: str) -> pathlib.Path:
     return deb
 
 
-def check_tarball(directory: pathlib.Path, package: str) -> None:
+@pytest.mark.parametrize("package", NAMES)
+def test_tarball(directory: pathlib.Path, package: str) -> None:
     """The binary of the tarball needs nothing but itself. It has the engine, or names the package that has."""
     [tarball] = PACKAGES.glob(f"{package}-[0-9]*.tar.gz")
     run("tar", "--extract", "--file", tarball, "--directory", directory)
     [synod] = directory.glob("*/bin/synod")
-    base = free_base_port()
+    need("etcdctl")
     empty = directory / "empty"
     empty.mkdir()
-    command = [str(synod), "dev", f"--base-port={base}"]
+    command = [str(synod), "dev", f"--base-port={BASE_PORT}"]
     dev = subprocess.Popen(command, cwd=empty, env={}, stdout=subprocess.PIPE, text=True)
     try:
         assert dev.stdout is not None
         expect(any(line.startswith("Synod runs: 3 nodes") for line in dev.stdout), "synod dev starts three nodes")
         etcdctl = ("env", "ETCDCTL_API=3", "etcdctl")
-        run(*etcdctl, f"--endpoints=127.0.0.1:{base}", "put", "greeting", "hello")
-        read = run(*etcdctl, f"--endpoints=127.0.0.1:{base + 2}", "get", "greeting")
+        run(*etcdctl, f"--endpoints=127.0.0.1:{BASE_PORT}", "put", "greeting", "hello")
+        read = run(*etcdctl, f"--endpoints=127.0.0.1:{BASE_PORT + 2}", "get", "greeting")
         expect(read == "greeting\nhello\n", "another node returns the value")
-        query = [str(synod), f"--endpoints=127.0.0.1:{base}", "--output=csv", "sql", "SELECT 6 * 7 AS answer"]
+        query = [str(synod), f"--endpoints=127.0.0.1:{BASE_PORT}", "--output=csv", "sql", "SELECT 6 * 7 AS answer"]
         ended = subprocess.run(query, env={}, capture_output=True, text=True)
         if package == "synod-compute":
             expect(ended.stdout == "answer\n42\n", f"a query is answered: {ended}")
@@ -98,8 +87,10 @@ def dpkg_for(root: pathlib.Path) -> list[str]:
     return ["dpkg", f"--root={root}", "--force-script-chrootless", "--force-depends", "--force-not-root"]
 
 
-def check_deb(directory: pathlib.Path, package: str) -> None:
+@pytest.mark.parametrize("package", NAMES)
+def test_deb(directory: pathlib.Path, package: str) -> None:
     """Installation, upgrade and removal keep the flags and the data, and a purge keeps the data."""
+    need("systemd-analyze")
     deb, root = deb_of(package), directory / "root"
     dpkg = dpkg_for(root)
     run(*dpkg, "--install", deb)
@@ -126,7 +117,8 @@ def check_deb(directory: pathlib.Path, package: str) -> None:
     expect("/var/lib/synod" in said, "a purge says where the data is")
 
 
-def check_replacement(directory: pathlib.Path, package: str) -> None:
+@pytest.mark.parametrize("package", NAMES)
+def test_replacement(directory: pathlib.Path, package: str) -> None:
     """The other package takes over the flags and the data, which then survive a purge of this one."""
     [other], root = set(NAMES) - {package}, directory / "root"
     dpkg = dpkg_for(root)
@@ -144,32 +136,23 @@ def check_replacement(directory: pathlib.Path, package: str) -> None:
 
 def boot(directory: pathlib.Path, script: str) -> None:
     """Runs a script of `service/` under a systemd of its own."""
+    need_root()
     for package in NAMES:
         shutil.copy(deb_of(package), directory / f"{package}.deb")
     shutil.copy(SERVICE / script, directory)
     run(SERVICE / "boot", directory, script, BOOT_SECONDS_MAX)
 
 
-def check_service(directory: pathlib.Path) -> None:
+def test_service(directory: pathlib.Path) -> None:
     """The service starts, is restarted after a crash, and stops."""
     boot(directory, "use")
 
 
-def check_replaced_service(directory: pathlib.Path) -> None:
+def test_replaced_service(directory: pathlib.Path) -> None:
     """The service outlives a change of the package, and runs MapReduce programs in its sandbox."""
     boot(directory, "replace")
 
 
-def main() -> None:
-    for check in (check_tarball, check_deb, check_replacement):
-        for package in NAMES:
-            with tempfile.TemporaryDirectory(prefix="synod-packages-") as directory:
-                check(pathlib.Path(directory), package)
-    for check_booted in (check_service, check_replaced_service):
-        with tempfile.TemporaryDirectory(prefix="synod-packages-") as directory:
-            check_booted(pathlib.Path(directory))
-    print("all packages work")
-
-
-if __name__ == "__main__":
-    main()
+def test_libraries() -> None:
+    """Other projects can use the libraries: each builds from its own archive."""
+    cargo("package", "--allow-dirty", *(f"--package={name}" for name in LIBRARIES))

@@ -5,12 +5,11 @@ import dataclasses
 import http.client
 import json
 import ssl
-import urllib.error
 import urllib.parse
 import urllib.request
 from typing import Any
 
-from secure_cluster import eventually, expect
+from tests.harness.checks import eventually, expect
 
 # Stands for the status of a request without a response.
 NO_RESPONSE = 0

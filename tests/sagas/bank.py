@@ -1,6 +1,6 @@
 """A bank with one account in PostgreSQL or SQLite, behind the example's barrier.
 
-    sagas_bank.py NAME PORT DATABASE TRAPS [FAULT]
+    python -m tests.sagas.bank NAME PORT DATABASE TRAPS [FAULT]
 
 A payload has the `amount` to add, and a `mode`: `refuse`, or `silent` for an action or try that is done, but whose
 response is always lost. A file `NAME-OP-before` or `-after` in TRAPS names a process, which the next such call kills
@@ -19,7 +19,9 @@ import sys
 import urllib.parse
 from typing import Any
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "docs" / "examples" / "sagas"))
+from tests.harness.paths import ROOT
+
+sys.path.append(str(ROOT / "docs" / "examples" / "sagas"))
 barrier = importlib.import_module("barrier")
 
 NO_BARRIER = "no-barrier"

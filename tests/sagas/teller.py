@@ -8,7 +8,7 @@ import sys
 import time
 from typing import Any
 
-from sagas_http import NO_RESPONSE, Coordinator, send
+from tests.sagas.api import NO_RESPONSE, Coordinator, send
 
 # How long the branches of a killed client stay reserved.
 TIMEOUT_SECONDS = 4

@@ -2,38 +2,38 @@
 
 Each language has a program that gets a database. For a line `GID OP` it begins a transaction and prints the barrier's
 verdict; the op `query` prints whether a message's transaction has committed. It runs and repeats `COMMIT` and
-`ROLLBACK`. This file is that program for Python.
+`ROLLBACK`.
 """
 
 import contextlib
 import itertools
-import os
+import pathlib
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 
-from files_cluster import Run
-from installs import Command, npm_program
-from installs import run as run_command
-from sagas_bank import barrier, connect
-from sagas_tools import BUILD, EXAMPLES, SOURCES, postgresql, psycopg, python
-from secure_cluster import eventually, expect
+import pytest
+
+from tests.harness.cargo import rust_programs
+from tests.harness.checks import eventually, expect
+from tests.harness.installs import npm_program
+from tests.harness.paths import ROOT
+from tests.harness.processes import Command
+from tests.sagas.tools import BUILD, EXAMPLES, SOURCES, postgresql, psycopg, python
 
 # Sends a line, and returns a function that reads the response.
 Program = Callable[[str], Callable[[], str]]
 
 
-def programs() -> dict[str, Command]:
-    run_command(["cargo", "build", "--locked", "--quiet", "--manifest-path", SOURCES / "rust" / "Cargo.toml"],
-                env=dict(os.environ, CARGO_TARGET_DIR=str(BUILD / "rust")))
-    return {"python": [python(), __file__],
-            "javascript": [*npm_program(BUILD / "javascript", SOURCES / "barrier.mjs"), EXAMPLES / "barrier.mjs"],
-            "rust": [BUILD / "rust" / "debug" / "synod-clients-barrier"]}
+PROGRAMS: dict[str, Callable[[], Command]] = {
+    "python": lambda: [python(), "-m", "tests.sagas.barrier_program"],
+    "javascript": lambda: [*npm_program(BUILD / "javascript", SOURCES / "barrier.mjs"), EXAMPLES / "barrier.mjs"],
+    "rust": lambda: [rust_programs(SOURCES / "rust", BUILD / "rust") / "synod-clients-barrier"],
+}
 
 
 @contextlib.contextmanager
 def running(command: Command) -> Iterator[Program]:
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         def send(line: str) -> Callable[[], str]:
             assert process.stdin and process.stdout, "it was started with pipes"
             print(line, file=process.stdin, flush=True)
@@ -57,8 +57,8 @@ def model(committed: list[str], op: str, first: str, undo: str) -> str:
     return "refuse" if is_undone else "skip" if committed else "run"
 
 
-def check_orders(send: Program, prefix: str) -> int:
-    """Every sequence of three calls, each of which commits or fails. Returns their number."""
+def check_orders(send: Program, prefix: str) -> None:
+    """Every sequence of three calls, each of which commits or fails."""
     count = 0
     for first, undo in (("action", "compensate"), ("try", "cancel"), ("msg", "query")):
         for calls in itertools.product(itertools.product((first, undo), ("COMMIT", "ROLLBACK")), repeat=3):
@@ -68,7 +68,6 @@ def check_orders(send: Program, prefix: str) -> int:
                 verdict, wanted = send(f"{prefix}{count} {op}")(), model(committed, op, first, undo)
                 expect(verdict == wanted and send(end)() == end, f"{prefix}: {op} after {committed}: {verdict}")
                 committed += [op] if end == "COMMIT" else []
-    return count
 
 
 def check_races(one: Program, other: Program, database: str, prefix: str) -> None:
@@ -86,32 +85,13 @@ def check_races(one: Program, other: Program, database: str, prefix: str) -> Non
             other("COMMIT")()
 
 
-def barriers(run: Run) -> None:
-    """the example barriers in three languages over both databases: every order of calls, and races"""
-    if run.consensus != "raft":
-        return
-    with postgresql(run.directory) as database:
-        for language, command in programs().items():
-            with running([*command, run.directory / f"{language}.sqlite"]) as on_file:
-                count = check_orders(on_file, language)
-            with running([*command, database]) as one:
-                check_orders(one, language)
-                with running([*command, database]) as other:
-                    check_races(one, other, database, language)
-            run.say(f"{language}: {count} orders on each database")
-
-
-def main() -> None:
-    connection = connect(sys.argv[1])
-    connection.execute(barrier.TABLE)
-    for line in sys.stdin:
-        gid, _, op = line.strip().partition(" ")
-        connection.execute("BEGIN" if op else gid)
-        if op == "query":
-            print(str(barrier.has_committed(connection, gid)).lower(), flush=True)
-        else:
-            print(barrier.enter(connection, gid, "00", op) if op else gid, flush=True)
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("language", PROGRAMS)
+def test_barriers(directory: pathlib.Path, language: str) -> None:
+    """The example barrier of a language over both databases: every order of calls, and races."""
+    command = PROGRAMS[language]()
+    with running([*command, directory / "barrier.sqlite"]) as on_file:
+        check_orders(on_file, language)
+    with postgresql(directory) as database, running([*command, database]) as one:
+        check_orders(one, language)
+        with running([*command, database]) as other:
+            check_races(one, other, database, language)

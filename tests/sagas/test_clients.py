@@ -9,24 +9,12 @@ import itertools
 import subprocess
 import urllib.parse
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from files_tools import clean_environment
-from installs import Command
-from sagas_http import Coordinator
-from sagas_tools import (
-    ON_LOOPBACK,
-    SOURCES,
-    Call,
-    Service,
-    base_url,
-    dtm_server,
-    go_client,
-    postgresql,
-    psycopg,
-    python,
-)
-from secure_cluster import expect
+from tests.harness.checks import TIMEOUT_SECONDS, expect
+from tests.harness.cluster import SAGAS_ON_LOOPBACK
+from tests.harness.processes import Command, clean_environment
+from tests.harness.run import Run
+from tests.sagas.api import Coordinator
+from tests.sagas.tools import SOURCES, Call, Service, base_url, dtm_server, go_client, postgresql, psycopg, python
 
 # The cases whose results for the client differ, as docs/sagas.md says: at Synod, and at dtm.
 DIFFERENCES = {"go saga-repeated": ("ok", "error")}
@@ -74,9 +62,10 @@ def run_cases(run: Run, base: str, service: Service, database: str) -> dict[str,
     return ends
 
 
-def clients(run: Run) -> None:
+def test_clients(run: Run) -> None:
     """dtm's Go and Python clients and a JavaScript program get the same ends and calls from Synod and from dtm"""
-    with (run.nodes(ON_LOOPBACK) as cluster, Service().running() as service, postgresql(run.directory) as database,
+    with (run.nodes(SAGAS_ON_LOOPBACK) as cluster, Service().running() as service,
+          postgresql(run.directory) as database,
           dtm_server(run.directory, TRANS_CRON_INTERVAL="1") as dtm):
         cluster.start(*cluster.members)
         with psycopg().connect(database) as connection:

@@ -4,28 +4,31 @@ import json
 import ssl
 import subprocess
 
-from files_cluster import FilesCluster, Run, in_parallel
-from files_http import AccessKey
-from files_tools import clean_environment
-from sagas_http import Coordinator, saga, send
-from sagas_tools import ON_LOOPBACK, SOURCES, Service, base_url, leader, python
-from secure_cluster import CLIENT_PORT, ROOT_USER, eventually, expect
+import pytest
+
+from tests.harness.checks import eventually, expect, in_parallel
+from tests.harness.cluster import CLIENT_PORT, ROOT_USER, SAGAS_ON_LOOPBACK, Cluster
+from tests.harness.processes import clean_environment
+from tests.harness.run import Run
+from tests.harness.s3 import AccessKey
+from tests.sagas.api import Coordinator, saga, send
+from tests.sagas.tools import SOURCES, Service, base_url, leader, python
 
 # The exit code for a transaction that does not exist.
 NO = 1
 
 
-def start(cluster: FilesCluster) -> Coordinator:
+def start(cluster: Cluster) -> Coordinator:
     cluster.start(*cluster.members)
     return Coordinator(base_url(cluster, "n1"))
 
 
-def metric(cluster: FilesCluster, name: str) -> list[float]:
+def metric(cluster: Cluster, name: str) -> list[float]:
     pages = (send(f"http://{cluster.host(it)}:{CLIENT_PORT}/metrics")[1] for it in cluster.running())
     return [float(line.split()[-1]) for page in pages for line in page.splitlines() if line.startswith(f"{name} ")]
 
 
-def bad_input(run: Run) -> None:
+def test_bad_input(run: Run) -> None:
     """wrong requests are refused with the step and the reason, and store and call nothing"""
     with Service().running() as service, run.nodes(f"--saga-urls={service.url}/api") as cluster:
         api, good = start(cluster), saga("g", f"{service.url}/api", "ok", "ok")
@@ -60,9 +63,9 @@ def bad_input(run: Run) -> None:
         api.await_status("long", "succeed")
 
 
-def broken_services(run: Run) -> None:
+def test_broken_services(run: Run) -> None:
     """nonsense, redirects and silence are retried and shown, and delay no other service; doctor, retry and stop"""
-    with Service().running() as service, Service().running() as other, run.nodes(ON_LOOPBACK) as cluster:
+    with Service().running() as service, Service().running() as other, run.nodes(SAGAS_ON_LOOPBACK) as cluster:
         api = start(cluster)
         errors = {"nonsense": "invalid HTTP", "redirect": "HTTP 307, a redirect", "hang": "no response within 1 s",
                   "fail": "HTTP 500 <b>"}
@@ -106,9 +109,9 @@ def broken_services(run: Run) -> None:
         expect(cluster.attempt("saga", "show", "absent").returncode == NO, "an absent one is shown")
 
 
-def limits(run: Run) -> None:
+def test_limits(run: Run) -> None:
     """finished transactions expire; at the quota none begins, but open ones end; without --saga-urls all pause"""
-    flags = (ON_LOOPBACK, "--saga-keep-finished=3s", "--quota-backend-bytes=3000000")
+    flags = (SAGAS_ON_LOOPBACK, "--saga-keep-finished=3s", "--quota-backend-bytes=3000000")
     with Service().running() as service, run.nodes(*flags, size=1) as cluster:
         api = start(cluster)
         api.expect(200, "submit", saga("open", service.url, "fail", retry_interval=3600))
@@ -117,14 +120,14 @@ def limits(run: Run) -> None:
         api.expect(200, "prepare", {"gid": "brief", "trans_type": "tcc", "timeout_to_fail": 5})
 
         cluster.kill("n1")
-        cluster.flags.remove(ON_LOOPBACK)
+        cluster.flags.remove(SAGAS_ON_LOOPBACK)
         start(cluster).expect(501, "submit", saga("new", service.url, "ok"), "--saga-urls")
         health = ("--output=json", "cluster", "health")
         eventually(lambda: expect("may call no service" in cluster.attempt(*health).stdout, "no finding"))
         cluster.run("saga", "retry", "open")
         cluster.kill("n1")
         expect(len(service.calls["open"]) == 1, "a member without --saga-urls has called")
-        cluster.flags.append(ON_LOOPBACK)
+        cluster.flags.append(SAGAS_ON_LOOPBACK)
         start(cluster).await_status("brief", "failed")
 
         large = [json.dumps(run.chance.randbytes(400_000).hex())]
@@ -135,7 +138,8 @@ def limits(run: Run) -> None:
         api.await_status("open", "succeed")
 
 
-def rights(run: Run) -> None:
+@pytest.mark.smoke
+def test_rights(run: Run) -> None:
     """five nodes with TLS and users: tokens work only for their gids; https to services; the audit log"""
     service = Service()
     url = f"https://127.0.0.1:{service.server_port}"

@@ -10,15 +10,14 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-import sagas_bank
-from cluster import TIMEOUT_SECONDS, free_ports
-from files_cluster import FilesCluster, Run
-from files_tools import HERE
-from installs import Command
-from sagas_http import NO_RESPONSE, Coordinator, saga, send
-from sagas_tools import ON_LOOPBACK, base_url, leader, postgresql, python
-from secure_cluster import Failed, eventually, expect
-from users.programs import started
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.harness.cluster import SAGAS_ON_LOOPBACK, Cluster
+from tests.harness.paths import ROOT
+from tests.harness.processes import Command, free_ports, started
+from tests.harness.run import Run
+from tests.sagas import bank as sagas_bank
+from tests.sagas.api import NO_RESPONSE, Coordinator, saga, send
+from tests.sagas.tools import base_url, leader, postgresql, python
 
 BANKS = ("postgresql", "sqlite")
 VICTIMS = ("client", *BANKS, "leader", "follower")
@@ -37,7 +36,7 @@ class Wrong(Failed):
 
 
 class World:
-    def __init__(self, run: Run, cluster: FilesCluster, database: str, stack: contextlib.ExitStack, fault: str) -> None:
+    def __init__(self, run: Run, cluster: Cluster, database: str, stack: contextlib.ExitStack, fault: str) -> None:
         self.run, self.cluster, self.stack, self.fault = run, cluster, stack, fault
         self.databases = {"postgresql": database, "sqlite": str(cluster.directory / "bank.sqlite")}
         self.ports = dict(zip(BANKS, free_ports(2), strict=True))
@@ -62,9 +61,9 @@ class World:
 
     def start_bank(self, bank: str) -> None:
         directory = self.cluster.directory
-        command: Command = [python(), HERE / "sagas_bank.py", bank, str(self.ports[bank]), self.databases[bank],
-                            directory, self.fault]
-        self.banks[bank] = self.stack.enter_context(started(command, directory / f"{bank}.log"))
+        command: Command = [python(), "-m", "tests.sagas.bank", bank, str(self.ports[bank]),
+                            self.databases[bank], directory, self.fault]
+        self.banks[bank] = self.stack.enter_context(started(command, directory / f"{bank}.log", cwd=ROOT))
         eventually(lambda: expect(send(self.url(bank))[0] != NO_RESPONSE, f"{bank} does not start"))
 
     def order(self, kind: str, count: int) -> bytes:
@@ -77,7 +76,7 @@ class World:
 
     @contextlib.contextmanager
     def client(self) -> Iterator[subprocess.Popen[bytes]]:
-        with subprocess.Popen([sys.executable, HERE / "sagas_teller.py"], stdin=subprocess.PIPE,
+        with subprocess.Popen([sys.executable, "-m", "tests.sagas.teller"], cwd=ROOT, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE) as process:
             try:
                 yield process
@@ -128,12 +127,13 @@ class World:
 
 @contextlib.contextmanager
 def world(run: Run, fault: str = "") -> Iterator[World]:
-    with run.nodes(ON_LOOPBACK) as cluster, postgresql(cluster.directory) as database, contextlib.ExitStack() as stack:
+    with (run.nodes(SAGAS_ON_LOOPBACK) as cluster, postgresql(cluster.directory) as database,
+          contextlib.ExitStack() as stack):
         cluster.start(*cluster.members)
         yield World(run, cluster, database, stack, fault)
 
 
-def transfers(run: Run) -> None:
+def test_transfers(run: Run) -> None:
     """1,000 transfers by saga and by TCC: all end, the sum is right, and no step takes effect twice"""
     with world(run) as it:
         for kind, operations in OPERATIONS.items():
@@ -150,7 +150,7 @@ def transfers(run: Run) -> None:
             run.say(f"{kind}: {ends['succeed']} succeed and {ends['failed']} fail, with {len(kills)} kills")
 
 
-def faults(run: Run) -> None:
+def test_faults(run: Run) -> None:
     """the audit of the transfers fails without the barrier, and if a step without a result is not undone"""
     for fault, (kind, operations) in itertools.product((sagas_bank.NO_BARRIER, sagas_bank.NO_COMPENSATION),
                                                        OPERATIONS.items()):

@@ -2,10 +2,8 @@
 
 import contextlib
 import dataclasses
-import functools
 import getpass
 import http.server
-import importlib
 import json
 import os
 import pathlib
@@ -15,41 +13,36 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import free_ports
-from files_tools import HERE, TARGET
-from installs import go_program, python_packages, use_python_packages
-from sagas_http import Coordinator
-from secure_cluster import CLIENT_PORT, Failed, SecureCluster, eventually, expect
-from users.programs import started
+from tests.harness.checks import Failed, eventually, expect, need
+from tests.harness.cluster import CLIENT_PORT, Cluster
+from tests.harness.installs import go_program, python_module, python_packages
+from tests.harness.paths import INSTALLS, ROOT, TESTS
+from tests.harness.processes import free_ports, started
+from tests.sagas.api import Coordinator
 
-BUILD, SOURCES = TARGET / "clients" / "sagas", HERE / "sagas"
-EXAMPLES = HERE.parent / "docs" / "examples" / "sagas"
-ON_LOOPBACK = "--saga-urls=http://127.0.0.1:*"
+BUILD, SOURCES = INSTALLS / "sagas", TESTS / "sagas" / "programs"
+EXAMPLES = ROOT / "docs" / "examples" / "sagas"
 DTM_MODULE = "github.com/dtm-labs/dtm"
 
 
-@functools.cache
 def python() -> pathlib.Path:
     """An interpreter with dtm's client and psycopg."""
     return python_packages(BUILD / "python", SOURCES / "requirements.txt") / "python"
 
 
-@functools.cache
 def psycopg() -> Any:
-    use_python_packages(BUILD / "python", SOURCES / "requirements.txt")
-    return importlib.import_module("psycopg")
+    return python_module(BUILD / "python", SOURCES / "requirements.txt", "psycopg")
 
 
-@functools.cache
 def go_client() -> pathlib.Path:
     return go_program(SOURCES / "go", BUILD / "go-client")
 
 
-def base_url(cluster: SecureCluster, name: str, scheme: str = "http") -> str:
+def base_url(cluster: Cluster, name: str, scheme: str = "http") -> str:
     return f"{scheme}://{cluster.host(name)}:{CLIENT_PORT}/api/dtmsvr"
 
 
-def leader(cluster: SecureCluster) -> str:
+def leader(cluster: Cluster) -> str:
     """The member that calls services."""
     def find() -> str:
         health = cluster.attempt("--output=json", "cluster", "health").stdout or '{"groups": []}'
@@ -63,6 +56,7 @@ def leader(cluster: SecureCluster) -> str:
 @contextlib.contextmanager
 def postgresql(directory: pathlib.Path) -> Iterator[str]:
     """Yields its URL. As root it sees itself as the user `postgres`, because it refuses to run as root."""
+    need("pg_config")
     programs = pathlib.Path(subprocess.check_output(["pg_config", "--bindir"], text=True).strip())
     user = "postgres" if os.geteuid() == 0 else getpass.getuser()
     isolated = ["unshare", "--user", f"--map-user={user}", "--pid", "--fork", "--kill-child"]

@@ -3,8 +3,9 @@
 import hashlib
 import pathlib
 
-from files_cluster import BUCKET, FilesCluster, Run
-from files_tools import files_below
+from tests.files.clients import files_below
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
 
 # Spark puts them into the names of directories, and escapes some of their characters.
 CITIES = ("Oslo", "São Paulo", "a+b 100%", "x/y:z")
@@ -33,7 +34,7 @@ class Inputs:
         (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
         (self.directory / name).write_text("".join(f"{line}\n" for line in lines))
 
-    def upload(self, cluster: FilesCluster, prefix: str = "in") -> None:
+    def upload(self, cluster: Cluster, prefix: str = "in") -> None:
         upload(cluster, self.directory, prefix)
 
     def result_of_visits(self) -> str:
@@ -42,7 +43,7 @@ class Inputs:
         return f"{len(self.visits)} rows, {digest}"
 
 
-def upload(cluster: FilesCluster, directory: pathlib.Path, prefix: str) -> None:
+def upload(cluster: Cluster, directory: pathlib.Path, prefix: str) -> None:
     """Through S3."""
     for name, path in files_below(directory).items():
         response = cluster.gateway("n1").request("PUT", f"{BUCKET}/{prefix}/{name}", path.read_bytes())

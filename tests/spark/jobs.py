@@ -1,4 +1,4 @@
-"""Installs Spark, runs the scripts in `spark/`, and kills nodes while they work."""
+"""Installs Spark, runs the scripts in `programs/`, and kills nodes while they work."""
 
 import collections
 import contextlib
@@ -11,19 +11,18 @@ import signal
 import subprocess
 import time
 import zipfile
-import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, FilesCluster, Run
-from files_tools import HERE, TARGET, clean_environment
-from installs import Command, python_packages
-from installs import run as install
-from secure_cluster import CLIENT_PORT, Failed, expect
-from spark_inputs import FILES
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, expect, need
+from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
+from tests.harness.installs import maven_libraries, python_packages
+from tests.harness.paths import INSTALLS, TESTS
+from tests.harness.processes import Command, clean_environment
+from tests.harness.run import Run
+from tests.spark.inputs import FILES
 
-SCRIPTS = HERE / "spark"
-BUILD = TARGET / "clients"
+SCRIPTS = TESTS / "spark" / "programs"
+BUILD = INSTALLS / "spark"
 # A JVM needs long to start, so each protocol gets only one version, unless SYNOD_SPARK names one for both.
 VERSIONS = {"raft": "4.3", "paxos": "3.5"}
 # Halves the CPU time of JVMs that live for a minute.
@@ -68,6 +67,7 @@ class Spark:
 
 @functools.cache
 def installed(version: str) -> Spark:
+    need("java")
     return Spark(version, python_packages(BUILD / f"pyspark-{version}", SCRIPTS / f"pyspark-{version}.txt"))
 
 
@@ -77,15 +77,8 @@ def spark_for(run: Run) -> Spark:
     return spark
 
 
-def s3a_libraries() -> pathlib.Path:
-    project = SCRIPTS / "pom.xml"
-    libraries = BUILD / f"s3a-{zlib.crc32(project.read_bytes()):08x}"
-    if not libraries.exists():
-        unfinished = libraries.with_suffix(".part")
-        install(["mvn", "--quiet", "--batch-mode", "--file", project, "dependency:copy-dependencies",
-                 f"-DoutputDirectory={unfinished}"])
-        unfinished.rename(libraries)
-    return libraries
+def s3a_libraries() -> str:
+    return maven_libraries(BUILD / "s3a", SCRIPTS / "pom.xml")
 
 
 def script(name: str, *arguments: str | pathlib.Path) -> Command:
@@ -93,7 +86,7 @@ def script(name: str, *arguments: str | pathlib.Path) -> Command:
     return [*SMALL_JOBS, SCRIPTS / f"{name}.py", *arguments]
 
 
-def submit(cluster: FilesCluster, *arguments: str | pathlib.Path) -> Command:
+def submit(cluster: Cluster, *arguments: str | pathlib.Path) -> Command:
     endpoints = ",".join(f"{cluster.host(name)}:{CLIENT_PORT}" for name in cluster.members)
     return [cluster.synod, "spark", "submit", f"--endpoints={endpoints}", "--timeout=30", *arguments]
 
@@ -169,7 +162,7 @@ def sockets(*selection: str) -> list[list[str]]:
     return [line.replace("[::ffff:", "").replace("]", "").split()[-2:] for line in listed.stdout.splitlines()]
 
 
-def connected_nodes(cluster: FilesCluster, port: int) -> list[str]:
+def connected_nodes(cluster: Cluster, port: int) -> list[str]:
     """A node's name for each connection from this network namespace to its port."""
     names = {f"{cluster.host(name)}:{port}": name for name in cluster.running()}
     return [names[remote] for _, remote in sockets("state", "established") if remote in names]
@@ -179,7 +172,7 @@ def most_common(names: Sequence[str]) -> str | None:
     return collections.Counter(names).most_common(1)[0][0] if names else None
 
 
-def interrupt(program: Program, cluster: FilesCluster, output: str, parts: int, fault: Callable[[], bool]) -> None:
+def interrupt(program: Program, cluster: Cluster, output: str, parts: int, fault: Callable[[], bool]) -> None:
     """Injects a fault once a job has written so many parts, and certainly before it has committed all.
 
     `fault` returns whether it has found its victim; otherwise it is called again.

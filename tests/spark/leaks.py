@@ -8,8 +8,8 @@ import subprocess
 import threading
 from collections.abc import Iterator
 
-from secure_cluster import expect
-from spark_machines import Machines
+from tests.harness.checks import expect
+from tests.spark.machines import Machines
 
 # Shorter than the life of any JVM, even of Spark's launcher.
 SAMPLE_SECONDS = 0.2

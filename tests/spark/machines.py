@@ -6,19 +6,17 @@ import json
 import pathlib
 import secrets
 import shutil
-import subprocess
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, FilesCluster, Run, create_key
-from files_http import BROKEN
-from installs import Command
-from network import NETWORK, Network
-from secure_cluster import PEER_PORT, eventually, expect
-from spark_jobs import Program, Spark, job, submit
-from spark_network import entered, private_network
-from spark_units import Service, assignments, packaged
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.network import NETWORK, Network
+from tests.harness.processes import Command
+from tests.harness.run import Run
+from tests.harness.s3 import BROKEN
+from tests.spark.jobs import Program, Spark, job, submit
+from tests.spark.units import Service, assignments, packaged
 
 # As in the packaged files.
 ZOOKEEPER_PORT, MASTER_PAGE_PORT, WORKER_PAGE_PORT = 2181, 8080, 8081
@@ -26,60 +24,26 @@ ZOOKEEPER_PORT, MASTER_PAGE_PORT, WORKER_PAGE_PORT = 2181, 8080, 8081
 SESSION_TIMEOUT_MS = 15_000
 
 
-class Nodes(FilesCluster):
-    """Three nodes with TLS on all ports. Clients need a certificate, except for files."""
-
-    def __init__(self, run: Run, network: Network) -> None:
-        self.network = network
-        super().__init__(run.directory, run.synod, run.consensus, size=3, has_tls=True, flags=(), has_webhdfs=True)
-
-    def host(self, name: str) -> str:
-        return f"{NETWORK}.{100 + int(name.removeprefix('n'))}"
-
-    def namespace(self, name: str) -> str:
-        return self.network.name(int(name.removeprefix("n")))
-
-    def peer_url(self, name: str) -> str:
-        return f"https://{self.host(name)}:{PEER_PORT}"
-
-    def node_flags(self, name: str, binary: str) -> list[str]:
-        return [
-            *super().node_flags(name, binary), f"--listen-zookeeper-urls=https://{self.host(name)}:{ZOOKEEPER_PORT}",
-            f"--zookeeper-max-session-timeout={SESSION_TIMEOUT_MS}", "--trusted-ca-file=ca.pem",
-            "--s3-without-client-certs", "--webhdfs-without-client-certs", f"--peer-cert-file=peer-{name}.pem",
-            f"--peer-key-file=peer-{name}.key", "--peer-trusted-ca-file=peer-ca.pem",
-        ]
-
-    def client_flags(self) -> list[str]:
-        return ["--cacert=ca.pem", "--cert=me.pem", "--key=me.key"]
-
-    def launch(self, name: str, binary: str, *more: str, wrapper: Sequence[str] = ()) -> None:
-        with entered(self.namespace(name)):
-            super().launch(name, binary, *more, wrapper=wrapper)
-
-    def add_user(self, name: str, *rights: Sequence[str]) -> None:
-        """The user has a role of the same name, and logs in with NAME.pem and NAME.key."""
-        self.run("role", "add", name)
-        for right in rights:
-            self.run("role", "grant-permission", name, *right)
-        self.run("user", "add", name, "--no-password")
-        self.run("user", "grant-role", name, name)
-        words = (f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} -CA ca.pem "
-                 f"-CAkey ca.key -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth -days 2 "
-                 f"-keyout {name}.key -out {name}.pem")
-        subprocess.run(["openssl", *words.split()], cwd=self.directory, check=True, capture_output=True)
+def add_user(nodes: Cluster, name: str, *rights: Sequence[str]) -> None:
+    """The user has a role of the same name, and logs in with NAME.pem and NAME.key."""
+    nodes.run("role", "add", name)
+    for right in rights:
+        nodes.run("role", "grant-permission", name, *right)
+    nodes.run("user", "add", name, "--no-password")
+    nodes.run("user", "grant-role", name, name)
+    nodes.issue_for_client(name)
 
 
 class Machines:
     """Spark's services beside the nodes, by the nodes' names, and the user ann, who submits jobs."""
 
-    def __init__(self, nodes: Nodes, spark: Spark, size: int) -> None:
+    def __init__(self, nodes: Cluster, spark: Spark, size: int) -> None:
         self.nodes, self.spark, self.names = nodes, spark, nodes.members[:size]
         self.settings, self.secret = nodes.directory / "etc-spark", secrets.token_hex(32)
-        nodes.add_user("spark", ("readwrite", "zk:/spark"), ("readwrite", "--prefix", "zk:/spark/"),
-                       ("read", "zk:/zookeeper/config"))
-        nodes.add_user("ann", ("readwrite", f"--files={BUCKET}/ann/"))
-        self.key = create_key(nodes, "ann")
+        add_user(nodes, "spark", ("readwrite", "zk:/spark"), ("readwrite", "--prefix", "zk:/spark/"),
+                 ("read", "zk:/zookeeper/config"))
+        add_user(nodes, "ann", ("readwrite", f"--files={BUCKET}/ann/"))
+        self.key = nodes.create_key("ann")
         self.write_settings(self.settings, f"spark.authenticate.secret {self.secret}")
         shutil.copy(nodes.directory / "ca.pem", self.settings)
         parts = [(nodes.directory / f"spark.{kind}").read_text() for kind in ("key", "pem")]
@@ -101,7 +65,7 @@ class Machines:
         edited = packaged("spark.default", {
             **self.addresses(), "SPARK_HOST=.*": f"SPARK_HOST={self.nodes.host(name)}", "CORES=.*": "CORES=1",
             "/etc/spark": str(self.settings), "/opt/spark/bin": str(self.spark.programs)})
-        return Service(unit, self.nodes.namespace(name), directory,
+        return Service(unit, self.nodes.machine(name), directory,
                        {**self.spark.environment(directory), **assignments(edited)})
 
     def services(self) -> list[Service]:
@@ -117,7 +81,7 @@ class Machines:
 
     def page_of_master(self, name: str) -> dict[str, Any]:
         """Empty while the master is down."""
-        with entered(self.nodes.namespace(name)), contextlib.suppress(*BROKEN, ValueError):
+        with self.nodes.machine(name).entered(), contextlib.suppress(*BROKEN, ValueError):
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", MASTER_PAGE_PORT, TIMEOUT_SECONDS)) as page:
                 page.request("GET", "/json/")
                 return dict(json.load(page.getresponse()))
@@ -142,21 +106,23 @@ class Machines:
 
 @contextlib.contextmanager
 def machines(run: Run, spark: Spark, size: int) -> Iterator[Machines]:
-    """Three nodes with authentication, and Spark on the first `size` machines."""
-    with private_network() as network:
-        nodes = Nodes(run, network)
-        with nodes.supervised():
-            nodes.start(*nodes.members)
-            nodes.await_files()
-            nodes.enable_authentication()
-            started = Machines(nodes, spark, size)
-            try:
-                for service in started.services():
-                    service.start()
-                yield started
-            except Exception:
-                print(*(it.program.describe() for it in started.services() if it.program), sep="\n")
-                raise
-            finally:
-                for service in started.services():
-                    service.kill()
+    """Three nodes with users, and Spark on the first `size` machines. Clients need a certificate, except for files."""
+    with run.nodes(f"--zookeeper-max-session-timeout={SESSION_TIMEOUT_MS}", "--s3-without-client-certs",
+                   "--webhdfs-without-client-certs", ports=("s3", "webhdfs"), has_tls=True, has_client_certs=True,
+                   has_peer_tls=True, network=Network()) as nodes:
+        for name in nodes.members:
+            nodes.own_flags[name] = [f"--listen-zookeeper-urls=https://{nodes.host(name)}:{ZOOKEEPER_PORT}"]
+        nodes.start(*nodes.members)
+        nodes.await_files()
+        nodes.enable_authentication()
+        started = Machines(nodes, spark, size)
+        try:
+            for service in started.services():
+                service.start()
+            yield started
+        except Exception:
+            print(*(it.program.describe() for it in started.services() if it.program), sep="\n")
+            raise
+        finally:
+            for service in started.services():
+                service.kill()

@@ -11,13 +11,13 @@ import subprocess
 from collections.abc import Callable, Iterator
 from typing import TextIO
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import BUCKET, Run
-from files_http import Content
-from files_tools import HERE
-from secure_cluster import CLIENT_PORT, REFUSED, WEBHDFS_PORT, eventually, expect
-from spark_inputs import Inputs
-from spark_jobs import (
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, need, need_root
+from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, WEBHDFS_PORT
+from tests.harness.paths import TESTS
+from tests.harness.run import Run
+from tests.harness.s3 import Content
+from tests.spark.inputs import Inputs
+from tests.spark.jobs import (
     OUTPUT_BYTES,
     SCRIPTS,
     Program,
@@ -28,10 +28,9 @@ from spark_jobs import (
     sockets,
     spark_for,
 )
-from spark_machines import MASTER_PAGE_PORT, WORKER_PAGE_PORT, ZOOKEEPER_PORT, Machines, machines
-from spark_network import entered
-from spark_secrets import no_secret_shown
-from spark_units import PACKAGED, packaged
+from tests.spark.leaks import no_secret_shown
+from tests.spark.machines import MASTER_PAGE_PORT, WORKER_PAGE_PORT, ZOOKEEPER_PORT, Machines, machines
+from tests.spark.units import PACKAGED, packaged
 
 HOME = f"/{BUCKET}/ann"
 REST_PORT = 6066
@@ -48,7 +47,7 @@ def pipe_to_script(path: pathlib.Path) -> Iterator[TextIO]:
 
 
 class Rounds:
-    """The job `spark/rounds.py`, which lasts through all faults."""
+    """The job `programs/rounds.py`, which lasts through all faults."""
 
     def __init__(self, cluster: Machines, program: Program, pipe: TextIO, expected: str) -> None:
         self.cluster, self.program, self.pipe, self.expected = cluster, program, pipe, expected
@@ -86,7 +85,7 @@ class Rounds:
 def nodes_in_use(cluster: Machines, machine_names: list[str], port: int) -> list[str]:
     found = []
     for name in machine_names:
-        with entered(cluster.nodes.namespace(name)):
+        with cluster.nodes.machine(name).entered():
             found += connected_nodes(cluster.nodes, port)
     return found
 
@@ -108,14 +107,14 @@ def lose_node(run: Run, rounds: Rounds, whose: str, machine_names: list[str], po
 
 def check_ports(cluster: Machines) -> None:
     for name in cluster.names:
-        with entered(cluster.nodes.namespace(name)):
+        with cluster.nodes.machine(name).entered():
             listening = [local for local, _ in sockets("--listening")]
         pages = [it for it in listening if it.endswith((f":{MASTER_PAGE_PORT}", f":{WORKER_PAGE_PORT}"))]
         expect(len(pages) == 2 and all(it.startswith("127.0.0.1:") for it in pages), f"{name} has pages on {pages}")
         expect(not any(it.endswith(f":{REST_PORT}") for it in listening), f"{name} has opened the REST port")
 
 
-def cluster(run: Run) -> None:
+def test_cluster(run: Run) -> None:
     """A job uses three workers, and loses a worker, the leading master and nodes. With TLS and users."""
     spark, inputs, pipe_path = spark_for(run), Inputs(run), run.directory / "pipe"
     with machines(run, spark, size=3) as it, no_secret_shown(it):
@@ -164,7 +163,7 @@ def check_rights(run: Run, cluster: Machines, title: str, expected: str, *master
     run.say(f"{title}: ann reaches only her files")
 
 
-def users(run: Run) -> None:
+def test_users(run: Run) -> None:
     """Driver and workers have the rights of the submitting user. Masters refuse jobs without their secret."""
     spark, inputs = spark_for(run), Inputs(run)
     with machines(run, spark, size=1) as it, no_secret_shown(it), contextlib.ExitStack() as stack:
@@ -198,13 +197,15 @@ def users(run: Run) -> None:
             read = subprocess.run([run.synod, "get", "--prefix", "zk:/spark/", "--keys-only", "--cacert=ca.pem",
                                    f"--cert={user}.pem", f"--key={user}.key",
                                    f"--endpoints={it.nodes.host(leader)}:{CLIENT_PORT}"],
-                                  cwd=run.directory, capture_output=True, text=True)
+                                  cwd=it.nodes.directory, capture_output=True, text=True)
             expect(read.returncode == code and ("zk:/spark/leader_election" in read.stdout) == (code == 0),
                    f"{user} reads the masters' znodes with {read}")
 
 
-def service(run: Run) -> None:
+def test_service(run: Run) -> None:
     """Under a real systemd, the units refuse to start without a secret, and run a job with one."""
+    need_root()
+    need("systemd-analyze")
     spark, inputs, units = spark_for(run), Inputs(run), run.directory / "units"
     subprocess.run(["systemd-analyze", "verify", "--man=no", *PACKAGED.glob("*.service")], check=True)
     shutil.copytree(PACKAGED, units)
@@ -214,7 +215,8 @@ def service(run: Run) -> None:
     shutil.copytree(spark.home(), run.directory / "spark")
     shutil.copytree(SCRIPTS, run.directory / "scripts")
     shutil.copy(run.synod, run.directory / "synod")
-    ended = subprocess.run([HERE / "service" / "boot", run.directory, "scripts/service", str(TIMEOUT_SECONDS)],
+    ended = subprocess.run([TESTS / "packages" / "service" / "boot", run.directory, "scripts/service",
+                            str(TIMEOUT_SECONDS)],
                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     expect(ended.returncode == 0 and f"result: {inputs.result_of_visits()}" in ended.stdout,
            f"exit code {ended.returncode}:\n{ended.stdout[-OUTPUT_BYTES:]}")

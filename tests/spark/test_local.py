@@ -3,11 +3,12 @@
 import re
 from collections.abc import Iterable
 
-from files_cluster import BUCKET, FilesCluster, Run, create_key
-from files_tools import files_below
-from secure_cluster import WEBHDFS_PORT, expect
-from spark_inputs import Inputs, upload
-from spark_jobs import (
+from tests.files.clients import files_below
+from tests.harness.checks import expect
+from tests.harness.cluster import BUCKET, WEBHDFS_PORT, Cluster
+from tests.harness.run import Run
+from tests.spark.inputs import Inputs, upload
+from tests.spark.jobs import (
     SCRIPTS,
     Program,
     Spark,
@@ -21,13 +22,12 @@ from spark_jobs import (
     spark_for,
     submit,
 )
-from spark_network import private_network
 
 FIVE_SCRIPTS = ("word_count", "partitions", "overwrite", "join", "stream")
 # With the same number of threads everywhere, outputs have the same parts.
 TWO_THREADS = "local[2,4]"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-# Of `spark/pom.xml`.
+# Of `programs/pom.xml`.
 S3A_VERSION = "4.3"
 
 
@@ -47,7 +47,7 @@ def run_on_local_files(run: Run, spark: Spark, inputs: Inputs) -> dict[str, str]
         return dict(zip(FIVE_SCRIPTS, program.said("result"), strict=True))
 
 
-def kill_its_node(run: Run, program: Program, cluster: FilesCluster, output: str) -> str:
+def kill_its_node(run: Run, program: Program, cluster: Cluster, output: str) -> str:
     """Kills the node that a job uses, while the job writes."""
     def kill() -> bool:
         if name := most_common(connected_nodes(cluster, WEBHDFS_PORT)):
@@ -59,12 +59,12 @@ def kill_its_node(run: Run, program: Program, cluster: FilesCluster, output: str
     return killed
 
 
-def jobs(run: Run) -> None:
+def test_jobs(run: Run) -> None:
     """Five scripts give the same results as on local files, though each loses its node while it writes."""
     spark, inputs, local = spark_for(run), Inputs(run), run.directory / "out"
     (local / "overwrite").mkdir(parents=True)
     (local / "overwrite" / "old.json").write_text('{"id": -1}\n')
-    with private_network(), run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         inputs.upload(cluster)
         upload(cluster, local, "out")
         for name, expected in run_on_local_files(run, spark, inputs).items():
@@ -83,11 +83,11 @@ def jobs(run: Run) -> None:
         cluster.expect_clean()
 
 
-def names(run: Run) -> None:
+def test_names(run: Run) -> None:
     """`/files/x`, `webhdfs://synod/files/x` and `hdfs://namenode/files/x` are one file. Scripts that fail say why."""
     spark, inputs = spark_for(run), Inputs(run)
     environment = spark.environment(run.directory)
-    with private_network(), run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         inputs.upload(cluster)
         command = submit(cluster, "--hdfs-host=namenode", *script("names", f"/{BUCKET}/in", f"/{BUCKET}/out"))
         with job(command, environment, run.directory / "names.log") as program:
@@ -103,19 +103,19 @@ def names(run: Run) -> None:
         expect(program.said("arguments") == [" ".join(arguments)], f"wrong arguments, {program.describe()}")
 
 
-def s3a(run: Run) -> None:
+def test_s3a(run: Run) -> None:
     """A user's job reads and writes `s3a://` with her access key, and commits by completing multipart uploads."""
     spark, libraries, inputs = installed(S3A_VERSION), s3a_libraries(), Inputs(run)
-    with private_network(), run.cluster(has_webhdfs=True) as cluster:
+    with run.cluster(ports=("s3", "webhdfs")) as cluster:
         cluster.enable_authentication()
         cluster.run("user", "add", "ann", "--new-password-file=root-password")
         cluster.run("role", "add", "ann")
         cluster.run("role", "grant-permission", "ann", "readwrite", f"--files={BUCKET}/ann/")
         cluster.run("user", "grant-role", "ann", "ann")
-        key, home = create_key(cluster, "ann"), f"s3a://{BUCKET}/ann"
+        key, home = cluster.create_key("ann"), f"s3a://{BUCKET}/ann"
         inputs.upload(cluster, "ann/in")
         command = submit(cluster, "--user=ann", f"--password-file={cluster.directory}/root-password",
-                         "--driver-class-path", f"{libraries}/*",
+                         "--driver-class-path", libraries,
                          *script("partitions", f"{home}/in", f"{home}/out"))
         environment = {**spark.environment(run.directory), "AWS_ACCESS_KEY_ID": key.id,
                        "AWS_SECRET_ACCESS_KEY": key.secret}

@@ -6,13 +6,13 @@ import shlex
 import subprocess
 from collections.abc import Mapping
 
-from files_tools import HERE
-from installs import Command
-from secure_cluster import expect
-from spark_jobs import Program
-from spark_network import entered
+from tests.harness.checks import expect
+from tests.harness.network import Host
+from tests.harness.paths import ROOT
+from tests.harness.processes import Command
+from tests.spark.jobs import Program
 
-PACKAGED = HERE.parent / "packaging" / "spark"
+PACKAGED = ROOT / "packaging" / "spark"
 
 
 def packaged(name: str, replacements: Mapping[str, str]) -> str:
@@ -31,9 +31,9 @@ def assignments(text: str) -> dict[str, str]:
 class Service:
     """A unit on one machine."""
 
-    def __init__(self, unit: str, namespace: str, directory: pathlib.Path, environment: Mapping[str, str]) -> None:
+    def __init__(self, unit: str, host: Host, directory: pathlib.Path, environment: Mapping[str, str]) -> None:
         """`environment` has that of the unit's `EnvironmentFile`."""
-        self.namespace, self.log = namespace, directory / f"{unit}.log"
+        self.host, self.log = host, directory / f"{unit}.log"
         self.text = packaged(f"{unit}.service", {r"\\\n": " "})
         self.environment = {"STATE_DIRECTORY": str(directory), **assignments(" ".join(self.values("Environment"))),
                             **environment}
@@ -48,7 +48,7 @@ class Service:
                 for word in shlex.split(line)]
 
     def start(self) -> None:
-        with entered(self.namespace):
+        with self.host.entered():
             subprocess.run(self.command("ExecStartPre"), env=self.environment, check=True)
             self.program = Program(self.command("ExecStart"), self.environment, self.log)
 

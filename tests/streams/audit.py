@@ -3,8 +3,8 @@
 import collections
 from collections.abc import Iterable, Sequence
 
-from secure_cluster import Failed, expect
-from streams_clients import Message
+from tests.harness.checks import Failed, expect
+from tests.streams.clients import Message
 
 
 def value_of(number: int) -> str:

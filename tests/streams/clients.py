@@ -16,11 +16,9 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 
-import streams_installs as installed
-from cluster import LOG_LINES, TIMEOUT_SECONDS
-from files_tools import clean_environment
-from installs import Command
-from secure_cluster import Failed
+from tests.harness.checks import TIMEOUT_SECONDS, Failed
+from tests.harness.processes import LOG_LINES, Command, clean_environment
+from tests.streams import installs as installed
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 SESSION_SECONDS = 6

@@ -7,10 +7,9 @@ import subprocess
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 
-from cluster import TIMEOUT_SECONDS, free_ports
-from files_tools import clean_environment
-from secure_cluster import eventually, expect
-from streams_installs import JAVA_OPTIONS, java
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.processes import clean_environment, free_ports
+from tests.streams.installs import JAVA_OPTIONS, java
 
 TOOLS = {
     "topics": "org.apache.kafka.tools.TopicCommand",

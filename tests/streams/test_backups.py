@@ -2,16 +2,17 @@
 
 import time
 
-from files_cluster import Run
-from files_http import MIB
-from files_tools import HERE
-from secure_cluster import eventually, expect
-from streams_audit import expect_exactly, in_log_order, numbered
-from streams_clients import Target, consume, consumer, produce
-from streams_cluster_nodes import CLIENT, apply_plan, data_groups, fill, findings, remove
-from streams_kills import fed
-from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
-from streams_wire import Batch, batch, connect, coordinator, create_topic, leader, leaders
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.paths import ROOT
+from tests.harness.run import Run
+from tests.harness.s3 import MIB
+from tests.streams.audit import expect_exactly, in_log_order, numbered
+from tests.streams.clients import Target, consume, consumer, produce
+from tests.streams.nodes import streams_cluster, streams_nodes
+from tests.streams.test_cluster import CLIENT, apply_plan, data_groups, fill, findings, remove
+from tests.streams.test_kills import fed
+from tests.streams.wire import Batch, batch, connect, coordinator, create_topic, leader, leaders
 
 PARTITIONS = 10
 # Exit codes.
@@ -19,7 +20,7 @@ INCOMPLETE, CANNOT_START = 4, 6
 UNKNOWN_TOPIC = 3
 
 
-def ends(cluster: StreamsCluster) -> list[int]:
+def ends(cluster: Cluster) -> list[int]:
     def end(partition: int) -> int:
         with leader(cluster.brokers(), CLIENT, partition) as connection:
             return connection.offset(CLIENT, partition=partition)
@@ -27,13 +28,13 @@ def ends(cluster: StreamsCluster) -> list[int]:
     return [end(partition) for partition in range(PARTITIONS)]
 
 
-def offsets(cluster: StreamsCluster) -> list[int]:
+def offsets(cluster: Cluster) -> list[int]:
     """Those of the group `g`; 0 if it has none."""
     with coordinator(cluster.brokers(), "g") as connection:
         return [max(0, connection.committed("g", CLIENT, partition)[1]) for partition in range(PARTITIONS)]
 
 
-def restore(cluster: StreamsCluster, source: str, *flags: str, code: int = 0) -> str:
+def restore(cluster: Cluster, source: str, *flags: str, code: int = 0) -> str:
     """Replaces the cluster by one with the only member n1. Returns the command's warnings."""
     cluster.kill(*cluster.running())
     cluster.wipe(*(name for name in cluster.members if (cluster.directory / name).exists()))
@@ -45,19 +46,19 @@ def restore(cluster: StreamsCluster, source: str, *flags: str, code: int = 0) ->
     return ended.stderr
 
 
-def expect_all(run: Run, cluster: StreamsCluster, count: int) -> None:
+def expect_all(run: Run, cluster: Cluster, count: int) -> None:
     messages = consume(CLIENT, Target(cluster.brokers(), run.directory), CLIENT, f"new-{time.time_ns()}", count)
     expect_exactly(in_log_order(messages), count)
 
 
-def write_and_read(run: Run, cluster: StreamsCluster, count: int) -> None:
+def write_and_read(run: Run, cluster: Cluster, count: int) -> None:
     target = Target(cluster.brokers(), run.directory)
     create_topic(target.brokers, CLIENT, PARTITIONS)
     produce(CLIENT, target, CLIENT, numbered(0, count))
     consume(CLIENT, target, CLIENT, "g", count)
 
 
-def backup(run: Run) -> None:
+def test_backup(run: Run) -> None:
     """Five nodes are backed up under load and lose all disks. After the restore, a group continues where it was."""
     with streams_cluster(run, size=5) as cluster:
         target, size = Target(cluster.brokers(), run.directory), run.scaled(128 * MIB, 32 * MIB)
@@ -103,10 +104,10 @@ def backup(run: Run) -> None:
         expect({it for it in seen if it.offset < saved[it.partition]} <= restored, "messages have changed")
 
 
-def golden(run: Run) -> None:
+def test_golden(run: Run) -> None:
     """The first backup with topics is restored: its messages, and the offset of its consumer group."""
     with streams_nodes(run, size=1) as cluster:
-        sample = HERE.parent / "crates" / "backup" / "tests" / "golden_with_streams"
+        sample = ROOT / "crates" / "backup" / "tests" / "golden_with_streams"
         restore(cluster, str(sample), f"--consensus={run.consensus}")
         with leader(cluster.brokers(), "orders") as connection:
             found = connection.fetch("orders", 0), connection.produce("orders", batch([b"four"]))
@@ -116,7 +117,7 @@ def golden(run: Run) -> None:
             expect(committed == (0, 2, "note"), f"the group has {committed}")
 
 
-def lost_majority(run: Run) -> None:
+def test_lost_majority(run: Run) -> None:
     """Stopped members of a cluster of five give a backup with all messages, or one with some, or continue with some."""
     with streams_cluster(run, size=5) as cluster:
         write_and_read(run, cluster, 1000)
@@ -148,7 +149,7 @@ def lost_majority(run: Run) -> None:
         expect_all(run, cluster, 1000)
 
 
-def lost_replicas(run: Run) -> None:
+def test_lost_replicas(run: Run) -> None:
     """A data group loses two of its replicas in a cluster of five, and is continued from the third."""
     with streams_cluster(run, size=5) as cluster:
         write_and_read(run, cluster, 1000)

@@ -7,19 +7,19 @@ import statistics
 import subprocess
 import threading
 import time
-import unittest.mock
 from collections.abc import Callable, Iterable
 
-from cluster import TIMEOUT_SECONDS, free_ports
-from files_cluster import Run
-from files_tools import clean_environment, output_of
-from secure_cluster import Failed, eventually, expect
-from streams_audit import expect_exactly, numbered
-from streams_clients import CLIENTS, CODECS, Target, consume, produce
-from streams_installs import java, kcat, library
-from streams_kafka import kafka_tools
-from streams_nodes import streams_cluster, streams_nodes
-from streams_wire import batch, create_topic, leader, leaders
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.harness.processes import clean_environment, free_ports, output_of
+from tests.harness.run import Run
+from tests.streams.audit import expect_exactly, numbered
+from tests.streams.clients import CLIENTS, CODECS, Target, consume, produce
+from tests.streams.installs import java, kcat, library
+from tests.streams.kafka import kafka_tools
+from tests.streams.nodes import streams_cluster
+from tests.streams.wire import batch, create_topic, leader, leaders
 
 # A Fetch waits for 500 ms.
 MOST_IDLE_FETCHES_PER_SECOND = 2.2
@@ -29,7 +29,7 @@ REFUSAL_SECONDS = 30
 
 
 def chosen(run: Run) -> list[str]:
-    return run.tools or list(CLIENTS)
+    return list(run.tools or CLIENTS)
 
 
 def for_each(names: Iterable[str], check: Callable[[str], None]) -> None:
@@ -44,7 +44,7 @@ def for_each(names: Iterable[str], check: Callable[[str], None]) -> None:
     expect(not failed, f"these fail: {', '.join(failed)}")
 
 
-def dev(run: Run) -> None:
+def test_dev(run: Run) -> None:
     """kcat and Kafka's ConsumerPerformance need nothing but the address that `synod dev` prints."""
     log, numbers = run.directory / "dev.log", "".join(f"{it + 1}\n" for it in range(20_000))
 
@@ -87,32 +87,29 @@ def write_and_read(run: Run, name: str, target: Target) -> None:
     run.say(f"{name}: {', '.join(codecs)}")
 
 
-def clients(run: Run) -> None:
-    """Each client writes and reads 10,000 messages with each codec, and continues from its group's offsets."""
+@pytest.mark.parametrize("name", [pytest.param(it, marks=[pytest.mark.smoke] * (it == "kcat")) for it in CLIENTS])
+def test_clients(run: Run, name: str) -> None:
+    """A client writes and reads 10,000 messages with each codec, and continues from its group's offsets."""
     with streams_cluster(run) as cluster:
-        for_each(chosen(run), lambda name: write_and_read(run, name, Target(cluster.brokers(), run.directory)))
+        write_and_read(run, name, Target(cluster.brokers(), run.directory))
 
 
-def first_use(run: Run) -> None:
-    """Each client is the first of a new cluster, and its topic is created on first use. With TLS, on one node."""
-    def check(name: str) -> None:
-        with streams_cluster(run, size=1, has_tls=True) as cluster:
-            target = Target(cluster.brokers(), run.directory, cluster.directory / "ca.pem")
-            produce(name, target, "new", numbered(0, 100))
-            expect_exactly(consume(name, target, "new", "new", 100), 100)
-
-    for_each(chosen(run), check)
+@pytest.mark.parametrize("name", CLIENTS)
+def test_first_use(run: Run, name: str) -> None:
+    """A client is the first of a new cluster, and its topic is created on first use. With TLS, on one node."""
+    with streams_cluster(run, size=1, has_tls=True) as cluster:
+        target = Target(cluster.brokers(), run.directory, cluster.directory / "ca.pem")
+        produce(name, target, "new", numbered(0, 100))
+        expect_exactly(consume(name, target, "new", "new", 100), 100)
 
 
-def addresses(run: Run) -> None:
+def test_addresses(run: Run) -> None:
     """Clients get the advertised address. If only one node has the port, it serves all partitions and groups."""
-    with streams_nodes(run) as cluster:
+    with run.nodes() as cluster:
         port = free_ports(1)[0]
-        advertised, ordinary = f"localhost:{port}", cluster.node_flags
+        advertised = f"localhost:{port}"
         for name in cluster.members[1:]:
-            flags = [it for it in ordinary(name, run.synod) if "kafka" not in it]
-            with unittest.mock.patch.object(cluster, "node_flags", return_value=flags):
-                cluster.launch(name, run.synod)
+            cluster.launch(name, run.synod)
         cluster.launch("n1", run.synod, f"--listen-kafka-urls=http://127.0.0.1:{port}",
                        f"--advertise-kafka-url=http://{advertised}")
         cluster.await_ready(*cluster.members)
@@ -123,7 +120,9 @@ def addresses(run: Run) -> None:
         expect_exactly(consume("java", target, "t", "g", 1000), 1000)
 
 
-def idle(run: Run) -> None:
+@pytest.mark.alone
+@pytest.mark.release
+def test_idle(run: Run) -> None:
     """An idle consumer sends two fetches a second to each leader, and has a message 10 ms after its producer."""
     reports: list[dict[str, int]] = []
     times: list[float] = []
@@ -165,7 +164,7 @@ def idle(run: Run) -> None:
     expect(delays[98] <= MOST_DELIVERY_MS, "delivery is too slow")
 
 
-def transactions(run: Run) -> None:
+def test_transactions(run: Run) -> None:
     """A transactional producer fails at its start, with an error that says why."""
     def in_java(brokers: str) -> None:
         ended = subprocess.run(java("Work", "transact", brokers, "t", "id"), capture_output=True, text=True,

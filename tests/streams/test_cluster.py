@@ -11,15 +11,15 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import DISK_BYTES, Run
-from files_http import KIB, MIB
-from secure_cluster import CLIENT_PORT, eventually, expect
-from streams_clients import Target, consumer
-from streams_installs import library
-from streams_kills import fed, finish_and_audit
-from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
-from streams_wire import EARLIEST, batch, coordinator, create_topic, leader, leaders
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import CLIENT_PORT, DISK_BYTES, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB
+from tests.streams.clients import Target, consumer
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster, streams_nodes
+from tests.streams.test_kills import fed, finish_and_audit
+from tests.streams.wire import EARLIEST, batch, coordinator, create_topic, leader, leaders
 
 CLIENT = "confluent-kafka"
 POLICY_VIOLATION = 44
@@ -28,7 +28,7 @@ MESSAGE_BYTES = 64 * KIB
 GAP_BYTES = 72 * MIB
 
 
-def flood(cluster: StreamsCluster, topic: str, size: int) -> collections.Counter[int]:
+def flood(cluster: Cluster, topic: str, size: int) -> collections.Counter[int]:
     """Produces so many bytes at full speed, or until a message is refused. Counts the messages by error code."""
     codes: collections.Counter[int] = collections.Counter()
     producer = library("confluent_kafka").Producer({
@@ -47,40 +47,40 @@ def flood(cluster: StreamsCluster, topic: str, size: int) -> collections.Counter
     return codes
 
 
-def fill(cluster: StreamsCluster, topic: str, size: int) -> None:
+def fill(cluster: Cluster, topic: str, size: int) -> None:
     codes = flood(cluster, topic, size)
     expect(set(codes) == {0}, f"producing has the error codes {codes}")
 
 
-def data_groups(cluster: StreamsCluster) -> list[Any]:
+def data_groups(cluster: Cluster) -> list[Any]:
     """Each with its `replicas` and its `leader`."""
     return [it for it in health(cluster)["groups"] if it["name"].startswith("messages")]
 
 
-def health(cluster: StreamsCluster) -> Any:
+def health(cluster: Cluster) -> Any:
     ended = cluster.attempt("--output=json", "cluster", "health")
     expect(ended.stdout != "", f"`synod cluster health`: {ended.stderr}")
     return json.loads(ended.stdout)
 
 
-def findings(cluster: StreamsCluster) -> set[str]:
+def findings(cluster: Cluster) -> set[str]:
     return {it["kind"] for it in health(cluster)["findings"]}
 
 
-def apply_plan(cluster: StreamsCluster) -> None:
+def apply_plan(cluster: Cluster) -> None:
     eventually(lambda: cluster.run("cluster", "apply"))
     eventually(lambda: expect(not cluster.read("cluster", "plan")["moves"], "groups still move"), TIMEOUT_SECONDS)
 
 
-def remove(cluster: StreamsCluster, name: str) -> None:
+def remove(cluster: Cluster, name: str) -> None:
     def is_removed() -> None:
         ended = cluster.attempt("member", "remove", name)
-        expect(cluster.peer_url(name) not in cluster.peer_urls(), f"{name} is not removed: {ended.stderr}")
+        expect(not cluster.is_listed(name), f"{name} is not removed: {ended.stderr}")
 
     eventually(is_removed)
 
 
-def await_votes(cluster: StreamsCluster, name: str) -> None:
+def await_votes(cluster: Cluster, name: str) -> None:
     """Waits until a node has applied what the leaders have: without another one, it is needed for every append."""
     other = next(it for it in cluster.running() if it != name)
     cluster.stop(other)
@@ -93,7 +93,7 @@ def await_votes(cluster: StreamsCluster, name: str) -> None:
     cluster.start(other)
 
 
-def received_bytes(cluster: StreamsCluster, name: str) -> int:
+def received_bytes(cluster: Cluster, name: str) -> int:
     """From other members, since the node's start."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"http://{cluster.host(name)}:{CLIENT_PORT}/metrics", timeout=TIMEOUT_SECONDS) as response:
@@ -101,7 +101,7 @@ def received_bytes(cluster: StreamsCluster, name: str) -> int:
     return sum(int(float(it.split()[-1])) for it in lines if it.startswith("etcd_network_peer_received_bytes_total"))
 
 
-def restart(run: Run) -> None:
+def test_restart(run: Run) -> None:
     """All nodes are killed and started, and then stopped and started: offsets, groups and sequences are as before."""
     with streams_cluster(run) as cluster:
         brokers = cluster.brokers()
@@ -131,7 +131,7 @@ def restart(run: Run) -> None:
                 expect(committed == (0, sequence + 1, "note"), f"the group has {committed}")
 
 
-def catch_up(run: Run) -> None:
+def test_catch_up(run: Run) -> None:
     """A node that was away receives only the messages that it lacks, and one that has lost its disk all of them."""
     before = run.scaled(3 * GAP_BYTES, GAP_BYTES)
     with streams_cluster(run) as cluster:
@@ -160,7 +160,7 @@ def catch_up(run: Run) -> None:
 
 
 @contextlib.contextmanager
-def traffic(run: Run, cluster: StreamsCluster, partitions: int) -> Iterator[None]:
+def traffic(run: Run, cluster: Cluster, partitions: int) -> Iterator[None]:
     """A producer and a consumer group run meanwhile. Afterwards, nothing may be lost, doubled or out of order."""
     target = Target(cluster.brokers(), run.directory)
     create_topic(target.brokers, CLIENT, partitions)
@@ -173,7 +173,7 @@ def traffic(run: Run, cluster: StreamsCluster, partitions: int) -> Iterator[None
         run.say(f"{len(feed.times)} messages; the longest wait: {feed.longest_wait(began, time.monotonic()):.1f} s")
 
 
-def moves(run: Run) -> None:
+def test_moves(run: Run) -> None:
     """Clients go on while five nodes empty one member, remove it and another that has failed, and add both again."""
     def has_leaders(*names: str) -> None:
         found = sorted({cluster.name_of(it) for it in leaders(cluster.brokers(), CLIENT)})
@@ -205,12 +205,12 @@ def moves(run: Run) -> None:
         eventually(lambda: has_leaders(*cluster.members))
 
 
-def free_bytes(cluster: StreamsCluster) -> int:
+def free_bytes(cluster: Cluster) -> int:
     """On the fullest of the small disks."""
     return min(shutil.disk_usage(f"/proc/{it.pid}/cwd/{name}").free for name, it in cluster.processes.items())
 
 
-def retention_under_load(run: Run) -> None:
+def test_retention_under_load(run: Run) -> None:
     """A producer at full speed writes twice the size of the disks into a topic that keeps little, without an error."""
     # The log of three busy groups can take more than half of it.
     disk_bytes = 1280 * MIB
@@ -224,7 +224,7 @@ def retention_under_load(run: Run) -> None:
             expect(connection.offset("bulk", EARLIEST) > 0, "nothing was deleted")
 
 
-def full_disk(run: Run) -> None:
+def test_full_disk(run: Run) -> None:
     """A producer at full speed is refused in time also if only a follower's disk fills up, and nothing else is."""
     # How soon the leader hears of it depends on the phases of the nodes' timers.
     for number in range(run.scaled(8)):

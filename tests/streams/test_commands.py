@@ -5,17 +5,17 @@ import subprocess
 import threading
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from secure_cluster import eventually, expect
-from streams_installs import kcat
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_wire import create_topic, leaders
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.run import Run
+from tests.streams.installs import kcat
+from tests.streams.nodes import streams_cluster
+from tests.streams.wire import create_topic, leaders
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
-def piped(cluster: StreamsCluster, *words: str, data: bytes = b"", code: int = 0, **options: Any) -> bytes:
+def piped(cluster: Cluster, *words: str, data: bytes = b"", code: int = 0, **options: Any) -> bytes:
     ended = subprocess.run(cluster.command(*words, **options), cwd=cluster.directory, input=data, capture_output=True,
                            timeout=TIMEOUT_SECONDS)
     expect(ended.returncode == code, f"`synod {' '.join(words)}` ends with {ended.returncode}: {ended.stderr!r}")
@@ -26,7 +26,7 @@ def lines(first: int, count: int) -> bytes:
     return b"".join(b"%d\n" % number for number in range(first, first + count))
 
 
-def with_kcat(cluster: StreamsCluster) -> None:
+def with_kcat(cluster: Cluster) -> None:
     """Each reads what the other writes, and both choose the same partition for a key."""
     def run_kcat(*words: str, data: bytes = b"") -> bytes:
         return subprocess.check_output([kcat(), "-q", "-b", cluster.brokers(), *words], input=data)
@@ -44,7 +44,7 @@ def with_kcat(cluster: StreamsCluster) -> None:
     expect((len(places), len(set(places))) == (200, 100), "equal keys are in different partitions")
 
 
-def in_scripts(cluster: StreamsCluster, blob: bytes) -> None:
+def in_scripts(cluster: Cluster, blob: bytes) -> None:
     piped(cluster, "produce", "blobs", "--delimiter=none", "--header=a=b", "--hex", "--message-key=ff", data=blob)
     printed = piped(cluster, "consume", "blobs", "--to-end", "--output=json")
     expect(json.loads(printed)["key_hex"] == "ff", "the key is lost")
@@ -65,14 +65,14 @@ def in_scripts(cluster: StreamsCluster, blob: bytes) -> None:
     expect(refusal.count("synod: ") == 1, f"the refusal of a name: {refusal}")
 
 
-def below_the_limit(cluster: StreamsCluster) -> None:
+def below_the_limit(cluster: Cluster) -> None:
     """Batches of short messages fit a topic with a low limit."""
     cluster.run("topic", "create", "low", "--config=max.message.bytes=10000")
     piped(cluster, "produce", "low", data=lines(0, 50_000))
     expect(piped(cluster, "consume", "low", "--to-end") == lines(0, 50_000), "other messages")
 
 
-def through_recreation(cluster: StreamsCluster) -> None:
+def through_recreation(cluster: Cluster) -> None:
     """A consumer that waits for its pipe does not continue in a longer topic with the same name."""
     for flags, code in (([], 1), (["--group=slow"], 4)):
         piped(cluster, "produce", "again", data=lines(0, 300_000))
@@ -88,7 +88,7 @@ def through_recreation(cluster: StreamsCluster) -> None:
         cluster.run("topic", "delete", "again")
 
 
-def through_failovers(cluster: StreamsCluster) -> None:
+def through_failovers(cluster: Cluster) -> None:
     """Kills the leader twice, while one command writes and another one reads."""
     create_topic(cluster.brokers(), "numbers")
     copy, stop, written = cluster.directory / "numbers", threading.Event(), 0
@@ -128,7 +128,7 @@ def through_failovers(cluster: StreamsCluster) -> None:
             reader.kill()
 
 
-def benchmark(cluster: StreamsCluster) -> None:
+def benchmark(cluster: Cluster) -> None:
     command = [cluster.synod, "bench", "--protocol=kafka", f"--endpoints={cluster.brokers()}", "--output=json",
                "--timeout=30", "--rate=50", "--seconds=1", "--consumers=2", "--compression=zstd"]
     result = json.loads(subprocess.run(command, stdout=subprocess.PIPE, timeout=TIMEOUT_SECONDS).stdout)["result"]
@@ -137,7 +137,7 @@ def benchmark(cluster: StreamsCluster) -> None:
     eventually(lambda: piped(cluster, "consume", "synod-bench", "--to-end", code=1))
 
 
-def commands(run: Run) -> None:
+def test_commands(run: Run) -> None:
     """Synod's own commands work with kcat, in scripts, through failovers, and with TLS and users."""
     with streams_cluster(run) as cluster:
         with_kcat(cluster)

@@ -5,12 +5,12 @@ import re
 import subprocess
 import tarfile
 
-from files_cluster import Run
-from files_tools import clean_environment
-from installs import run as install
-from secure_cluster import expect
-from streams_installs import SOURCES, built, library, python
-from streams_nodes import streams_cluster
+from tests.harness.checks import expect
+from tests.harness.installs import built, run_outside
+from tests.harness.processes import clean_environment
+from tests.harness.run import Run
+from tests.streams.installs import BUILD, SOURCES, library, python
+from tests.streams.nodes import streams_cluster
 
 # Only grows.
 PASSING = SOURCES / "kafka-python-passing.txt"
@@ -28,7 +28,7 @@ SpawnedService = None
 
 
 def unpack(place: pathlib.Path) -> None:
-    install([python(), "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-deps",
+    run_outside([python(), "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-deps",
              "--no-binary=kafka-python", f"--dest={place}", f"kafka-python=={library('kafka').__version__}"])
     with tarfile.open(next(place.glob("*.tar.gz"))) as archive:
         archive.extractall(place, filter="data")
@@ -38,9 +38,9 @@ def unpack(place: pathlib.Path) -> None:
     (source / "test" / "service.py").write_text(SERVICES)
 
 
-def kafka_python(run: Run) -> None:
-    """The integration tests of kafka-python that `streams/kafka-python-passing.txt` lists still pass."""
-    source = built("kafka-python", [SOURCES / "requirements.txt"], unpack) / "source"
+def test_kafka_python(run: Run) -> None:
+    """The integration tests of kafka-python that `programs/kafka-python-passing.txt` lists still pass."""
+    source = built(BUILD / "kafka-python", [SOURCES / "requirements.txt"], unpack) / "source"
     # They expect one broker.
     with streams_cluster(run, size=1) as cluster:
         variables = {"KAFKA_URI": f"kafka://{cluster.brokers()}", "KAFKA_VERSION": KAFKA_VERSION}

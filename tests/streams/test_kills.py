@@ -6,14 +6,14 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from secure_cluster import eventually, expect
-from streams_audit import expect_exactly, in_log_order, numbered
-from streams_basics import chosen, for_each
-from streams_clients import CLIENTS, SESSION_SECONDS, Message, Program, Target, consumer, producer
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_wire import Connection, Group, coordinator, create_topic, leaders
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.run import Run
+from tests.streams.audit import expect_exactly, in_log_order, numbered
+from tests.streams.clients import CLIENTS, SESSION_SECONDS, Message, Program, Target, consumer, producer
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_basics import chosen, for_each
+from tests.streams.wire import Connection, Group, coordinator, create_topic, leaders
 
 # Each producer gets so many messages at each step. A scale below 1 makes the steps longer.
 STEP_MESSAGES, STEP_SECONDS = 10, 0.05
@@ -78,7 +78,7 @@ def finish_and_audit(feed: Feed, consumers: Sequence[Program]) -> None:
     expect_exactly(read_by(consumers), count, allows_retries=not client.is_idempotent)
 
 
-def kills(run: Run) -> None:
+def test_kills(run: Run) -> None:
     """Each node is killed in turn while all clients write and read for 60 s: nothing is lost, doubled or reordered."""
     names, outages = chosen(run), []
     with streams_cluster(run) as cluster, contextlib.ExitStack() as stack:
@@ -136,7 +136,7 @@ def await_all_partitions(consumers: Sequence[Program], since: float) -> float:
     return max(first_reads().values())
 
 
-def lose_coordinator_and_consumer(run: Run, cluster: StreamsCluster, names: Sequence[str]) -> None:
+def lose_coordinator_and_consumer(run: Run, cluster: Cluster, names: Sequence[str]) -> None:
     target = Target(cluster.brokers(), run.directory)
     with contextlib.ExitStack() as stack:
         feeds, members, before = {}, {}, {}
@@ -173,7 +173,7 @@ def lose_coordinator_and_consumer(run: Run, cluster: StreamsCluster, names: Sequ
         for_each(names, check)
 
 
-def groups(run: Run) -> None:
+def test_groups(run: Run) -> None:
     """Three consumers keep their generation when the coordinator is killed, and two take over from a killed one."""
     def check(names: str) -> None:
         with streams_cluster(run) as cluster:
@@ -183,7 +183,7 @@ def groups(run: Run) -> None:
     for_each((" ".join(names[at:at + CLIENTS_AT_ONCE]) for at in range(0, len(names), CLIENTS_AT_ONCE)), check)
 
 
-def lost_coordinator(run: Run) -> None:
+def test_lost_coordinator(run: Run) -> None:
     """The coordinator of idle consumers never returns. It is listed for a while, and all of them go on."""
     with streams_cluster(run) as cluster, contextlib.ExitStack() as stack:
         target, count = Target(cluster.brokers(), run.directory), 10 * PARTITIONS

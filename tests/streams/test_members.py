@@ -5,12 +5,13 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from files_cluster import Run
-from secure_cluster import eventually, expect
-from streams_installs import library
-from streams_kills import stable
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_wire import coordinator, create_topic
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.run import Run
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_kills import stable
+from tests.streams.wire import coordinator, create_topic
 
 PARTITIONS = 6
 
@@ -65,12 +66,12 @@ def await_equal_shares(*members: Member) -> None:
     eventually(check)
 
 
-def kill_coordinator(cluster: StreamsCluster) -> None:
+def kill_coordinator(cluster: Cluster) -> None:
     with coordinator(cluster.brokers(), "g") as connection:
         cluster.kill(cluster.name_of(connection.address))
 
 
-def static_members(run: Run) -> None:
+def test_static_members(run: Run) -> None:
     """A restarted member keeps its partitions without a rebalance, also at a new coordinator. A successor fences it."""
     with streams_cluster(run) as cluster:
         brokers = cluster.brokers()
@@ -91,7 +92,7 @@ def static_members(run: Run) -> None:
                            "the group has rebalanced")
 
 
-def cooperative(run: Run) -> None:
+def test_cooperative(run: Run) -> None:
     """With a cooperative assignor, members that join take only their share, and a new coordinator takes nothing."""
     settings = {"partition.assignment.strategy": "cooperative-sticky"}
     with streams_cluster(run) as cluster:

@@ -3,12 +3,13 @@
 import re
 import time
 
-import streams_wire as wire
-from files_cluster import Run
-from monitoring_prometheus import JOB, METRICS_PORT, MonitoredCluster, Prometheus, fetch, watching
-from secure_cluster import CLIENT_PORT, eventually, expect
-from streams_clients import Target, consumer
-from streams_nodes import StreamsCluster, streams_cluster
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import CLIENT_PORT, METRICS_PORT, Cluster
+from tests.harness.run import Run
+from tests.monitoring.prometheus import JOB, Prometheus, fetch, watching
+from tests.streams import wire
+from tests.streams.clients import Target, consumer
+from tests.streams.nodes import streams_cluster
 
 PARTITIONS = 10
 MANY_PARTITIONS = 10_000
@@ -16,7 +17,7 @@ MANY_PARTITIONS = 10_000
 ODD_GROUP = 'a "b" \\ {c}\nd é'
 
 
-def fill(cluster: StreamsCluster) -> None:
+def fill(cluster: Cluster) -> None:
     """Partition N of `orders` gets N + 1 messages. Two groups have read one message of all but the first."""
     cluster.run("topic", "create", "orders", f"--partitions={PARTITIONS}", "--config=retention.ms=123456789")
     for partition in range(PARTITIONS):
@@ -28,7 +29,7 @@ def fill(cluster: StreamsCluster) -> None:
             expect(errors == {0}, f"commits have the errors {errors}")
 
 
-def expect_described(cluster: StreamsCluster, name: str) -> None:
+def expect_described(cluster: Cluster, name: str) -> None:
     topic = cluster.read("topic", "describe", "orders", at=name)
     ends = [(it["start_offset"], it["end_offset"]) for it in topic["partitions"]]
     expect(ends == [(0, it + 1) for it in range(PARTITIONS)], f"{name} shows the offsets {ends}")
@@ -41,7 +42,7 @@ def expect_described(cluster: StreamsCluster, name: str) -> None:
     expect(lags == dict.fromkeys(("billing", ODD_GROUP), sum(range(PARTITIONS))), f"{name} shows the lags {lags}")
 
 
-def commands(run: Run) -> None:
+def test_commands(run: Run) -> None:
     """each of five nodes shows all topics, offsets and lags, also after one has failed"""
     with streams_cluster(run, size=5) as cluster:
         for command in ("topic", "consumer-group"):
@@ -73,10 +74,6 @@ def commands(run: Run) -> None:
         expect(all(it["topics"] == [] for it in cluster.read("consumer-group", "list")), "offsets outlast their topic")
 
 
-class WatchedCluster(StreamsCluster, MonitoredCluster):
-    """Has both Kafka's port and one for metrics."""
-
-
 def expect_series(prometheus: Prometheus, instance: str) -> None:
     """Aggregates as the panels of kafka_exporter's dashboard do."""
     def values(expression: str, label: str = "topic") -> dict[str, float]:
@@ -102,11 +99,9 @@ def expect_series(prometheus: Prometheus, instance: str) -> None:
     expect(values("count by (topic) (kafka_topic_partition_leader{})").get("orders") == PARTITIONS, "no leaders")
 
 
-def metrics(run: Run) -> None:
+def test_metrics(run: Run) -> None:
     """each of five nodes has the series of kafka_exporter; with authentication, only on its port for metrics"""
-    cluster = WatchedCluster(run.directory, run.synod, run.consensus, 5, False, [])
-    with cluster.supervised():
-        cluster.start(*cluster.members)
+    with run.cluster(size=5, ports=("kafka", "metrics")) as cluster:
         fill(cluster)
         cluster.run("topic", "create", "live", "--partitions=1")
         with (watching(cluster) as prometheus, wire.leader(cluster.brokers(), "live") as leader,

@@ -2,13 +2,12 @@
 
 from collections.abc import Mapping
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from secure_cluster import eventually, expect
-from streams_installs import library
-from streams_nodes import streams_cluster
-from streams_quirks import same
-from streams_wire import Connection, array, batch, create_topic, leader, pack, string
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.run import Run
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_quirks import same
+from tests.streams.wire import Connection, array, batch, create_topic, leader, pack, string
 
 DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS = 32, 44
 TOPIC, BROKER = 2, 4
@@ -22,7 +21,7 @@ def recreate_topic(brokers: str, topic: str) -> None:
     eventually(lambda: create_topic(brokers, topic))
 
 
-def unknown_producers(run: Run) -> None:
+def test_unknown_producers(run: Run) -> None:
     """Producers continue in a topic that was created again, in order and without duplicates."""
     with streams_cluster(run, size=1) as cluster:
         brokers = cluster.brokers()
@@ -66,7 +65,7 @@ def settings(connection: Connection, kind: int, name: str) -> dict[str, str]:
     return {key: value for key, value, _ in it.array(lambda: (it.string(), it.string(), it.take(7)))}
 
 
-def known_results(run: Run) -> None:
+def test_known_results(run: Run) -> None:
     """Creating and configuring topics gives Kafka's results, offsets have a retention, and the log has each refusal."""
     with streams_cluster(run, size=1) as cluster:
         for topic in ("a.b", "__consumer_offsets"):

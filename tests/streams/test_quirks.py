@@ -3,13 +3,14 @@
 import time
 from collections.abc import Callable
 
-from files_cluster import Run
-from secure_cluster import eventually, expect
-from streams_basics import for_each
-from streams_installs import library
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_topics import HOUR_MS, OFFSET_OUT_OF_RANGE, admin, append, bounds, only_result
-from streams_wire import (
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import Cluster
+from tests.harness.run import Run
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_basics import for_each
+from tests.streams.test_topics import HOUR_MS, OFFSET_OUT_OF_RANGE, admin, append, bounds, only_result
+from tests.streams.wire import (
     EARLIEST,
     LIST_OFFSETS,
     METADATA,
@@ -35,7 +36,7 @@ def same(found: object, wanted: object) -> None:
     expect(found == wanted, f"{found} instead of {wanted}")
 
 
-def time_after_the_end(cluster: StreamsCluster, topic: str) -> None:
+def time_after_the_end(cluster: Cluster, topic: str) -> None:
     """redpanda#4308: the end of the partition instead of no offset."""
     with leader(cluster.brokers(), topic) as connection:
         same(connection.offset(topic, 0), -1)
@@ -43,7 +44,7 @@ def time_after_the_end(cluster: StreamsCluster, topic: str) -> None:
         same(connection.offset(topic, now_ms() + 1000), -1)
 
 
-def unset_largest_time(cluster: StreamsCluster, topic: str) -> None:
+def unset_largest_time(cluster: Cluster, topic: str) -> None:
     """redpanda#25200, #3824: older versions of Sarama leave it at -1 in the header."""
     base = now_ms() - 1000
     with leader(cluster.brokers(), topic) as connection:
@@ -55,7 +56,7 @@ def unset_largest_time(cluster: StreamsCluster, topic: str) -> None:
         same([connection.offset(topic, base + it) for it in range(7)], [0, 1, 2, 3, 4, 5, -1])
 
 
-def retention_without_times(cluster: StreamsCluster, topic: str) -> None:
+def retention_without_times(cluster: Cluster, topic: str) -> None:
     """redpanda#1702: a batch without a time looks as if it had expired."""
     brokers, expiring = cluster.brokers(), f"{topic}-old"
     append(brokers, topic, [batch([b"x"], [-1]), batch([b"x"], largest_time=-1)])
@@ -65,7 +66,7 @@ def retention_without_times(cluster: StreamsCluster, topic: str) -> None:
     same(bounds(brokers, topic), (0, 2))
 
 
-def start_within_a_batch(cluster: StreamsCluster, topic: str) -> None:
+def start_within_a_batch(cluster: Cluster, topic: str) -> None:
     """redpanda#12549, #1646: the earliest offset cannot be fetched, or a time leads to one before it."""
     base, client = now_ms() - 1000, admin(cluster.brokers())
     append(cluster.brokers(), topic, [batch([b"x"] * 10, range(base, base + 10))])
@@ -76,7 +77,7 @@ def start_within_a_batch(cluster: StreamsCluster, topic: str) -> None:
         same(errors, [OFFSET_OUT_OF_RANGE, 0, 0, OFFSET_OUT_OF_RANGE])
 
 
-def committed_epoch(cluster: StreamsCluster, topic: str) -> None:
+def committed_epoch(cluster: Cluster, topic: str) -> None:
     """redpanda#9850: the leader epoch of an offset is returned only if all topics are asked for."""
     kafka, client = library("confluent_kafka"), admin(cluster.brokers())
     offset = kafka.TopicPartition(topic, 0, 5, "größer", 7)
@@ -86,7 +87,7 @@ def committed_epoch(cluster: StreamsCluster, topic: str) -> None:
         same([(it.offset, it.metadata, it.leader_epoch) for it in listed.topic_partitions], [(5, "größer", 7)])
 
 
-def deleted_group(cluster: StreamsCluster, topic: str) -> None:
+def deleted_group(cluster: Cluster, topic: str) -> None:
     """redpanda#4900: a deleted group returns with its offsets after a restart."""
     client = admin(cluster.brokers())
     with coordinator(cluster.brokers(), topic) as connection:
@@ -98,7 +99,7 @@ def deleted_group(cluster: StreamsCluster, topic: str) -> None:
         same((connection.describe(topic).state, connection.committed(topic, topic)), ("Dead", (0, -1, "")))
 
 
-def no_reset_at_followers(cluster: StreamsCluster, topic: str) -> None:
+def no_reset_at_followers(cluster: Cluster, topic: str) -> None:
     """redpanda#6301: a node that does not lead makes a consumer lose its position. kafka-python#2428: its offset."""
     append(cluster.brokers(), topic, [batch([b"x"])])
     with coordinator(cluster.brokers(), topic) as connection:
@@ -110,7 +111,7 @@ def no_reset_at_followers(cluster: StreamsCluster, topic: str) -> None:
                 same([connection.fetch(topic, it)[0] for it in (0, 100)], [NOT_LEADER] * 2)
 
 
-def repeated_partition(cluster: StreamsCluster, topic: str) -> None:
+def repeated_partition(cluster: Cluster, topic: str) -> None:
     """redpanda#2497: one ListOffsets names a partition twice. It must not give both the same offset."""
     append(cluster.brokers(), topic, [batch([b"x"])])
     with leader(cluster.brokers(), topic) as connection:
@@ -121,7 +122,7 @@ def repeated_partition(cluster: StreamsCluster, topic: str) -> None:
     expect(set(found) in ({(42, -1)}, {(0, 1), (0, 0)}), f"errors and offsets: {found}")
 
 
-def sequences_after_a_restart(cluster: StreamsCluster, topic: str) -> None:
+def sequences_after_a_restart(cluster: Cluster, topic: str) -> None:
     """redpanda#3038, #3039: an idempotent producer repeats one of its last five batches, and gets no offset."""
     with leader(cluster.brokers(), topic) as connection:
         producer = eventually(connection.producer_id)
@@ -133,7 +134,7 @@ def sequences_after_a_restart(cluster: StreamsCluster, topic: str) -> None:
         same([connection.produce(topic, sent[it]) for it in (1, 5, 7, 6)], [(0, 2), (0, 10), (45, -1), (0, 12)])
 
 
-def fetch_limits(cluster: StreamsCluster, topic: str) -> None:
+def fetch_limits(cluster: Cluster, topic: str) -> None:
     """A batch above the limit arrives alone; committed reads see everything; a fetch waits only without news."""
     append(cluster.brokers(), topic, [batch([bytes(5000)])] * 3)
     with leader(cluster.brokers(), topic) as connection:
@@ -144,7 +145,7 @@ def fetch_limits(cluster: StreamsCluster, topic: str) -> None:
         expect(time.monotonic() - began >= 0.29, "an empty fetch returns early")
 
 
-def without_acks(cluster: StreamsCluster, topic: str) -> None:
+def without_acks(cluster: Cluster, topic: str) -> None:
     """acks=0 has no response, and loses nothing if the client closes the connection right after it."""
     requests = frame(PRODUCE, 7, produce_body(topic, 0, batch([b"x"]), acks=0)) * 200
     with leader(cluster.brokers(), topic) as connection:
@@ -155,13 +156,13 @@ def without_acks(cluster: StreamsCluster, topic: str) -> None:
     eventually(lambda: same(bounds(cluster.brokers(), topic), (0, 400)), 20)
 
 
-QUIRKS: tuple[Callable[[StreamsCluster, str], None], ...] = (
+QUIRKS: tuple[Callable[[Cluster, str], None], ...] = (
     time_after_the_end, unset_largest_time, retention_without_times, start_within_a_batch, committed_epoch,
     deleted_group, no_reset_at_followers, repeated_partition, sequences_after_a_restart, fetch_limits, without_acks,
 )
 
 
-def quirks(run: Run) -> None:
+def test_quirks(run: Run) -> None:
     """Public bug reports about other servers of Kafka's protocol do not apply to Synod."""
     named = {it.__name__: it for it in QUIRKS}
 

@@ -9,14 +9,14 @@ import socket
 import subprocess
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run, in_parallel
-from files_http import MIB
-from secure_cluster import KAFKA_PORT, eventually, expect
-from streams_installs import library
-from streams_nodes import StreamsCluster, streams_cluster, streams_nodes
-from streams_topics import HOUR_MS, admin, only_result
-from streams_wire import (
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import KAFKA_PORT, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import MIB
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster, streams_nodes
+from tests.streams.test_topics import HOUR_MS, admin, only_result
+from tests.streams.wire import (
     API_VERSIONS,
     CLIENT_ID,
     FETCH,
@@ -85,7 +85,7 @@ def bad_topics(brokers: str) -> None:
         expect(connection.metadata("u")[0] == 3, "a refused topic exists")
 
 
-def bad_frames(cluster: StreamsCluster) -> None:
+def bad_frames(cluster: Cluster) -> None:
     cases = {
         "an unknown call": frame(999, 0, b""), "an unknown version": frame(METADATA, 99, b""),
         "an endless array": frame(METADATA, 1, pack("i", 2**31 - 1)), "too long": pack("i", LARGEST_FRAME + 1),
@@ -103,7 +103,7 @@ def bad_frames(cluster: StreamsCluster) -> None:
     expect(CLIENT_ID in log.read_text(), "the log has no client id")
 
 
-def bad_input(run: Run) -> None:
+def test_bad_input(run: Run) -> None:
     """Bad batches, topics and frames are refused with their reason, and change nothing. So is a port without TLS."""
     with streams_cluster(run) as cluster:
         create_topic(cluster.brokers(), "t")
@@ -117,7 +117,7 @@ def bad_input(run: Run) -> None:
     expect(ended.returncode != 0 and "--insecure" in ended.stderr, f"a port without TLS: {ended.stderr}")
 
 
-def peak_bytes(cluster: StreamsCluster, name: str) -> int:
+def peak_bytes(cluster: Cluster, name: str) -> int:
     status = pathlib.Path(f"/proc/{cluster.processes[name].pid}/status").read_text()
     return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) * 1024
 
@@ -138,7 +138,7 @@ def noise(chance: random.Random, versions: list[tuple[int, ...]]) -> bytes:
     return bytes(changed)
 
 
-def arbitrary_bytes(run: Run) -> None:
+def test_arbitrary_bytes(run: Run) -> None:
     """Random requests, and huge frames and batches, cause no panic, take bounded memory, and stop no other client."""
     with streams_cluster(run, size=1) as cluster, contextlib.ExitStack() as stack:
         address = cluster.brokers()
@@ -188,7 +188,7 @@ def arbitrary_bytes(run: Run) -> None:
         expect("panic" not in (cluster.directory / "n1.log").read_text(errors="replace"), "a task has panicked")
 
 
-def fill_and_free(run: Run, cluster: StreamsCluster) -> None:
+def fill_and_free(run: Run, cluster: Cluster) -> None:
     brokers, records = cluster.brokers(), batch([run.chance.randbytes(MIB // 2)])
     for topic in ("full", "next"):
         create_topic(brokers, topic)
@@ -208,7 +208,7 @@ def fill_and_free(run: Run, cluster: StreamsCluster) -> None:
         eventually(lambda: expect(connection.produce("next", records)[0] == 0, "the room does not return"))
 
 
-def no_room(run: Run) -> None:
+def test_no_room(run: Run) -> None:
     """A used quota and a disk that is nearly full refuse producers, and nobody else, until a topic is deleted."""
     with streams_cluster(run, f"--streams-quota-bytes={32 * MIB}") as cluster:
         fill_and_free(run, cluster)

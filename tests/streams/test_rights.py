@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Checks logins and rights of Kafka's clients, and what operators see of streams, on real nodes. See README.md.
-
-    clients/streams_rights.py [SCENARIO ...] [--consensus raft|paxos]
-"""
+"""Checks logins and rights of Kafka's clients, and what operators see of streams, on real nodes."""
 
 import concurrent.futures
 import contextlib
@@ -13,15 +9,14 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import streams_wire as wire
-from cluster import TIMEOUT_SECONDS, free_ports
-from files_cluster import Run
-from scenarios import main
-from secure_cluster import ROOT_USER, Failed, eventually, expect
-from streams_clients import CLIENTS, Target, consume, consumer, produce
-from streams_installs import library
-from streams_nodes import StreamsCluster, streams_cluster
-from streams_operations import commands, metrics
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.harness.cluster import ROOT_USER, Cluster
+from tests.harness.processes import free_ports
+from tests.harness.run import Run
+from tests.streams import wire
+from tests.streams.clients import Target, consume, consumer, produce
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256")
 # SCRAM escapes two of the characters of this name.
@@ -31,7 +26,7 @@ TOPIC_DENIED, GROUP_DENIED, UNSUPPORTED_MECHANISM, ILLEGAL_STATE, LOGIN_FAILED =
 LINES = [f"{number}:value" for number in range(100)]
 
 
-def add_user(cluster: StreamsCluster, user: tuple[str, str], *rights: str) -> None:
+def add_user(cluster: Cluster, user: tuple[str, str], *rights: str) -> None:
     """Adds a user with a role of the same name."""
     (cluster.directory / "password").write_text(user[1])
     cluster.run("user", "add", user[0], "--new-password-file=password")
@@ -41,17 +36,17 @@ def add_user(cluster: StreamsCluster, user: tuple[str, str], *rights: str) -> No
     cluster.run("user", "grant-role", user[0], user[0])
 
 
-def target(cluster: StreamsCluster, user: tuple[str, str] = ANN, mechanism: str = "PLAIN") -> Target:
+def target(cluster: Cluster, user: tuple[str, str] = ANN, mechanism: str = "PLAIN") -> Target:
     return Target(cluster.brokers(), cluster.directory, cluster.directory / "ca.pem" if cluster.tls else None,
                   mechanism, *user)
 
 
-def audited(cluster: StreamsCluster) -> list[Any]:
+def audited(cluster: Cluster) -> list[Any]:
     logs = (cluster.directory / name / "audit.log" for name in cluster.members)
     return [json.loads(line) for log in logs if log.exists() for line in log.read_text().split("\n")[:-1]]
 
 
-def expect_audited(cluster: StreamsCluster, request: str, resource: str, **fields: str | None) -> None:
+def expect_audited(cluster: Cluster, request: str, resource: str, **fields: str | None) -> None:
     def is_logged() -> None:
         lines = [it for it in audited(cluster) if it["request"] == request]
         expect(any(resource in it["resource"] and all(it.get(name) == value for name, value in fields.items())
@@ -99,7 +94,7 @@ def kcat(client: Target, *words: str) -> subprocess.CompletedProcess[str]:
                           timeout=TIMEOUT_SECONDS)
 
 
-def logins(run: Run) -> None:
+def test_logins(run: Run) -> None:
     """real clients log in over TLS with both mechanisms; a wrong password and an unknown user look the same"""
     with streams_cluster(run, has_tls=True) as cluster:
         add_user(cluster, ANN, "readwrite --topic=t-*", "readwrite --consumer-group=g-*")
@@ -121,16 +116,9 @@ def logins(run: Run) -> None:
             expect("p&ss" not in log.read_text(), f"{log} has the password")
 
 
-class CertifiedCluster(StreamsCluster):
-    def client_flags(self) -> list[str]:
-        return [*super().client_flags(), "--cert=me.pem", "--key=me.key"]
-
-
-def certificates(run: Run) -> None:
+def test_certificates(run: Run) -> None:
     """the common name of a client's certificate is its user, with that user's rights"""
-    cluster = CertifiedCluster(run.directory, run.synod, run.consensus, 1, True, ["--trusted-ca-file=ca.pem"])
-    with cluster.supervised():
-        cluster.start("n1")
+    with streams_cluster(run, size=1, has_tls=True, has_client_certs=True) as cluster:
         add_user(cluster, ("me", "unused"), "read --topic=mine")
         for topic in ("mine", "secret"):
             cluster.run("topic", "create", topic)
@@ -145,7 +133,7 @@ def certificates(run: Run) -> None:
             expect(seen == expected, f"{client.user or 'the certificate'} sees {seen}")
 
 
-def sessions(run: Run) -> None:
+def test_sessions(run: Run) -> None:
     """a connection outlasts its idle time and changes of others, and ends with its password or its user"""
     with streams_cluster(run, "--auth-token-ttl=1", size=1) as cluster, contextlib.ExitStack() as stack:
         address = cluster.broker("n1")
@@ -189,7 +177,7 @@ def sessions(run: Run) -> None:
             expect(is_closed_at_next_request(connection), "a connection outlasts its user")
 
 
-def check_administration(cluster: StreamsCluster) -> None:
+def check_administration(cluster: Cluster) -> None:
     admin_module = library("confluent_kafka.admin")
     admin = admin_module.AdminClient(target(cluster).librdkafka())
 
@@ -226,7 +214,7 @@ def check_administration(cluster: StreamsCluster) -> None:
     expect_audited(cluster, "kafka/DeleteGroups", "consumer_group=mine", result="done", user=ANN[0])
 
 
-def rights(run: Run) -> None:
+def test_rights(run: Run) -> None:
     """without the right, a user can neither read, write, change nor see a topic, nor use a consumer group"""
     with streams_cluster(run, has_tls=True) as cluster:
         add_user(cluster, ANN, "readwrite --topic=shared", "read --topic=readable", "write --topic=writable",
@@ -277,7 +265,7 @@ class Reader:
     waiting: wire.Connection
 
 
-def withdrawn(run: Run) -> None:
+def test_withdrawn(run: Run) -> None:
     """on five nodes, a withdrawn right counts at once: for producers, waiting fetches and members of groups"""
     with (streams_cluster(run, size=5) as cluster, contextlib.ExitStack() as stack,
           concurrent.futures.ThreadPoolExecutor(5) as pool):
@@ -323,7 +311,7 @@ def withdrawn(run: Run) -> None:
         eventually(lambda: cluster.run("role", "grant-permission", ANN[0], "read", "--topic=t"))
 
 
-def insecure(run: Run) -> None:
+def test_insecure(run: Run) -> None:
     """without TLS, Kafka's port beyond loopback keeps a node from starting"""
     client, peer, kafka = free_ports(3)
     flags = ["--data-dir=n1", f"--listen-client-urls=http://127.0.0.1:{client}",
@@ -333,8 +321,3 @@ def insecure(run: Run) -> None:
                            capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     expect(ended.returncode != 0 and "--insecure" in ended.stderr and "--listen-kafka-urls" in ended.stderr,
            f"the node ends with {ended.returncode}: {ended.stderr}")
-
-
-if __name__ == "__main__":
-    main(__doc__, "streams", (logins, certificates, sessions, rights, withdrawn, insecure, commands, metrics),
-         tuple(CLIENTS))

@@ -1,34 +1,32 @@
 """Spark's Structured Streaming, from a topic to files."""
 
 import collections
+import pathlib
 
-from files_cluster import BUCKET, Run
-from installs import maven_libraries
-from secure_cluster import expect
-from spark_jobs import SMALL_JOBS, installed, job, submit
-from spark_network import private_network
-from streams_audit import numbered
-from streams_clients import Target, producer
-from streams_installs import SOURCES, built, go
-from streams_nodes import streams_cluster
-from streams_wire import create_topic
+from tests.harness.checks import expect
+from tests.harness.cluster import BUCKET
+from tests.harness.installs import maven_libraries
+from tests.harness.run import Run
+from tests.spark.jobs import SMALL_JOBS, installed, job, submit
+from tests.streams.audit import numbered
+from tests.streams.clients import Target, producer
+from tests.streams.installs import BUILD, SOURCES
+from tests.streams.wire import create_topic
 
-# Of `streams/spark/pom.xml`.
+# Of `programs/spark/pom.xml`.
 SPARK_VERSION = "4.3"
 
 
-def spark(run: Run) -> None:
+def test_spark(run: Run) -> None:
     """Structured Streaming counts a topic's messages into files while each node in turn is killed: exactly."""
     project, step = SOURCES / "spark" / "pom.xml", run.scaled(10_001)
-    jars = built("spark", [project], lambda place: maven_libraries(place, project))
+    jars = pathlib.Path(maven_libraries(BUILD / "spark", project)).parent
     environment = installed(SPARK_VERSION).environment(run.directory)
-    # The private network reaches no registry.
-    go()
-    with private_network(), streams_cluster(run, has_webhdfs=True) as cluster:
-        cluster.await_files()
+    with run.cluster(ports=("kafka", "s3", "webhdfs")) as cluster:
         create_topic(cluster.brokers(), "t", 6)
         total = step * (2 * len(cluster.members) + 1)
-        command = submit(cluster, "--master", "local[2,4]", "--jars", ",".join(map(str, jars.iterdir())), *SMALL_JOBS,
+        command = submit(cluster, "--master", "local[2,4]", "--jars", ",".join(map(str, jars.glob("*.jar"))),
+                         *SMALL_JOBS,
                          SOURCES / "spark" / "count.py", cluster.brokers(), "t", f"/{BUCKET}/out", str(total))
         with (job(command, environment, run.directory / "spark.log") as program,
               producer("franz-go", Target(cluster.brokers(), run.directory), "t") as source):

@@ -2,21 +2,20 @@
 
 import difflib
 import json
-import pathlib
 import re
 import shlex
 import subprocess
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from secure_cluster import expect
-from streams_basics import for_each
-from streams_clients import Target, consumer
-from streams_installs import java
-from streams_kafka import TOOLS, Tools, kafka_tools, real_kafka
-from streams_kills import stable
-from streams_nodes import streams_cluster
-from streams_wire import batch, leader, now_ms
+from tests.harness.checks import TIMEOUT_SECONDS, expect
+from tests.harness.paths import ROOT
+from tests.harness.run import Run
+from tests.streams.clients import Target, consumer
+from tests.streams.installs import java
+from tests.streams.kafka import TOOLS, Tools, kafka_tools, real_kafka
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_basics import for_each
+from tests.streams.test_kills import stable
+from tests.streams.wire import batch, leader, now_ms
 
 # `fill`, `join` and `leave` are done by a producer and by a consumer of the group `g`.
 SCRIPT = """
@@ -116,7 +115,7 @@ OTHERS = {
     "reassign-partitions --list": UNSUPPORTED,
     "transactions list": UNSUPPORTED,
 }
-DOCUMENT = pathlib.Path(__file__).resolve().parent.parent / "docs" / "streams.md"
+DOCUMENT = ROOT / "docs" / "streams.md"
 
 
 def transcript(tools: Tools, target: Target) -> list[tuple[str, list[str]]]:
@@ -147,7 +146,7 @@ def transcript(tools: Tools, target: Target) -> list[tuple[str, list[str]]]:
     return printed
 
 
-def tools(run: Run) -> None:
+def test_tools(run: Run) -> None:
     """Kafka's tools print for Synod what they print for Kafka, or docs/streams.md has the difference."""
     with kafka_tools(run.directory) as running:
         with streams_cluster(run, size=1) as cluster:
@@ -166,7 +165,7 @@ def tools(run: Run) -> None:
     expect(not missing, f"{DOCUMENT.name} lacks {missing}")
 
 
-def other_tools(run: Run) -> None:
+def test_other_tools(run: Run) -> None:
     """The rest of Kafka's tools work, or fail at once because Synod lacks their call."""
     with streams_cluster(run) as cluster, kafka_tools(run.directory) as running:
         brokers, document = cluster.brokers(), DOCUMENT.read_text()

@@ -4,16 +4,15 @@ import contextlib
 import time
 from typing import Any
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import Run
-from files_tools import clean_environment, output_of
-from secure_cluster import eventually, expect
-from streams_audit import expect_exactly, in_log_order, numbered
-from streams_clients import CODECS, Target, consume, consumer, produce
-from streams_cluster_nodes import findings
-from streams_installs import library
-from streams_nodes import streams_cluster
-from streams_wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.processes import clean_environment, output_of
+from tests.harness.run import Run
+from tests.streams.audit import expect_exactly, in_log_order, numbered
+from tests.streams.clients import CODECS, Target, consume, consumer, produce
+from tests.streams.installs import library
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_cluster import findings
+from tests.streams.wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
 
 HOUR_MS = 3_600_000
 OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE = 1, 3, 5
@@ -42,7 +41,7 @@ def append(brokers: str, topic: str, batches: list[bytes]) -> None:
             expect(error == 0, f"producing to {topic} has error {error}")
 
 
-def retention(run: Run) -> None:
+def test_retention(run: Run) -> None:
     """Messages leave by the time since their arrival, and by size, also after a change. Offsets never go back."""
     size, old = 100_000, now_ms() - 30 * 24 * HOUR_MS
     with streams_cluster(run) as cluster:
@@ -74,7 +73,7 @@ def retention(run: Run) -> None:
             expect(connection.produce("forever", batch([b"next"])) == (0, 50), "an emptied partition begins anew")
 
 
-def topic_settings(run: Run) -> None:
+def test_topic_settings(run: Run) -> None:
     """The settings of sizes and timestamps have their effect, and those of Kafka's files are accepted."""
     with streams_cluster(run) as cluster:
         brokers, now = cluster.brokers(), now_ms()
@@ -103,7 +102,7 @@ def topic_settings(run: Run) -> None:
         expect(own == {"retention.ms": "5000"}, f"AlterConfigs does not replace all settings: {own}")
 
 
-def delete_records(run: Run) -> None:
+def test_delete_records(run: Run) -> None:
     """Consumers begin at the new start, also within a batch, and at the next leader. A new topic begins at 0."""
     with streams_cluster(run) as cluster:
         target, client = Target(cluster.brokers(), run.directory), admin(cluster.brokers())
@@ -123,7 +122,7 @@ def delete_records(run: Run) -> None:
         expect_exactly(consume("java", target, "t", "java", 2000), 2000)
 
 
-def recreate(run: Run) -> None:
+def test_recreate(run: Run) -> None:
     """A topic's name is free only once its data group refuses the old topic, and new topics avoid a lost group."""
     def delete(broker: str) -> None:
         with Connection(broker) as connection:
@@ -154,7 +153,7 @@ def recreate(run: Run) -> None:
         expect(bounds(brokers, "t") == (0, 0), "a new topic is not empty")
 
 
-def add_partitions(run: Run) -> None:
+def test_add_partitions(run: Run) -> None:
     """New partitions take messages at once, and the old ones keep theirs."""
     with streams_cluster(run) as cluster:
         target, client = Target(cluster.brokers(), run.directory), admin(cluster.brokers())
@@ -174,7 +173,7 @@ def add_partitions(run: Run) -> None:
         expect({it.partition for it in read} == set(range(7)), "a partition has no messages")
 
 
-def seek(run: Run) -> None:
+def test_seek(run: Run) -> None:
     """A time leads to the first message at or after it: within compressed batches, and if times are out of order."""
     kafka, calls, base = library("confluent_kafka"), library("confluent_kafka.admin"), now_ms() - HOUR_MS
     times = [base + 10 * it + run.chance.randrange(300) for it in range(500)]

@@ -8,9 +8,8 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
-from cluster import TIMEOUT_SECONDS
-from secure_cluster import Failed, eventually, expect
-from streams_installs import library
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
+from tests.streams.installs import library
 
 T = TypeVar("T")
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR = 0, 1, 2, 3, 8, 9, 10

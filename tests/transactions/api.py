@@ -8,9 +8,9 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from files_cluster import BUCKET
-from files_http import BROKEN
-from secure_cluster import Failed, expect
+from tests.harness.checks import Failed, expect
+from tests.harness.cluster import BUCKET
+from tests.harness.s3 import BROKEN
 
 # Longer than a node waits before it gives a request up.
 RESPONSE_SECONDS = 30

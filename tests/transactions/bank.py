@@ -3,18 +3,17 @@
 import collections
 import contextlib
 import dataclasses
-import importlib
 import itertools
 import json
-import logging
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from files_cluster import BUCKET
-from files_http import KIB, Content
-from secure_cluster import ZOOKEEPER_PORT, expect
-from transactions_cluster import PORTS, CommitCluster
-from transactions_http import DEFAULT, Commit, Key, Outcome
+from tests.harness.checks import expect
+from tests.harness.cluster import BUCKET, ZOOKEEPER_PORT, Cluster
+from tests.harness.s3 import KIB, Content
+from tests.transactions.api import DEFAULT, Commit, Key, Outcome
+from tests.transactions.nodes import PORTS, connect
+from tests.zookeeper.installs import kazoo
 
 TEAMS = [name for name in PORTS if name != DEFAULT]
 ZNODE_PATH = "/account"
@@ -61,9 +60,8 @@ class Transfer:
 
 
 @contextlib.contextmanager
-def zookeeper_session(cluster: CommitCluster, node: str) -> Iterator[Any]:
-    logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    client = importlib.import_module("kazoo.client").KazooClient(f"{cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30)
+def zookeeper_session(cluster: Cluster, node: str) -> Iterator[Any]:
+    client = kazoo("client").KazooClient(f"{cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30)
     try:
         client.start(timeout=60)
         yield client
@@ -72,11 +70,11 @@ def zookeeper_session(cluster: CommitCluster, node: str) -> Iterator[Any]:
         client.close()
 
 
-def open_accounts(cluster: CommitCluster) -> None:
+def open_accounts(cluster: Cluster) -> None:
     with zookeeper_session(cluster, "n1") as client:
         client.create(ZNODE_PATH)
     opening = Commit(dict.fromkeys(ACCOUNTS, str(OPENING_BALANCE)))
-    expect(cluster.connect("n1").commit(opening) == Outcome.COMMITTED, "the accounts are not opened")
+    expect(connect(cluster, "n1").commit(opening) == Outcome.COMMITTED, "the accounts are not opened")
 
 
 def check_sum(balances: Mapping[Key, str], who: str) -> None:
@@ -88,12 +86,12 @@ def check_sum(balances: Mapping[Key, str], who: str) -> None:
 class Books:
     """What a node serves of a cluster on which no client works."""
 
-    def __init__(self, cluster: CommitCluster, node: str, transfers: Collection[Transfer]) -> None:
+    def __init__(self, cluster: Cluster, node: str, transfers: Collection[Transfer]) -> None:
         self.cluster, self.node, self.transfers = cluster, node, transfers
-        self.balances = cluster.connect(node).read(ACCOUNTS)
-        self.entries = {Key(space, name) for space in PORTS for name in cluster.connect(node, space).range(ENTRIES)}
+        self.balances = connect(cluster, node).read(ACCOUNTS)
+        self.entries = {Key(space, name) for space in PORTS for name in connect(cluster, node, space).range(ENTRIES)}
         # The first word of each id's value.
-        self.ids = {key.removeprefix(IDS): value.split()[0] for key, value in cluster.connect(node).range(IDS).items()}
+        self.ids = {key.removeprefix(IDS): value.split()[0] for key, value in connect(cluster, node).range(IDS).items()}
         self.done = {it.name: it for it in transfers if self.entries & it.entries().keys()}
 
     def check(self, who: str) -> None:

@@ -6,10 +6,9 @@ import subprocess
 from collections.abc import Mapping
 from typing import Any
 
-from files_cluster import BUCKET
-from secure_cluster import CLIENT_PORT, expect
-from transactions_cluster import CommitCluster
-from transactions_http import (
+from tests.harness.checks import expect
+from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
+from tests.transactions.api import (
     COMMIT_PATH,
     OUTCOME_HEADER,
     RESPONSE_SECONDS,
@@ -20,6 +19,7 @@ from transactions_http import (
     outcome_of,
     result_of,
 )
+from tests.transactions.nodes import connect
 
 CURL_CANNOT_CONNECT = 7
 
@@ -27,9 +27,9 @@ CURL_CANNOT_CONNECT = 7
 class Client(abc.ABC):
     name = ""
 
-    def __init__(self, cluster: CommitCluster) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        self.connections = {node: cluster.connect(node) for node in cluster.members}
+        self.connections = {node: connect(cluster, node) for node in cluster.members}
 
     @abc.abstractmethod
     def commit(self, node: str, commit: Commit) -> Outcome:
@@ -72,7 +72,7 @@ class Rust(Client):
 
     name = "synod-client"
 
-    def __init__(self, cluster: CommitCluster, program: str, first: str) -> None:
+    def __init__(self, cluster: Cluster, program: str, first: str) -> None:
         super().__init__(cluster)
         nodes = sorted(cluster.members, key=lambda node: node != first)
         endpoints = ",".join(f"{cluster.host(node)}:{CLIENT_PORT}" for node in nodes)

@@ -7,11 +7,10 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
-from cluster import TIMEOUT_SECONDS
-from files_cluster import in_parallel
-from secure_cluster import Failed, eventually, expect
-from transactions_cluster import INTENTS, CommitCluster
-from transactions_http import Commit, Connection, Key, NoResult, Outcome, encoded
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, in_parallel
+from tests.harness.cluster import Cluster
+from tests.transactions.api import Commit, Connection, Key, NoResult, Outcome, encoded
+from tests.transactions.nodes import INTENTS, connect, gauge
 
 # The key spaces that a `Load` writes.
 PAIR = ("orders", "billing")
@@ -65,7 +64,7 @@ class Threads:
 class Load:
     """Clients that commit through one node. Each commit creates a key of its own in both key spaces of `PAIR`."""
 
-    def __init__(self, cluster: CommitCluster, node: str, is_three_phase: bool,
+    def __init__(self, cluster: Cluster, node: str, is_three_phase: bool,
                  tokens: Mapping[str, str] | None = None) -> None:
         self.cluster, self.node, self.is_three_phase, self.tokens = cluster, node, is_three_phase, tokens or {}
         self.prefix = f"load/{time.monotonic_ns()}/"
@@ -78,7 +77,7 @@ class Load:
 
     def client(self, number: int) -> Iterator[None]:
         """Ends once its node is lost, or refuses it for good."""
-        connection = self.cluster.connect(self.node)
+        connection = connect(self.cluster, self.node)
         for sent in itertools.count():
             name = f"{self.prefix}{number}/{sent}"
             self.recent[number] = [*self.recent.get(number, [])[-1:], name]
@@ -106,7 +105,7 @@ class Load:
 
     def has_intents(self, hosts: Mapping[str, Sequence[str]]) -> bool:
         """Whether there are intents on the first of the running hosts."""
-        return any(self.cluster.gauge(INTENTS, it, [self.host_of(it, hosts)]) for it in PAIR)
+        return any(gauge(self.cluster, INTENTS, it, [self.host_of(it, hosts)]) for it in PAIR)
 
     def host_of(self, key_space: str, hosts: Mapping[str, Sequence[str]]) -> str:
         return next(it for it in hosts[key_space] if it != self.node and it in self.cluster.processes)
@@ -114,7 +113,7 @@ class Load:
     def unlocked_at(self, node: str, request: Request) -> float:
         """Makes a request for each key that may have an intent, all at once. Returns when the last has succeeded."""
         def succeeded_at(key: Key) -> float:
-            return retry(lambda: request(self.cluster.connect(node, key.key_space), key.name))
+            return retry(lambda: request(connect(self.cluster, node, key.key_space), key.name))
 
         keys = [Key(key_space, name) for key_space in PAIR for names in list(self.recent.values()) for name in names]
         return max(in_parallel(succeeded_at, keys, len(keys)))
@@ -129,7 +128,7 @@ class Load:
         expect(not refused & anywhere, f"these commits were refused, and took effect: {refused & anywhere}")
 
     def check_at(self, node: str) -> None:
-        self.check({it: self.cluster.connect(node, it) for it in PAIR})
+        self.check({it: connect(self.cluster, node, it) for it in PAIR})
 
 
 def get(connection: Connection, key: str) -> object:

@@ -9,10 +9,13 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from files_backup import lose_all_disks, restore_words
-from files_cluster import BUCKET
-from secure_cluster import Failed, eventually, expect
-from transactions_bank import (
+from tests.files.test_backups import lose_all_disks, restore_words
+from tests.harness.cargo import example
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
+from tests.transactions.api import DEFAULT, Commit, NoResult, Outcome
+from tests.transactions.bank import (
     ACCOUNTS,
     RECEIPTS,
     TEAMS,
@@ -24,10 +27,17 @@ from transactions_bank import (
     check_sum,
     open_accounts,
 )
-from transactions_clients import Client, Curl, Python, Rust
-from transactions_cluster import DECISIONS, PORTS, CommitCluster, Run
-from transactions_http import DEFAULT, Commit, NoResult, Outcome
-from transactions_load import RETRY_SECONDS, Threads
+from tests.transactions.clients import Client, Curl, Python, Rust
+from tests.transactions.load import RETRY_SECONDS, Threads
+from tests.transactions.nodes import (
+    DECISIONS,
+    PORTS,
+    await_key_spaces,
+    await_nothing_left,
+    commit_cluster,
+    connect,
+    gauge,
+)
 
 TRANSFERS_PER_KILL = 500
 KILLS_MIN = 4
@@ -153,11 +163,11 @@ class Teller:
         return eventually(lambda: self.client.commit(self.any_node(), commit))
 
 
-def add_up(cluster: CommitCluster, history: History, chance: random.Random) -> Iterator[None]:
+def add_up(cluster: Cluster, history: History, chance: random.Random) -> Iterator[None]:
     while True:
         node = chance.choice(cluster.running())
         try:
-            check_sum(cluster.connect(node).read(ACCOUNTS), f"a read at {node}")
+            check_sum(connect(cluster, node).read(ACCOUNTS), f"a read at {node}")
             history.events.append("reads of all accounts")
         except NoResult as error:
             history.note(error)
@@ -165,7 +175,7 @@ def add_up(cluster: CommitCluster, history: History, chance: random.Random) -> I
         yield
 
 
-def look_for_receipts(cluster: CommitCluster, history: History, chance: random.Random) -> Iterator[None]:
+def look_for_receipts(cluster: Cluster, history: History, chance: random.Random) -> Iterator[None]:
     """Whoever has seen the newest receipt finds its entry, and the reverse. Each request asks another node."""
     def has_file(transfer: Transfer) -> bool:
         response = cluster.gateway(chance.choice(cluster.running())).request(
@@ -175,7 +185,7 @@ def look_for_receipts(cluster: CommitCluster, history: History, chance: random.R
         return response.status == 200
 
     def has_entry(transfer: Transfer) -> bool:
-        return bool(cluster.connect(chance.choice(cluster.running())).read([min(transfer.entries())]))
+        return bool(connect(cluster, chance.choice(cluster.running())).read([min(transfer.entries())]))
 
     while True:
         for transfer in history.with_receipt[-1:]:
@@ -191,9 +201,9 @@ def look_for_receipts(cluster: CommitCluster, history: History, chance: random.R
 class Watcher:
     """`synod watch` on all keys of a key space, from now on."""
 
-    def __init__(self, cluster: CommitCluster, key_space: str) -> None:
+    def __init__(self, cluster: Cluster, key_space: str) -> None:
         self.key_space, self.path = key_space, cluster.directory / f"watched-{key_space}"
-        first = cluster.connect("n1", key_space).revision("any") + 1
+        first = connect(cluster, "n1", key_space).revision("any") + 1
         command = cluster.command("--output=json", "watch", "--all", f"--from={first}", port=PORTS[key_space],
                                   user=None)
         with open(self.path, "wb") as output:
@@ -211,8 +221,9 @@ class Watcher:
 class Disturbances:
     """Kills and backups, spread over the transfers."""
 
-    def __init__(self, run: Run, cluster: CommitCluster, history: History, tellers: list[Teller]) -> None:
+    def __init__(self, run: Run, cluster: Cluster, history: History, tellers: list[Teller]) -> None:
         self.run, self.cluster, self.history, self.tellers = run, cluster, history, tellers
+        self.transfers = run.scaled(10_000)
         # Each backup's name, and the number of transfers that were committed before it began.
         self.backups: dict[str, int] = {}
 
@@ -220,8 +231,8 @@ class Disturbances:
         def await_transfers(count: int) -> None:
             threads.await_count(lambda: len(self.history.committed), count, lambda: list(self.history.errors))
 
-        kills = max(KILLS_MIN, self.run.transfers // TRANSFERS_PER_KILL)
-        step = -(-self.run.transfers // kills)
+        kills = max(KILLS_MIN, self.transfers // TRANSFERS_PER_KILL)
+        step = -(-self.transfers // kills)
         for number in itertools.count():
             if number >= kills and "settled" in self.history.events:
                 break
@@ -235,7 +246,7 @@ class Disturbances:
             self.cluster.start(victim)
             if number % KILLS_PER_BACKUP == 1:
                 self.back_up()
-        await_transfers(self.run.transfers)
+        await_transfers(self.transfers)
 
     def asked_node(self) -> str:
         def find() -> str:
@@ -252,37 +263,45 @@ class Disturbances:
         self.history.events.append("backups")
 
 
-def check_backup(cluster: CommitCluster, history: History, name: str, committed_before: int) -> None:
+def check_backup(cluster: Cluster, history: History, name: str, committed_before: int) -> None:
     lose_all_disks(cluster)
     cluster.run(*restore_words(cluster, name))
     cluster.start("n1")
-    cluster.await_key_spaces()
+    await_key_spaces(cluster)
     books = Books(cluster, "n1", history.transfers)
     books.check(f"the backup {name}")
     lost = [it.name for it in history.committed[:committed_before] if it.name not in books.done]
     expect(not lost, f"the backup {name} lacks {lost}")
-    cluster.await_nothing_left()
+    await_nothing_left(cluster)
 
 
-def transfers(run: Run) -> None:
-    """Transfers between accounts in four key spaces and a znode, with files as receipts, while nodes are killed."""
-    history = History()
-    with run.cluster(TEAMS) as cluster, contextlib.ExitStack() as programs:
+def test_transfers(run: Run) -> None:
+    """Transfers between accounts in four key spaces and a znode, with files as receipts, while nodes are killed.
+
+    - Every `Read` of all accounts has the same sum. Whoever has seen a receipt finds its keys, and the reverse.
+    - On every node, balances, ids and receipts are those of whole transfers, and agree with what each client was told.
+    - `synod txn --outcome` settles every unknown commit with an id. A retry has the same outcome and changes nothing.
+    - `synod watch` prints each transfer as one revision of each of its key spaces.
+    - Each backup restores whole transfers, including all that were acknowledged before it began.
+    - In the end, the gauges of intents and decisions are 0 on every replica, and all ids are there.
+    """
+    history, program = History(), str(example("transfers"))
+    with commit_cluster(run, TEAMS) as cluster, contextlib.ExitStack() as programs:
         open_accounts(cluster)
         watchers = [programs.enter_context(contextlib.closing(Watcher(cluster, it))) for it in PORTS]
         clients: list[Client] = [Python(cluster), Python(cluster), Curl(cluster)]
-        clients += [programs.enter_context(contextlib.closing(Rust(cluster, run.rust_client, first)))
+        clients += [programs.enter_context(contextlib.closing(Rust(cluster, program, first)))
                     for first in cluster.members[:3]]
         tellers = [Teller(client, history, run.chance.random()) for client in clients]
         readers = [it(cluster, history, random.Random(run.chance.random())) for it in (add_up, look_for_receipts)]
         disturbances = Disturbances(run, cluster, history, tellers)
         with Threads([*(it.work(number) for number, it in enumerate(tellers)), *readers]) as threads:
             disturbances.carry_out(threads)
-            expect(cluster.gauge(DECISIONS, DEFAULT, cluster.members) > 0, f"{DECISIONS} counts no decisions")
+            expect(gauge(cluster, DECISIONS, DEFAULT, cluster.members) > 0, f"{DECISIONS} counts no decisions")
         run.say(history.summary())
         expect(all(it.committed for it in tellers), "a client has committed nothing")
         expect("reads of all accounts" in history.events, f"no read of all accounts succeeds: {history.errors}")
-        cluster.await_nothing_left()
+        await_nothing_left(cluster)
         for node in cluster.members:
             books = Books(cluster, node, history.transfers)
             books.check(node)

@@ -12,6 +12,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from tests.harness.checks import Fatal
+
 WORDS = "ruok isro srvr stat mntr conf envi cons dump wchs wchc wchp dirs hash gtmk what".split()
 # Each is followed by the words that show what it has reset.
 RESETS = "crst cons srvr srst srvr".split()
@@ -40,7 +42,7 @@ PLACEHOLDERS = [
     (r"Dir=/.*", "Dir=PATH"),
     (r"Sets \(\d+\)", "Sets (N)"),
     (r"^\d+ expire at \w{3} \w{3} \d\d \d\d:\d\d:\d\d \w+ \d{4}:$", "N expire at DATE:"),
-    (r"^server\.\d+=127\.0\.0\.1:\d+:\d+:participant$", "SERVER"),
+    (r"^server\.\d+=127[\d.]+:\d+:\d+:participant$", "SERVER"),
 ]
 
 
@@ -50,16 +52,17 @@ class Server:
 
     port: int
     admin_port: int
+    host: str = "127.0.0.1"
 
     def word(self, letters: bytes, closes: bool = False) -> str:
-        with socket.create_connection(("127.0.0.1", self.port), timeout=30) as line:
+        with socket.create_connection((self.host, self.port), timeout=30) as line:
             line.sendall(letters)
             if closes:
                 line.shutdown(socket.SHUT_WR)
             return b"".join(iter(lambda: line.recv(65536), b"")).decode()
 
     def get(self, path: str) -> tuple[int, str]:
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin_port, timeout=30)) as line:
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.admin_port, timeout=30)) as line:
             line.request("GET", path)
             response = line.getresponse()
             return response.status, response.read().decode()
@@ -71,7 +74,7 @@ class Server:
                 if text in self.word(letters) and self.get("/commands")[0] == 200:
                     return
             time.sleep(0.1)
-        raise SystemExit(f"{letters.decode()} on port {self.port} never has {text!r}")
+        raise Fatal(f"{letters.decode()} on port {self.port} never has {text!r}")
 
 
 def sized(data: bytes) -> bytes:
@@ -81,7 +84,7 @@ def sized(data: bytes) -> bytes:
 @contextlib.contextmanager
 def client(server: Server, watches: int) -> Iterator[None]:
     """A session with a znode and a watch of each kind, and so many more watches."""
-    with socket.create_connection(("127.0.0.1", server.port), timeout=30) as line, line.makefile("rb") as responses:
+    with socket.create_connection((server.host, server.port), timeout=30) as line, line.makefile("rb") as responses:
         def ask(frame: bytes) -> None:
             line.sendall(sized(frame))
             responses.read(int.from_bytes(responses.read(4)))

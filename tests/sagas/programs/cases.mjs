@@ -1,4 +1,4 @@
-// Sends the requests of dtm's JavaScript client, which npm does not have. `sagas_clients.py` describes input and output.
+// Sends the requests of dtm's JavaScript client, which npm does not have. `test_clients.py` describes input and output.
 
 const [base, service] = process.argv.slice(2);
 

@@ -1,4 +1,4 @@
-"""Runs each kind of transaction that dtm's Python client has. `sagas_clients.py` describes input and output."""
+"""Runs each kind of transaction that dtm's Python client has. `test_clients.py` describes input and output."""
 
 import sys
 from collections.abc import Callable

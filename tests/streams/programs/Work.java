@@ -12,7 +12,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Produces or consumes with Kafka's own client. `streams_clients.py` describes the command line. */
+/** Produces or consumes with Kafka's own client. `../clients.py` describes the command line. */
 public class Work {
     static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in, UTF_8));
 

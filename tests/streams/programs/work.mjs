@@ -1,4 +1,4 @@
-// Produces or consumes with one of two libraries. `streams_clients.py` describes the command line.
+// Produces or consumes with one of two libraries. `../clients.py` describes the command line.
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-"""Produces or consumes with one of three libraries. `streams_clients.py` describes the command line."""
+"""Produces or consumes with one of three libraries. `../clients.py` describes the command line."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-// Command work sends the requests that clients/README.md describes through etcd's Go client, until
+// Command work sends the requests that test_libraries.py describes through etcd's Go client, until
 // standard input ends.
 package main
 

@@ -24,7 +24,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 
-/** Sends the requests that clients/README.md describes through jetcd, until standard input ends. */
+/** Sends the requests that test_libraries.py describes through jetcd, until standard input ends. */
 public final class Work {
     private static final int RETRIES_MAX = 5000;
     private static final int RETRY_PAUSE_MS = 20;

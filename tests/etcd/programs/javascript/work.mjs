@@ -1,4 +1,4 @@
-// Works on a cluster through `etcd3`, as clients/README.md tells, until standard input ends.
+// Works on a cluster through `etcd3`, as test_libraries.py tells, until standard input ends.
 import assert from 'node:assert/strict';
 import { Etcd3 } from 'etcd3';
 

@@ -1,4 +1,4 @@
-"""Sends the requests that clients/README.md describes through `aetcd`, until standard input ends."""
+"""Sends the requests that test_libraries.py describes through `aetcd`, until standard input ends."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-// `sagas_clients.py` describes input and output.
+// `test_clients.py` describes input and output.
 package main
 
 import (

@@ -1,4 +1,4 @@
-//! Works on a cluster through `etcd-client`, as clients/README.md tells, until standard input ends.
+//! Works on a cluster through `etcd-client`, as test_libraries.py tells, until standard input ends.
 
 use etcd_client::{
     Client, Compare, CompareOp, ConnectOptions, Error, GetOptions, LockOptions, ProclaimOptions,
@@ -282,7 +282,7 @@ async fn main() {
         eprintln!("{panic}");
         std::process::exit(1);
     }));
-    let variable = |name| std::env::var(name).expect("clients/run sets it");
+    let variable = |name| std::env::var(name).expect("test_libraries.py sets it");
     let endpoints = variable("WORK_ENDPOINTS");
     let endpoints: Vec<&str> = endpoints.split(',').collect();
     let options = ConnectOptions::new().with_connect_timeout(Duration::from_secs(2));

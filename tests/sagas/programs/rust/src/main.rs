@@ -1,6 +1,6 @@
 //! Passes calls through the example's barrier. `sagas_barriers.py` describes input and output.
 
-#[path = "../../../../docs/examples/sagas/barrier.rs"]
+#[path = "../../../../../docs/examples/sagas/barrier.rs"]
 mod barrier;
 
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! Produces or consumes with `rdkafka`. `streams_clients.py` describes the command line.
+//! Produces or consumes with `rdkafka`. `tests/streams/clients.py` describes the command line.
 
 use std::time::Duration;
 use std::{env, io, process, thread};

@@ -1,0 +1,48 @@
+"""The scripts in bench/ and `peers/run` run to their end. The figures of such short runs say little.
+
+They download and build what they compare with, so they run in the machine's network.
+"""
+
+import tempfile
+
+import pytest
+
+from tests.harness import cargo
+from tests.harness.installs import run_outside
+from tests.harness.paths import ROOT, TARGET
+
+pytestmark = pytest.mark.alone
+
+# DIRECTORY is on a real disk. ENGINE is the release build with the feature `compute`.
+SHORT = "--rounds=1 --seconds=1 --directory=DIRECTORY"
+COMMANDS = {
+    "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY",
+    "etcd-values": "bench/compare-etcd.sh 1 1 DIRECTORY etcd-client:64 bench/values/64-kib.toml:16 "
+                   "bench/values/1-mib.toml:16 bench/values/inserts.toml:64",
+    "zookeeper": "env WARM_SECONDS=1 bench/compare-zookeeper.sh 1 1 DIRECTORY puts:1024:11",
+    "znodes": "env WARM_SECONDS=1 LOAD_ONCE=1 bench/compare-zookeeper.sh 2 1 DIRECTORY bench/znodes/in-turn.toml:32:11",
+    "handovers": "bench/compare-handovers.sh 1 1 DIRECTORY",
+    "logins": "bench/compare-logins.sh 1 100 DIRECTORY",
+    "authentication": "bench/compare-authentication.sh 2 DIRECTORY",
+    "s3": f"bench/s3/compare.py {SHORT} --clients=4 --sizes=4KiB,8MiB --names=2000 --parts=100 --stream-size=1MiB",
+    "hadoop": "bench/hadoop/compare.py --rounds=1 --large-mib=16 --files=20 --directory=DIRECTORY",
+    "queries": f"bench/compute/queries.py {SHORT} --factor=0.01 --synod=ENGINE",
+    "sort": "bench/compute/sort.py --rounds=1 --mib=16 --directory=DIRECTORY --synod=ENGINE",
+    "isolation": f"bench/isolation.py {SHORT} --factor=0.01 --synod=ENGINE values upload query",
+    "console": f"bench/console.py {SHORT}",
+    "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
+    "streams": f"bench/streams.py {SHORT} --warm-up=5",
+    "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
+    "walk": "cargo run --locked --release -p synod-objects --features=measure --example=walk DIRECTORY 10000",
+    "peers": "peers/run time 1",
+}
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_runs(name: str) -> None:
+    line = COMMANDS[name]
+    engine = cargo.synod(is_release=True, has_engine="ENGINE" in line)
+    # Leaves the build without the engine in `release/`, where the scripts expect it.
+    cargo.cargo("build", "--release")
+    with tempfile.TemporaryDirectory(dir=TARGET) as directory:
+        run_outside([it.replace("DIRECTORY", directory).replace("ENGINE", engine) for it in line.split()], cwd=ROOT)
