@@ -227,10 +227,8 @@ def test_retention_under_load(run: Run) -> None:
 def test_full_disk(run: Run) -> None:
     """A producer at full speed is refused in time also if only a follower's disk fills up, and nothing else is."""
     # How soon the leader hears of it depends on the phases of the nodes' timers.
-    for number in range(run.scaled(8)):
-        directory = run.directory / str(number)
-        directory.mkdir()
-        fill_a_follower(dataclasses.replace(run, directory=directory))
+    for _ in range(run.scaled(8)):
+        fill_a_follower(run)
 
 
 def fill_a_follower(run: Run) -> None:
@@ -243,9 +241,15 @@ def fill_a_follower(run: Run) -> None:
         ballast = f"/proc/{cluster.processes[follower].pid}/cwd/{follower}/ballast"
         with open(ballast, "wb") as file:
             os.posix_fallocate(file.fileno(), 0, DISK_BYTES // 3)
-        codes = flood(cluster, "bulk", DISK_BYTES)
+        codes: collections.Counter[int] = collections.Counter()
+
+        def stays_refused() -> None:
+            """The follower regains some space when it truncates its log, and then takes messages again."""
+            codes.update(flood(cluster, "bulk", DISK_BYTES))
+            expect("messages-refused" in findings(cluster), "there is no finding")
+
+        eventually(stays_refused)
         expect(set(codes) == {0, POLICY_VIOLATION}, f"producing has the error codes {codes}")
-        eventually(lambda: expect("messages-refused" in findings(cluster), "there is no finding"))
         with leader(brokers, "bulk") as connection:
             expect(connection.offset("bulk") == codes[0], "not exactly the acknowledged messages are written")
             expect(connection.fetch("bulk", 0)[1] != [], "consumers are refused")
