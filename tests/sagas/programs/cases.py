@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from dtmcli import msg, saga, tcc, utils  # type: ignore[import-not-found]
+from dtmcli import msg, saga, tcc, utils
 
 BASE, SERVICE = sys.argv[1:3]
 

@@ -66,9 +66,10 @@ def confluent() -> None:
 
 def python_settings() -> dict[str, Any]:
     """kafka-python and aiokafka use the same names."""
-    given = {"bootstrap_servers": BROKERS.split(","), "security_protocol": PROTOCOL, "sasl_mechanism": MECHANISM,
-             "sasl_plain_username": USER, "sasl_plain_password": PASSWORD,
-             "ssl_context": CA and ssl.create_default_context(cafile=CA)}
+    given: dict[str, Any] = {
+        "bootstrap_servers": BROKERS.split(","), "security_protocol": PROTOCOL, "sasl_mechanism": MECHANISM,
+        "sasl_plain_username": USER, "sasl_plain_password": PASSWORD,
+        "ssl_context": CA and ssl.create_default_context(cafile=CA)}
     if ACTION == "produce":
         given |= {"enable_idempotence": True, "compression_type": None if ARGUMENT == "none" else ARGUMENT}
     else:
@@ -119,4 +120,7 @@ async def aiokafka() -> None:
             sent.add_done_callback(lambda it, key=key: fail(it.exception()) if it.exception() else say(key.decode()))
 
 
-{"confluent-kafka": confluent, "kafka-python": kafka_python, "aiokafka": lambda: asyncio.run(aiokafka())}[LIBRARY]()
+if LIBRARY == "aiokafka":
+    asyncio.run(aiokafka())
+else:
+    {"confluent-kafka": confluent, "kafka-python": kafka_python}[LIBRARY]()

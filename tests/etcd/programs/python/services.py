@@ -1,5 +1,7 @@
 """Calls of etcd's Lock and Election services through `grpcio`, because `aetcd` has none."""
 
+from typing import Any
+
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 STRING, BYTES, INT64, MESSAGE = (
@@ -10,7 +12,7 @@ STRING, BYTES, INT64, MESSAGE = (
 )
 
 # The fields of each message, by number. Protobuf allows to leave out fields that the program does not use.
-MESSAGES = {
+MESSAGES: dict[str, dict[int, tuple[str, Any]]] = {
     "LockRequest": {1: ("name", BYTES), 2: ("lease", INT64)},
     "LockResponse": {2: ("key", BYTES)},
     "UnlockRequest": {1: ("key", BYTES)},
@@ -26,7 +28,7 @@ MESSAGES = {
 }
 
 
-def _classes():
+def _classes() -> dict[str, Any]:
     file = descriptor_pb2.FileDescriptorProto(name="services.proto", package="work", syntax="proto3")
     for name, fields in MESSAGES.items():
         message = file.message_type.add(name=name)
@@ -44,7 +46,7 @@ def _classes():
 CLASSES = _classes()
 
 
-async def call(channel, method, request, answer, **fields):
+async def call(channel: Any, method: str, request: str, answer: str, **fields: Any) -> Any:
     """Calls `method` with a request that has these fields. Returns the response."""
     stub = channel.unary_unary(
         method,
@@ -54,26 +56,26 @@ async def call(channel, method, request, answer, **fields):
     return await stub(CLASSES[request](**fields), timeout=20)
 
 
-def lock(channel, name, lease):
+def lock(channel: Any, name: bytes, lease: int) -> Any:
     return call(channel, "/v3lockpb.Lock/Lock", "LockRequest", "LockResponse", name=name, lease=lease)
 
 
-def unlock(channel, key):
+def unlock(channel: Any, key: bytes) -> Any:
     return call(channel, "/v3lockpb.Lock/Unlock", "UnlockRequest", "Empty", key=key)
 
 
-def campaign(channel, name, lease, value):
+def campaign(channel: Any, name: bytes, lease: int, value: bytes) -> Any:
     return call(channel, "/v3electionpb.Election/Campaign", "CampaignRequest", "CampaignResponse",
                 name=name, lease=lease, value=value)
 
 
-def leader(channel, name):
+def leader(channel: Any, name: bytes) -> Any:
     return call(channel, "/v3electionpb.Election/Leader", "LeaderRequest", "LeaderResponse", name=name)
 
 
-def proclaim(channel, leader_key, value):
+def proclaim(channel: Any, leader_key: Any, value: bytes) -> Any:
     return call(channel, "/v3electionpb.Election/Proclaim", "ProclaimRequest", "Empty", leader=leader_key, value=value)
 
 
-def resign(channel, leader_key):
+def resign(channel: Any, leader_key: Any) -> Any:
     return call(channel, "/v3electionpb.Election/Resign", "ResignRequest", "Empty", leader=leader_key)

@@ -4,6 +4,8 @@ import asyncio
 import json
 import os
 import sys
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 import aetcd
 import grpc
@@ -15,11 +17,11 @@ RETRIES_MAX = 5000
 RETRY_PAUSE_SECONDS = 0.02
 
 
-def say(**line):
+def say(**line: object) -> None:
     print(json.dumps(line), flush=True)
 
 
-def client():
+def client() -> Any:
     """Connects to all endpoints. The library accepts one address, but `grpcio`, which it passes it to, accepts a
     list. The authority is set because the default, the whole list, is not a valid name."""
     first, _, last_port = os.environ["WORK_ENDPOINTS"].rpartition(":")
@@ -28,11 +30,11 @@ def client():
 
 
 class Work:
-    def __init__(self, etcd):
+    def __init__(self, etcd: Any) -> None:
         self.etcd = etcd
         self.retries = 0
         self.puts = 0
-        self.told = {}
+        self.told: dict[bytes, int] = {}
         self.last_revision = 0
         self.increments = 0
         self.locked_increments = 0
@@ -40,10 +42,10 @@ class Work:
         self.terms = 0
 
     @property
-    def channel(self):
+    def channel(self) -> Any:
         return self.etcd.channel
 
-    async def until_done(self, what):
+    async def until_done(self, what: Callable[[], Awaitable[Any]]) -> Any:
         """Repeats `what` until it succeeds. It must be safe to do twice."""
         while True:
             try:
@@ -54,16 +56,16 @@ class Work:
                     raise
                 await asyncio.sleep(RETRY_PAUSE_SECONDS)
 
-    async def value(self, key):
+    async def value(self, key: bytes) -> Any:
         found = await self.until_done(lambda: self.etcd.get(key))
         return None if found is None else found.value.decode()
 
-    def key(self, rest):
+    def key(self, rest: str) -> bytes:
         return f"{NAME}/{rest}".encode()
 
     # --- watch ---
 
-    async def watch_puts(self):
+    async def watch_puts(self) -> None:
         """Watches the puts. The library ends a watch when its connection breaks; a new one resumes after the last
         event."""
         while True:
@@ -75,7 +77,7 @@ class Work:
                 say(note=f"watch: {type(error).__name__}")
             await asyncio.sleep(RETRY_PAUSE_SECONDS)
 
-    def see(self, kv):
+    def see(self, kv: Any) -> None:
         if kv.mod_revision <= self.last_revision or (kv.version == 1 and kv.key in self.told):
             sys.exit(f"the watch sent {kv.key} at revision {kv.mod_revision} after revision {self.last_revision}")
         self.last_revision = kv.mod_revision
@@ -83,13 +85,13 @@ class Work:
 
     # --- the parts of a round ---
 
-    async def put_some(self):
+    async def put_some(self) -> None:
         for _ in range(20):
             key, value = self.key(f"put/{self.puts}"), str(self.puts).encode()
             await self.until_done(lambda: self.etcd.put(key, value))
             self.puts += 1
 
-    async def increment(self):
+    async def increment(self) -> None:
         """Increments the counter. Its value names the last writer, so that a read resolves an unknown outcome."""
         key, mark = self.key("counter"), f"{os.getpid()}-{self.increments}"
         transactions = self.etcd.transactions
@@ -112,7 +114,7 @@ class Work:
                 await asyncio.sleep(RETRY_PAUSE_SECONDS)
         self.increments += 1
 
-    async def increment_under_lock(self):
+    async def increment_under_lock(self) -> None:
         key = self.key("locked")
         lease = await self.until_done(lambda: self.etcd.lease(60))
         # A repeated request with the same lease has the same claim, so it is safe.
@@ -123,7 +125,7 @@ class Work:
         await self.until_done(lambda: services.unlock(self.channel, held.key))
         await self.revoke(lease)
 
-    async def lead_once(self, candidate):
+    async def lead_once(self, candidate: str) -> None:
         name, proclaimed = self.key("election"), f"{candidate} leads".encode()
         lease = await self.until_done(lambda: self.etcd.lease(60))
         won = await self.until_done(
@@ -132,25 +134,25 @@ class Work:
         assert self.leaders == 1, "there are two leaders"
         await self.until_done(lambda: services.proclaim(self.channel, won.leader, proclaimed))
         seen = await self.until_done(lambda: services.leader(self.channel, name))
-        assert seen.kv.value == proclaimed, f"the leader's value is {seen.kv.value}, not {proclaimed}"
+        assert seen.kv.value == proclaimed, f"the leader's value is {seen.kv.value}, not {proclaimed!r}"
         self.leaders -= 1
         self.terms += 1
         await self.until_done(lambda: services.resign(self.channel, won.leader))
         await self.revoke(lease)
 
-    async def revoke(self, lease):
+    async def revoke(self, lease: Any) -> None:
         """Tries once to revoke a lease: after an unknown outcome, a second try could fail because it is gone."""
         try:
             await lease.revoke()
         except (TimeoutError, aetcd.ClientError, grpc.aio.AioRpcError):
             pass  # The lease expires.
 
-    async def lease_ends_with_its_key(self):
+    async def lease_ends_with_its_key(self) -> None:
         key = self.key("brief")
         lease = await self.until_done(lambda: self.etcd.lease(60))
         await self.until_done(lambda: self.etcd.put(key, b"here", lease=lease))
 
-        async def gone():
+        async def gone() -> None:
             try:
                 await lease.revoke()
             except aetcd.ClientError as error:
@@ -162,18 +164,18 @@ class Work:
         await self.until_done(gone)
         assert await self.value(key) is None, "a key outlived its lease"
 
-    async def keep_alive(self, lease):
+    async def keep_alive(self, lease: Any) -> None:
         while True:
             answer = await self.until_done(lambda: lease.refresh())
             assert answer.TTL > 0, "the session was lost"
             await asyncio.sleep(LEASE_SECONDS / 5)
 
 
-async def standard_input_ends():
+async def standard_input_ends() -> None:
     await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
 
 
-async def main():
+async def main() -> None:
     async with client() as etcd:
         work = Work(etcd)
         session = await work.until_done(lambda: etcd.lease(LEASE_SECONDS))

@@ -1,6 +1,7 @@
 """Counts a topic's messages by the last digit of their key, into files. Arguments: BROKERS TOPIC OUTPUT TOTAL."""
 
 import sys
+from typing import Any
 
 from pyspark.errors import StreamingQueryException
 from pyspark.sql import SparkSession
@@ -14,7 +15,7 @@ counts = messages.groupBy((col("key").cast("string").cast("long") % 10).alias("d
 counted = 0
 
 
-def save(table, number):
+def save(table: Any, number: int) -> None:
     global counted
     table.coalesce(1).write.mode("overwrite").csv(f"{target}/counts")
     counted = sum(int(row[1]) for row in spark.read.csv(f"{target}/counts").collect())
