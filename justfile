@@ -21,6 +21,10 @@ test *arguments:
 ci:
     .ci/run
 
-# Runs the checks that take longer, or some of them
-long *checks:
-    clients/run --all {{ checks }}
+# Runs the system tests that CI runs
+smoke:
+    tests/run --tier smoke -n 2
+
+# Runs the system tests, or some of them: `just long -k lifecycle`
+long *arguments:
+    tests/run -n 2 {{ arguments }}
