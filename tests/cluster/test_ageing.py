@@ -1,7 +1,5 @@
 """Steps a cluster of three nodes, with TLS and users, through a year, and checks that it does not grow.
 
-    clients/ageing.py [--consensus raft|paxos] [--days COUNT] [--without EXPIRY] [--synod BINARY]
-
 Each day, clients with new names write every kind of data and delete it, while a few clients stay connected. Records of
 each kind, files, descriptors, memory, metric series and the work of a restart are measured in the week before the
 middle of the run, and in its last week.

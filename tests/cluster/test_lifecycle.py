@@ -1,7 +1,5 @@
 """Takes one cluster, with TLS, users and every kind of data, through its life by the documented commands.
 
-    clients/lifecycle.py [--consensus raft|paxos] [--synod BINARY] [--released BINARY]
-
 After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
 """
 

@@ -84,7 +84,10 @@ def fill(cluster: Cluster, started: list[subprocess.Popen[bytes]]) -> None:
 
 
 def test_pages(run: Run) -> None:
-    """every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run"""
+    """Every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run.
+
+    It writes screenshots of all pages, and prints where.
+    """
     pictures = BUILD / "screenshots"
     pictures.mkdir(parents=True, exist_ok=True)
     with (streams_nodes(run, SAGAS_ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
@@ -149,7 +152,7 @@ def test_pages(run: Run) -> None:
 
 
 def test_names(run: Run) -> None:
-    """names with markup, quotes, control characters or 10,000 characters stay text, also in copied commands"""
+    """Names with markup, quotes, control characters or 10,000 characters stay text, also in copied commands."""
     with run.cluster() as cluster, browser(cluster) as tab:
         for number, name in enumerate(NAMES):
             for key in (name, b"below/" + name + b"/key"):
@@ -194,7 +197,7 @@ def test_names(run: Run) -> None:
 
 
 def test_keyboard(run: Run) -> None:
-    """tables are searched, sorted and paged by keyboard, and an update keeps the user's place"""
+    """Tables are searched, sorted and paged by keyboard, and an update keeps the user's place."""
     with run.cluster() as cluster, browser(cluster) as tab:
         for first in (0, 100):
             cluster.run("txn", *(f"--then=put k/{it:03} {'v' * (it % 7 * 500 + 1)}" for it in range(first, first + 75)))
@@ -243,7 +246,7 @@ def await_verdict(tab: Tab, pattern: str) -> None:
 
 
 def test_failures(run: Run) -> None:
-    """an open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end"""
+    """An open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end."""
     with run.cluster() as cluster, browser(cluster) as tab:
         cluster.run("put", "key", "value")
         times = []
@@ -285,7 +288,7 @@ def test_failures(run: Run) -> None:
 
 
 def test_logins(run: Run) -> None:
-    """with TLS and five nodes, a user sees what it may, and an expired login leads back to the same page"""
+    """With TLS and five nodes, a user sees what it may, and an expired login leads back to the same page."""
     with run.cluster(size=5, has_tls=True) as cluster, browser(cluster) as tab:
         for key in ("app/colour", "secret/plan"):
             cluster.run("put", key, f"value of {key}")

@@ -1,7 +1,5 @@
 """Runs the programs of docs/guides/languages.md as they are written, against `synod dev` in a network namespace.
 
-    clients/languages.py [BINARY]
-
 Each must print its line, and the history of the keys must show that it held the lock during its put.
 """
 

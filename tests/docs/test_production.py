@@ -1,7 +1,5 @@
 """Runs the commands of docs/guides/production.md, in a network and a process namespace of its own.
 
-    clients/production.py [BINARY]
-
 The namespace has the guide's addresses, and each machine is a directory. Shell functions replace the commands that need
 real machines: `sudo`, `apt`, `scp` and `systemctl`. `tests/packages/` tests the service with a real systemd.
 """

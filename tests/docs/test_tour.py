@@ -1,7 +1,5 @@
 """Runs the README's tour as it is written, in a network and a process namespace of its own.
 
-    clients/tour.py [BINARY]
-
 Every command must succeed and print the lines that follow it, and nothing may listen beyond loopback.
 """
 

@@ -138,7 +138,10 @@ def check_incremental(cluster: Cluster) -> None:
 
 
 def test_backups(run: Run) -> None:
-    """10 backups while clients overwrite and delete. All disks are lost, and each backup restores one moment."""
+    """10 backups while clients overwrite and delete. All disks are lost, and each backup restores one moment.
+
+    A second backup reads no unchanged file.
+    """
     constant = {f"constant/{size}": Content(f"constant {size}", size) for size in (*SIZES, 3 * PART_BYTES_MIN + 1)}
     hashes: State = {key: content.hash() for key, content in constant.items()}
     with run.cluster(FREE_SOON) as cluster:

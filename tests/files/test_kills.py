@@ -42,7 +42,11 @@ def check_end(run: Run, cluster: Cluster, writers: Sequence[Writer]) -> None:
 
 
 def test_kills(run: Run) -> None:
-    """The AWS CLI, boto3 and rclone upload, overwrite, list and delete while 20 nodes are killed."""
+    """The AWS CLI, boto3 and rclone upload, overwrite, list and delete while 20 nodes are killed.
+
+    They write 4 KiB to 100 MiB, as does a client without retries. Every node then has every acknowledged file, no
+    refused one, and no deleted one. A write with an unknown outcome has happened entirely or not at all.
+    """
     large_bytes = run.scaled(100 * MIB, least=9 * MIB)
     with run.cluster(FREE_SOON) as cluster, contextlib.ExitStack() as tools:
         direct = direct_writers(run, cluster, 2)
@@ -140,7 +144,10 @@ def test_members(run: Run) -> None:
 
 
 def test_recovery(run: Run) -> None:
-    """Three of five nodes are lost. One survivor continues, the other brings its chunks, and no copy is wasted."""
+    """Three of five nodes are lost. One survivor continues, the other brings its chunks, and no copy is wasted.
+
+    Every file of which a survivor's disk has a copy is read back, and `synod files lost` lists exactly the others.
+    """
     contents = {f"{BUCKET}/{it}": Content(str(it), 20 * KIB) for it in range(run.scaled(1000, least=150))}
     with run.cluster(size=5) as cluster:
         in_parallel(lambda name: cluster.gateway("n1").store(name, contents[name]), contents, 8)

@@ -112,7 +112,10 @@ class Race:
 
 
 def test_conditions(run: Run) -> None:
-    """100 clients create, append to and overwrite one key, while the leader is killed."""
+    """100 clients create, append to and overwrite one key, while the leader is killed.
+
+    One creates it with `If-None-Match`, each adds its line once with `If-Match`, and all plain puts succeed.
+    """
     with run.cluster() as cluster:
         for race, rounds in ((Race.create, 5), (Race.append, 2), (Race.overwrite, 5)):
             # Whichever node leads the group of files, its turn comes.
@@ -195,7 +198,10 @@ def without_order(result: Result) -> Result:
 
 
 def test_completions(run: Run) -> None:
-    """A completion meets a part, an abort, an overwrite, a delete and its repetition: in every order, and at once."""
+    """A completion meets a part, an abort, an overwrite, a delete and its repetition: in every order, and at once.
+
+    A reference model judges the results. No chunk is left afterwards.
+    """
     orders = sorted(set(itertools.permutations(REQUESTS)))
     cases = list(itertools.product(orders, (1, 2)))
     possible = [(part, without_order(Model(part).result_of(order))) for order, part in cases]

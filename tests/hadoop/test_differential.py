@@ -233,7 +233,10 @@ class Comparison:
 
 
 def test_differential(run: Run) -> None:
-    """Scripted and random requests get the responses of a real HDFS, and leave the same tree."""
+    """Scripted and random requests get the responses of a real HDFS, and leave the same tree.
+
+    There are 3,000 random ones. Status, exception and result are compared.
+    """
     with real_hdfs(run.directory / "hdfs", 1, SHORT_LIVED) as hdfs, run.cluster(size=1,
                                                                                 ports=("s3", "webhdfs")) as cluster:
         both = Comparison(hdfs.web, dataclasses.replace(webhdfs(cluster, "n1"), login=hdfs.web.login))

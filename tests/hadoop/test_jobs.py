@@ -74,7 +74,10 @@ def committer(version: int) -> dict[str, str]:
 
 
 def test_jobs(run: Run) -> None:
-    """A job's node is killed while it commits: the output has all parts and _SUCCESS, or no _SUCCESS."""
+    """A job's node is killed while it commits: the output has all parts and _SUCCESS, or no _SUCCESS.
+
+    With failover, a kill at a rename or a deletion does not fail the job.
+    """
     with run.cluster(ports=("s3", "webhdfs")) as cluster, hadoop(cluster.directory) as client:
         web = webhdfs(cluster, "n1")
         counts = store_input(run, web)

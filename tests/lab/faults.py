@@ -1,4 +1,4 @@
-"""Faults of machines and networks, and clients that misbehave, for tuning_doctor.py."""
+"""Faults of machines and networks, and clients that misbehave, for `test_doctor.py`."""
 
 import base64
 import contextlib

@@ -1,7 +1,5 @@
 """Checks the verdicts of `synod tune` on real nodes, and what it leaves behind.
 
-    clients/tuning_tune.py [SCENARIO ...] [--consensus raft|paxos] [--scale 0.1]
-
 The consensus protocol is that of the starting settings. Verdicts need a machine without other load.
 """
 

@@ -63,7 +63,10 @@ def run_cases(run: Run, base: str, service: Service, database: str) -> dict[str,
 
 
 def test_clients(run: Run) -> None:
-    """dtm's Go and Python clients and a JavaScript program get the same ends and calls from Synod and from dtm"""
+    """dtm's Go and Python clients and a JavaScript program get the same ends and calls from Synod and from dtm.
+
+    docs/sagas.md lists the differences from dtm 1.19.0. XA prepares in a real PostgreSQL.
+    """
     with (run.nodes(SAGAS_ON_LOOPBACK) as cluster, Service().running() as service,
           postgresql(run.directory) as database,
           dtm_server(run.directory, TRANS_CRON_INTERVAL="1") as dtm):

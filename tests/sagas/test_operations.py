@@ -29,7 +29,7 @@ def metric(cluster: Cluster, name: str) -> list[float]:
 
 
 def test_bad_input(run: Run) -> None:
-    """wrong requests are refused with the step and the reason, and store and call nothing"""
+    """Wrong requests are refused with the step and the reason, and store and call nothing."""
     with Service().running() as service, run.nodes(f"--saga-urls={service.url}/api") as cluster:
         api, good = start(cluster), saga("g", f"{service.url}/api", "ok", "ok")
         for changes, reason in (
@@ -64,7 +64,7 @@ def test_bad_input(run: Run) -> None:
 
 
 def test_broken_services(run: Run) -> None:
-    """nonsense, redirects and silence are retried and shown, and delay no other service; doctor, retry and stop"""
+    """Nonsense, redirects and silence are retried and shown, and delay no other service; doctor, retry and stop."""
     with Service().running() as service, Service().running() as other, run.nodes(SAGAS_ON_LOOPBACK) as cluster:
         api = start(cluster)
         errors = {"nonsense": "invalid HTTP", "redirect": "HTTP 307, a redirect", "hang": "no response within 1 s",
@@ -110,7 +110,7 @@ def test_broken_services(run: Run) -> None:
 
 
 def test_limits(run: Run) -> None:
-    """finished transactions expire; at the quota none begins, but open ones end; without --saga-urls all pause"""
+    """Finished transactions expire; at the quota none begins, but open ones end; without --saga-urls all pause."""
     flags = (SAGAS_ON_LOOPBACK, "--saga-keep-finished=3s", "--quota-backend-bytes=3000000")
     with Service().running() as service, run.nodes(*flags, size=1) as cluster:
         api = start(cluster)
@@ -140,7 +140,7 @@ def test_limits(run: Run) -> None:
 
 @pytest.mark.smoke
 def test_rights(run: Run) -> None:
-    """five nodes with TLS and users: tokens work only for their gids; https to services; the audit log"""
+    """Five nodes with TLS and users: tokens work only for their gids; https to services; the audit log."""
     service = Service()
     url = f"https://127.0.0.1:{service.server_port}"
     flags = (f"--saga-urls={url},http://127.0.0.1:*", "--saga-ca-file=peer-ca.pem", "--saga-cert-file=caller.pem",

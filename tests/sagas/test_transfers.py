@@ -134,7 +134,10 @@ def world(run: Run, fault: str = "") -> Iterator[World]:
 
 
 def test_transfers(run: Run) -> None:
-    """1,000 transfers by saga and by TCC: all end, the sum is right, and no step takes effect twice"""
+    """1,000 transfers by saga and by TCC: all end, the sum is right, and no step takes effect twice.
+
+    The client, each bank, the leader and a follower are killed before and after each operation of each bank.
+    """
     with world(run) as it:
         for kind, operations in OPERATIONS.items():
             traps = [f"{bank}-{op}-{moment}" for bank in BANKS for op in operations for moment in ("before", "after")]
@@ -151,7 +154,7 @@ def test_transfers(run: Run) -> None:
 
 
 def test_faults(run: Run) -> None:
-    """the audit of the transfers fails without the barrier, and if a step without a result is not undone"""
+    """The audit of the transfers fails without the barrier, and if a step without a result is not undone."""
     for fault, (kind, operations) in itertools.product((sagas_bank.NO_BARRIER, sagas_bank.NO_COMPENSATION),
                                                        OPERATIONS.items()):
         # A bank that restarts slowly uses up the one retry of a silent step. That step then never runs, and leaves

@@ -38,7 +38,7 @@ class Inputs:
         upload(cluster, self.directory, prefix)
 
     def result_of_visits(self) -> str:
-        """What `spark/results.py` reports for a copy of all visits."""
+        """What `programs/results.py` reports for a copy of all visits."""
         digest = hashlib.sha256("\n".join(sorted(self.visits)).encode()).hexdigest()
         return f"{len(self.visits)} rows, {digest}"
 

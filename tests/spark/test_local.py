@@ -1,4 +1,4 @@
-"""Spark on one machine."""
+"""Spark on one machine. Raft gets Spark 4.3 and Multi-Paxos 3.5, unless `SYNOD_SPARK` names one version for both."""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Real clients of Kafka behind one interface. The programs in `streams/` have one command line:
+"""Real clients of Kafka behind one interface. The programs in `programs/` have one command line:
 
     PROGRAM produce BROKERS TOPIC CODEC    sends each line `KEY:VALUE`, and prints its key once it is acknowledged
     PROGRAM consume BROKERS TOPIC GROUP    joins the group, and prints `PARTITION OFFSET KEY:VALUE` for each message

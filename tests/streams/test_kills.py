@@ -174,7 +174,11 @@ def lose_coordinator_and_consumer(run: Run, cluster: Cluster, names: Sequence[st
 
 
 def test_groups(run: Run) -> None:
-    """Three consumers keep their generation when the coordinator is killed, and two take over from a killed one."""
+    """Three consumers keep their generation when the coordinator is killed, and two take over from a killed one.
+
+    A library that rejoins by itself may change the generation. The takeover follows the session's end, and skips
+    nothing.
+    """
     def check(names: str) -> None:
         with streams_cluster(run) as cluster:
             lose_coordinator_and_consumer(run, cluster, names.split())

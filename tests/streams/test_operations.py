@@ -43,7 +43,7 @@ def expect_described(cluster: Cluster, name: str) -> None:
 
 
 def test_commands(run: Run) -> None:
-    """each of five nodes shows all topics, offsets and lags, also after one has failed"""
+    """Each of five nodes shows all topics, offsets and lags, also after one has failed."""
     with streams_cluster(run, size=5) as cluster:
         for command in ("topic", "consumer-group"):
             expect(cluster.read(command, "list") == [], f"a new cluster has a {command}")
@@ -100,7 +100,7 @@ def expect_series(prometheus: Prometheus, instance: str) -> None:
 
 
 def test_metrics(run: Run) -> None:
-    """each of five nodes has the series of kafka_exporter; with authentication, only on its port for metrics"""
+    """Each of five nodes has the series of kafka_exporter; with authentication, only on its port for metrics."""
     with run.cluster(size=5, ports=("kafka", "metrics")) as cluster:
         fill(cluster)
         cluster.run("topic", "create", "live", "--partitions=1")

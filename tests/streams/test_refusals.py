@@ -1,4 +1,4 @@
-"""Bad input, and nodes that have no room. `streams_rights.py` has wrong passwords and missing rights."""
+"""Bad input, and nodes that have no room. `test_rights.py` has wrong passwords and missing rights."""
 
 import contextlib
 import gzip
@@ -139,7 +139,10 @@ def noise(chance: random.Random, versions: list[tuple[int, ...]]) -> bytes:
 
 
 def test_arbitrary_bytes(run: Run) -> None:
-    """Random requests, and huge frames and batches, cause no panic, take bounded memory, and stop no other client."""
+    """Random requests, and huge frames and batches, cause no panic, take bounded memory, and stop no other client.
+
+    It sends 20,000 random requests, 50 huge ones, and batches that inflate to 128 MiB. One client reads nothing.
+    """
     with streams_cluster(run, size=1) as cluster, contextlib.ExitStack() as stack:
         address = cluster.brokers()
         for topic in ("t", "steady"):

@@ -95,7 +95,7 @@ def kcat(client: Target, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_logins(run: Run) -> None:
-    """real clients log in over TLS with both mechanisms; a wrong password and an unknown user look the same"""
+    """Real clients log in over TLS with both mechanisms; a wrong password and an unknown user look the same."""
     with streams_cluster(run, has_tls=True) as cluster:
         add_user(cluster, ANN, "readwrite --topic=t-*", "readwrite --consumer-group=g-*")
         cluster.enable_authentication()
@@ -117,7 +117,7 @@ def test_logins(run: Run) -> None:
 
 
 def test_certificates(run: Run) -> None:
-    """the common name of a client's certificate is its user, with that user's rights"""
+    """The common name of a client's certificate is its user, with that user's rights."""
     with streams_cluster(run, size=1, has_tls=True, has_client_certs=True) as cluster:
         add_user(cluster, ("me", "unused"), "read --topic=mine")
         for topic in ("mine", "secret"):
@@ -134,7 +134,7 @@ def test_certificates(run: Run) -> None:
 
 
 def test_sessions(run: Run) -> None:
-    """a connection outlasts its idle time and changes of others, and ends with its password or its user"""
+    """A connection outlasts its idle time and changes of others, and ends with its password or its user."""
     with streams_cluster(run, "--auth-token-ttl=1", size=1) as cluster, contextlib.ExitStack() as stack:
         address = cluster.broker("n1")
         add_user(cluster, ANN, "read --topic=t")
@@ -215,7 +215,7 @@ def check_administration(cluster: Cluster) -> None:
 
 
 def test_rights(run: Run) -> None:
-    """without the right, a user can neither read, write, change nor see a topic, nor use a consumer group"""
+    """Without the right, a user can neither read, write, change nor see a topic, nor use a consumer group."""
     with streams_cluster(run, has_tls=True) as cluster:
         add_user(cluster, ANN, "readwrite --topic=shared", "read --topic=readable", "write --topic=writable",
                  "manage --topic=own-*", "readwrite --consumer-group=mine", "readwrite --all")
@@ -266,7 +266,7 @@ class Reader:
 
 
 def test_withdrawn(run: Run) -> None:
-    """on five nodes, a withdrawn right counts at once: for producers, waiting fetches and members of groups"""
+    """On five nodes, a withdrawn right counts at once: for producers, waiting fetches and members of groups."""
     with (streams_cluster(run, size=5) as cluster, contextlib.ExitStack() as stack,
           concurrent.futures.ThreadPoolExecutor(5) as pool):
         add_user(cluster, ANN)
@@ -312,7 +312,7 @@ def test_withdrawn(run: Run) -> None:
 
 
 def test_insecure(run: Run) -> None:
-    """without TLS, Kafka's port beyond loopback keeps a node from starting"""
+    """Without TLS, Kafka's port beyond loopback keeps a node from starting."""
     client, peer, kafka = free_ports(3)
     flags = ["--data-dir=n1", f"--listen-client-urls=http://127.0.0.1:{client}",
              f"--listen-peer-urls=http://127.0.0.1:{peer}", f"--listen-kafka-urls=http://0.0.0.0:{kafka}"]
