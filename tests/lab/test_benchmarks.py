@@ -13,7 +13,7 @@ from tests.harness.paths import ROOT, TARGET
 
 pytestmark = pytest.mark.alone
 
-# DIRECTORY is on a real disk. ENGINE is the release build with the feature `compute`.
+# DIRECTORY is on a real disk. ENGINE is the binary with the feature `compute`.
 SHORT = "--rounds=1 --seconds=1 --directory=DIRECTORY"
 COMMANDS = {
     "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY",
@@ -39,10 +39,11 @@ COMMANDS = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_runs(name: str) -> None:
+def test_runs(scale: float, name: str) -> None:
+    """Only the full size waits for a release build of the engine."""
     line = COMMANDS[name]
-    engine = cargo.synod(is_release=True, has_engine="ENGINE" in line)
-    # Leaves the build without the engine in `release/`, where the scripts expect it.
+    engine = cargo.synod(is_release=scale >= 1, has_engine=True) if "ENGINE" in line else ""
+    # The scripts expect the build without the engine in `release/`.
     cargo.cargo("build", "--release")
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
         run_outside([it.replace("DIRECTORY", directory).replace("ENGINE", engine) for it in line.split()], cwd=ROOT)
