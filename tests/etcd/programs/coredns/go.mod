@@ -1,4 +1,4 @@
-module synod/clients/users/go/coredns
+module synod/tests/etcd/coredns
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module synod/clients/go
+module synod/tests/etcd/go
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module synod/clients/users/go/kubernetes
+module synod/tests/etcd/kubernetes
 
 go 1.26.0
 

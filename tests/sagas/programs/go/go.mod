@@ -1,4 +1,4 @@
-module synod/clients/sagas/go
+module synod/tests/sagas/go
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module synod/clients/streams/go
+module synod/tests/streams/go
 
 go 1.26.0
 
