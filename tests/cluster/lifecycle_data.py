@@ -1,0 +1,675 @@
+"""The kinds of data of `test_lifecycle.py`. A feature that stores data or opens a port adds a class to `KINDS`."""
+
+import abc
+import contextlib
+import dataclasses
+import http.client
+import json
+import socket
+import ssl
+import threading
+import urllib.parse
+from collections.abc import Iterator
+from typing import Any
+
+from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
+from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
+from tests.harness.checks import Failed, eventually, expect
+from tests.harness.cluster import (
+    CLIENT_PORT,
+    KAFKA_PORT,
+    PEER_PORT,
+    REFUSED,
+    ROOT_USER,
+    S3_PORT,
+    WEBHDFS_PORT,
+    ZOOKEEPER_PORT,
+    Cluster,
+    User,
+)
+from tests.harness.s3 import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Content, Gateway
+from tests.sagas.api import Coordinator, saga
+from tests.sagas.tools import Service, base_url
+from tests.streams.installs import library
+from tests.zookeeper.installs import kazoo
+
+# May read and write `app/`.
+APP = ("app", "password of app")
+# Can log in, and has no rights.
+GUEST = ("guest", "password of guest")
+TEAM_ROOT = ("root", "password of the team's root")
+# Longer than the check, in seconds.
+LEASE_TTL = "36000"
+# Lets a restore keep the access keys.
+KEY_SECRET_FILE = "key-secret"
+
+
+class Kind(abc.ABC):
+    """One kind of data, with what the cluster has acknowledged of it."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+
+    @abc.abstractmethod
+    def write(self, step: int) -> None:
+        """Adds data and changes some; step 0 creates what is needed."""
+
+    @abc.abstractmethod
+    def compare(self, node: str) -> None:
+        """Checks that a node serves all that was written, and nothing else."""
+
+    @abc.abstractmethod
+    def check_refusals(self, node: str) -> None:
+        """Checks that a node refuses clients without the right."""
+
+
+def add_user(cluster: Cluster, user: tuple[str, str], /, **options: Any) -> None:
+    (cluster.directory / "new-password").write_text(user[1])
+    cluster.run("user", "add", user[0], "--new-password-file=new-password", **options)
+
+
+class Users(Kind):
+    """The cluster's users and roles, and what only its administrator may do."""
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.names = {"root", APP[0], GUEST[0]}
+            add_user(self.cluster, APP)
+            add_user(self.cluster, GUEST)
+            self.cluster.run("role", "add", "app")
+            self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", "app/")
+            self.cluster.run("user", "grant-role", "app", "app")
+        add_user(self.cluster, (f"user-{step}", "password"))
+        self.names.add(f"user-{step}")
+
+    def compare(self, node: str) -> None:
+        names = {line.split("\t")[0] for line in self.cluster.run("user", "list", at=node).splitlines()}
+        expect(names == self.names, f"{node} has the users {names}")
+
+    def check_refusals(self, node: str) -> None:
+        for words in ("user list", "backup create stolen", "keyspace delete orders", "member remove n1"):
+            self.cluster.is_refused(*words.split(), at=node, user=APP)
+
+
+class Keys(Kind):
+    """Keys with their versions and leases, on the cluster's port."""
+
+    port = CLIENT_PORT
+    user: User = APP
+    strangers: tuple[User, ...] = (None, GUEST, TEAM_ROOT)
+
+    def run(self, *words: str) -> str:
+        return self.cluster.run(*words, port=self.port, user=self.user)
+
+    def put(self, key: str, value: str, *flags: str) -> None:
+        self.run("put", key, value, *flags)
+        self.keys[key] = (value, self.keys.get(key, ("", 0))[1] + 1)
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.keys: dict[str, tuple[str, int]] = {}
+            self.lease = eventually(lambda: self.run("lease", "grant", LEASE_TTL)).split()[0]
+            self.put("app/leased", "lives", "--lease", self.lease)
+            self.put("app/large", "0123456789" * 10_000)
+        self.put("app/step", str(step))
+        self.put(f"app/{step}/zürich", f"{self.port} <&\"'> 値")
+        self.put(f"app/{step}/gone", "soon")
+        self.run("del", f"app/{step}/gone")
+        del self.keys[f"app/{step}/gone"]
+
+    def compare(self, node: str) -> None:
+        found = self.cluster.read("get", "--prefix", "app/", at=node, port=self.port, user=self.user)["keys"]
+        keys = {it["key"]: (it["value"], it["version"]) for it in found}
+        differing = [key for key in {*keys, *self.keys} if keys.get(key) != self.keys.get(key)]
+        expect(not differing, f"{node}, port {self.port}: these keys differ: {differing}")
+        lease = self.cluster.run("lease", "ttl", self.lease, "--keys", at=node, port=self.port, user=self.user)
+        expect("app/leased" in lease, f"{node}, port {self.port}: the lease has lost its key: {lease}")
+
+    def check_refusals(self, node: str) -> None:
+        for user in self.strangers:
+            self.cluster.is_refused("get", "app/step", at=node, port=self.port, user=user)
+            self.cluster.is_refused("put", "app/step", "stolen", at=node, port=self.port, user=user)
+
+
+class KeySpace(Keys):
+    """The same in a team's key space, which has its own port, quota and users."""
+
+    user = TEAM_ROOT
+    strangers = (None, ROOT_USER, APP)
+    name = ""
+    quota = 1 << 30
+
+    def write(self, step: int) -> None:
+        if step == 0:
+            self.cluster.run("keyspace", "create", self.name, f"--port={self.port}", f"--quota={self.quota}")
+            add_user(self.cluster, TEAM_ROOT, port=self.port, user=None)
+            for words in ("user grant-role root root", "auth enable"):
+                self.cluster.run(*words.split(), port=self.port, user=None)
+        super().write(step)
+        # From cluster version 3 on, new replicas keep such values in blob files.
+        self.put(f"app/large/{step % 3}", f"{step:10}" * 4000)
+
+    def compare(self, node: str) -> None:
+        super().compare(node)
+        listed = [it for it in self.cluster.read("keyspace", "list", at=node) if it["name"] == self.name]
+        expect([it["quota_bytes"] for it in listed] == [self.quota], f"{node} lists {self.name} as {listed}")
+
+
+class Orders(KeySpace):
+    name, port = "orders", 24001
+
+
+class Billing(KeySpace):
+    name, port, quota = "billing", 24002, 2 << 30
+
+
+class Znodes(Kind):
+    """ZooKeeper's tree with versions, ACLs and the counters of sequential znodes, through kazoo."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.kazoo = kazoo("client")
+        self.errors = kazoo("exceptions")
+        self.security = kazoo("security")
+
+    @contextlib.contextmanager
+    def session(self, node: str, user: User) -> Iterator[Any]:
+        files = self.cluster.directory
+        client = self.kazoo.KazooClient(
+            hosts=f"{self.cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30, use_ssl=True, ca=files / "ca.pem",
+            certfile=files / "me.pem", keyfile=files / "me.key", auth_data=[("digest", ":".join(user))] if user else [])
+        try:
+            client.start(timeout=60)
+            yield client
+        except self.errors.KazooException as error:
+            raise Failed(f"ZooKeeper's port of {node}: {error!r}") from error
+        finally:
+            client.stop()
+            client.close()
+
+    def write(self, step: int) -> None:
+        with self.session(self.cluster.running()[-1], ROOT_USER) as client:
+            if step == 0:
+                self.acl = [self.security.make_digest_acl(*ROOT_USER, all=True)]
+                self.children: dict[str, bytes] = {}
+                client.create("/jobs", acl=self.acl)
+            self.data = bytes([0, 255, step])
+            self.version = client.set("/jobs", self.data).version
+            path = client.create("/jobs/job-", self.data, sequence=True)
+            expect(path == f"/jobs/job-{len(self.children):010}", f"the next sequential znode is {path}")
+            self.children[path] = self.data
+
+    def compare(self, node: str) -> None:
+        with self.session(node, ROOT_USER) as client:
+            client.sync("/")
+            data, stat = client.get("/jobs")
+            children = {f"/jobs/{name}": client.get(f"/jobs/{name}")[0] for name in client.get_children("/jobs")}
+            found = (data, stat.version, client.get_acls("/jobs")[0], children)
+        expect(found == (self.data, self.version, self.acl, self.children), f"{node} has the znodes {found}")
+
+    def check_refusals(self, node: str) -> None:
+        for user in (None, GUEST):
+            with self.session(node, user) as client, contextlib.suppress(self.errors.NoAuthError):
+                client.get(min(self.children))
+                raise Failed(f"{user} reads a znode at {node}")
+
+
+class Members(Kind):
+    """The member list, which the steps change, and the peer port, which takes no client's certificate."""
+
+    def write(self, step: int) -> None:
+        pass
+
+    def compare(self, node: str) -> None:
+        members = self.cluster.read("member", "list", at=node)["members"]
+        found = {it["name"]: (it["peer_urls"], it["learner"]) for it in members}
+        wanted = {name: ([self.cluster.peer_url(name)], False) for name in self.cluster.running()}
+        expect(found == wanted and len(members) == len(wanted), f"{node} lists the members {members}")
+
+    def check_refusals(self, node: str) -> None:
+        files, host = self.cluster.directory, self.cluster.host(node)
+        context = ssl.create_default_context(cafile=files / "peer-ca.pem")
+        context.load_cert_chain(files / "me.pem", files / "me.key")
+        with socket.create_connection((host, PEER_PORT), timeout=60) as plain:
+            try:
+                context.wrap_socket(plain, server_hostname=host).recv(1)
+            except ssl.SSLError as error:
+                expect("ALERT" in str(error), f"the peer port of {node}: {error}")
+                return
+        raise Failed(f"the peer port of {node} takes a client's certificate")
+
+
+def client_tls(cluster: Cluster) -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=cluster.directory / "ca.pem")
+    context.load_cert_chain(cluster.directory / "me.pem", cluster.directory / "me.key")
+    return context
+
+
+class Files(Kind):
+    """Objects with their headers, and the access keys and rights of users, from cluster version 3 on."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.contents: dict[str, Content] = {}
+        self.headers: dict[str, list[str | None]] = {}
+        # Those of which no member has a copy.
+        self.lost: set[Content] = set()
+        self.tls = client_tls(cluster)
+        self.key = self.guest_key = ANY_KEY
+
+    def gateway(self, node: str, key: AccessKey | None = None) -> Gateway:
+        return Gateway(self.cluster.host(node), S3_PORT, key or self.key, self.tls)
+
+    def headers_of(self, gateway: Gateway, name: str) -> list[str | None]:
+        headers = gateway.request("HEAD", name).expect(200, f"the head of {name}").headers
+        return [headers.get(it) for it in ("etag", "last-modified", "content-type", "x-amz-meta-step")]
+
+    def begin(self, node: str) -> None:
+        self.cluster.run("role", "grant-permission", "app", "readwrite", "--files=app")
+        self.key, self.guest_key = self.cluster.create_key(APP[0]), self.cluster.create_key(GUEST[0])
+        self.cluster.run("user", "key", "export-secret", KEY_SECRET_FILE)
+        gateway = self.gateway(node)
+        eventually(lambda: gateway.request("PUT", "app").expect(200, "creating a bucket"))
+        self.contents["app/in parts"] = content = Content("in parts", PART_BYTES_MIN + MIB)
+        eventually(lambda: gateway.put_in_parts("app/in parts", content).expect(200, "an upload in parts"))
+        self.headers["app/in parts"] = self.headers_of(gateway, "app/in parts")
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.contents:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            self.begin(node)
+        gateway = self.gateway(node)
+        sizes = {"step": 100 * KIB, f"{step}/zürich <&> 値": 100, f"{step}/gone": 5 * KIB,
+                 **{f"{step}/{number}": 5 * KIB for number in range(10)}}
+        for key, size in sizes.items():
+            name, headers = f"app/{key}", {"content-type": "text/plain", "x-amz-meta-step": str(step)}
+            self.contents[name] = content = Content(f"{step} {key}", size)
+            gateway.request("PUT", name, content.whole(), headers=headers).expect(200, f"a put of {name}")
+            self.headers[name] = self.headers_of(gateway, name)
+        self.delete([f"app/{step}/gone"])
+
+    def add_bulk(self, count: int) -> list[str]:
+        """Adds files of 1 MiB, and returns their names."""
+        gateway, names = self.gateway(self.cluster.running()[-1]), [f"app/bulk/{it}" for it in range(count)]
+        for name in names:
+            self.contents[name] = content = Content(name, MIB)
+            gateway.request("PUT", name, content.whole()).expect(200, f"a put of {name}")
+            self.headers[name] = self.headers_of(gateway, name)
+        return names
+
+    def delete(self, names: list[str]) -> None:
+        gateway = self.gateway(self.cluster.running()[-1])
+        for name in names:
+            gateway.delete(name)
+            del self.contents[name]
+
+    def compare(self, node: str) -> None:
+        if not self.contents:
+            return
+        gateway = self.gateway(node)
+        names = {f"app/{key}" for key in gateway.names("app")}
+        expect(names == self.contents.keys(), f"{node} differs in the files {names ^ self.contents.keys()}")
+        for name, content in self.contents.items():
+            expect(self.headers_of(gateway, name) == self.headers[name], f"{node} has other headers for {name}")
+            if content in self.lost:
+                expect(gateway.request("GET", name).status in (0, 500), f"{node} does not report {name} as lost")
+            else:
+                gateway.expect_content(name, content)
+
+    def check_refusals(self, node: str) -> None:
+        for key in (self.guest_key, ANY_KEY, AccessKey(self.key.id, "guessed")) if self.contents else ():
+            for method in ("GET", "PUT", "DELETE"):
+                self.gateway(node, key).request(method, "app/step").expect(403, f"{method} with {key} at {node}")
+
+    def lacking_at(self, *nodes: str) -> set[Content]:
+        """The contents with a part that is on none of these nodes' disks."""
+        held = {mark for node in nodes for mark in copies(self.cluster.directory / node)}
+        return {it for it in self.contents.values() if it.size > INLINE_BYTES_MAX and not marks_of_parts(it) <= held}
+
+
+class Directories(Kind):
+    """What WebHDFS adds to files: empty and renamed directories, owners, permissions and times, from version 3 on."""
+
+    # S3 would not create this bucket.
+    top = "/App_Data"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        # All are inline: `Files` follows chunks.
+        self.contents: dict[str, Content] = {}
+        self.tree: dict[str, Status] = {}
+        self.tls = client_tls(cluster)
+        self.key = self.guest_key = ANY_KEY
+
+    def web(self, node: str, key: AccessKey | None = None) -> WebHdfs:
+        return WebHdfs(self.cluster.host(node), WEBHDFS_PORT, self.tls).with_key(key or self.key)
+
+    def tree_at(self, node: str) -> dict[str, Status]:
+        kept = ("type", "length", "owner", "group", "permission", "modificationTime")
+        return {path: {name: status[name] for name in kept} for path, status in self.web(node).tree(self.top).items()}
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.tree:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            self.cluster.run("role", "grant-permission", "app", "readwrite", f"--files={self.top[1:]}")
+            self.key, self.guest_key = self.cluster.create_key(APP[0]), self.cluster.create_key(GUEST[0])
+            eventually(lambda: self.web(node).change("MKDIRS", self.top))
+        web, staged, done = self.web(node), f"{self.top}/staged", f"{self.top}/step={step}"
+        self.contents[f"{done}/zürich a+b"] = content = Content(f"directories {step}", INLINE_BYTES_MAX)
+        web.change("MKDIRS", f"{staged}/empty", permission="700")
+        web.store(f"{staged}/zürich a+b", content, permission="640")
+        web.call("SETOWNER", f"{staged}/zürich a+b", owner=f"user-{step}", group="staff")
+        web.call("SETTIMES", f"{staged}/zürich a+b", modificationtime=str(1000 * step))
+        web.change("RENAME", staged, destination=done)
+        self.tree = self.tree_at(node)
+        file, empty = self.tree[f"{done}/zürich a+b"], self.tree[f"{done}/empty"]
+        found = (file["owner"], file["permission"], file["modificationTime"], empty["owner"], empty["permission"])
+        expect(found == (f"user-{step}", "640", 1000 * step, APP[0], "700"), f"{node} stores {file} and {empty}")
+
+    def compare(self, node: str) -> None:
+        if not self.tree:
+            return
+        tree = self.tree_at(node)
+        differing = {it: (self.tree.get(it), tree.get(it)) for it in {*tree, *self.tree}
+                     if tree.get(it) != self.tree.get(it)}
+        expect(not differing, f"{node} differs in {differing}")
+        for path, content in self.contents.items():
+            self.web(node).expect_content(path, content)
+
+    def check_refusals(self, node: str) -> None:
+        for op in ("OPEN", "LISTSTATUS", "CREATE", "DELETE") if self.tree else ():
+            path, what = min(self.contents), f"{op} at {node}"
+            expect_exception(self.web(node, self.guest_key).request(op, path), 403, "AccessControlException", what)
+            named = dataclasses.replace(self.web(node), login={"user.name": APP[0]})
+            for web in (named, self.web(node, AccessKey(self.key.id, "guessed"))):
+                response = web.request(op, path)
+                expect(response.status in (401, 403), f"{what} without a valid key: {response}")
+
+
+class Commits(Kind):
+    """Commits with ids over three key spaces, each with its own user, from cluster version 3 on."""
+
+    places = ("", "in orders ", "in billing ")
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+
+    def logins(self, user: User) -> list[str]:
+        return [f"--keyspace-user={name}={':'.join(user)}" for name in (Orders.name, Billing.name) if user]
+
+    def commit(self, step: int, team_user: User = TEAM_ROOT) -> list[str]:
+        """Moves each key space's counter from the last step before this one to this one."""
+        earlier = [it for it in self.steps if it < step]
+        condition = f"value(commits/step) = {earlier[-1]}" if earlier else "version(commits/step) = 0"
+        return ["txn", f"--id=step-{step}", *self.logins(team_user), *(f"--if={it}{condition}" for it in self.places),
+                *(f"--then={it}put commits/step {step}" for it in self.places)]
+
+    def write(self, step: int) -> None:
+        if not self.steps:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            for prefix in ("commits/", "synod/commits/"):
+                self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", prefix)
+            self.expect_aborted(["txn", "--outcome=given-up"], self.cluster.running()[0])
+        self.cluster.run(*self.commit(step), user=APP)
+        self.steps.append(step)
+
+    def expect_aborted(self, words: list[str], node: str) -> None:
+        ended = self.cluster.attempt(*words, at=node, user=APP)
+        expect(ended.returncode == 1, f"{words} at {node} is not aborted: {ended.returncode}, {ended.stderr}")
+
+    def compare(self, node: str) -> None:
+        if not self.steps:
+            return
+        self.cluster.run("txn", f"--outcome=step-{self.steps[-1]}", at=node, user=APP)
+        repeated = self.cluster.read(*self.commit(self.steps[0]), at=node, user=APP)
+        expect(repeated["repeated"], f"{node} does not recognize the first commit: {repeated}")
+        self.expect_aborted(["txn", "--id=given-up", "--then=put commits/step 0"], node)
+        keys = self.cluster.read("txn", *self.logins(TEAM_ROOT), *(f"--read={it}commits/step" for it in self.places),
+                                 at=node, user=APP)["keys"]
+        found = [(it["value"], it["version"]) for it in keys]
+        expect(found == [(str(self.steps[-1]), len(self.steps))] * len(self.places), f"{node} has the steps {found}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            coming = self.steps[-1] + 1
+            for user, team_user in ((GUEST, TEAM_ROOT), (ROOT_USER, None), (ROOT_USER, ROOT_USER)):
+                self.cluster.is_refused(*self.commit(coming, team_user), at=node, user=user)
+            self.cluster.is_refused("txn", f"--outcome=step-{coming}", at=node, user=GUEST)
+        elif self.cluster.is_current(node) and self.cluster.read("cluster", "status", at=node)["version"] < 3:
+            ended = self.cluster.attempt(*self.commit(0), at=node)
+            expect(ended.returncode == REFUSED and "synod cluster upgrade" in ended.stderr,
+                   f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
+
+
+class Sagas(Kind):
+    """Finished and open transactions, and their tokens, from cluster version 3 on. Each step ends the open ones."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.statuses: dict[str, str] = {}
+        self.token = self.guest_token = ""
+        self.service = Service()
+        threading.Thread(target=self.service.serve_forever, daemon=True).start()
+
+    def at(self, node: str, token: str) -> Coordinator:
+        return Coordinator(base_url(self.cluster, node, "https"), client_tls(self.cluster), token)
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] < 3:
+            return
+        if not self.token:
+            self.cluster.run("role", "grant-permission", "app", "readwrite", "--prefix", "saga:app-")
+            self.token, self.guest_token = (self.cluster.run("saga", "token", it[0]).strip() for it in (APP, GUEST))
+        api, url = self.at(self.cluster.running()[-1], self.token), self.service.url
+        for gid in [gid for gid, status in self.statuses.items() if status == "submitted"]:
+            self.cluster.run("saga", "retry", gid)
+            api.await_status(gid, "succeed")
+            self.statuses[gid] = "succeed"
+        for action, status in (("refuse", "failed"), ("fail-once", "submitted")):
+            gid = f"app-{step}-{action}"
+            eventually(lambda: api.expect(200, "submit", saga(gid, url, "ok", action, retry_interval=36000)))
+            eventually(lambda: expect(" HTTP " in self.cluster.run("saga", "show", gid), f"{gid} has no response"))
+            api.await_status(gid, status)
+            self.statuses[gid] = status
+
+    def compare(self, node: str) -> None:
+        if self.token:
+            found = {gid: self.at(node, self.token).status(gid) for gid in self.statuses}
+            expect(found == self.statuses, f"{node} has the sagas {found}")
+            waiting = [it["gid"] for it in self.cluster.read("saga", "list", at=node, user=APP)]
+            expect(waiting == [gid for gid, it in found.items() if it == "submitted"], f"{node} lists {waiting}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.token:
+            self.at(node, "").expect(401, "submit", saga("app-new", self.service.url, "ok"))
+            self.at(node, self.guest_token).expect(403, f"query?gid={min(self.statuses)}")
+            self.cluster.is_refused("saga", "stop", min(self.statuses), at=node, user=APP)
+
+
+class Topics(Kind):
+    """Messages in every data group, a topic's settings and a consumer group's offsets, from cluster version 3 on."""
+
+    topic, group, partitions, retention = "app-events", "app-readers", 5, "123456789"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.kafka, self.admin = library("confluent_kafka"), library("confluent_kafka.admin")
+        # Each partition has one message of each, and the group has read all but the last.
+        self.steps: list[int] = []
+
+    def settings(self, node: str, user: tuple[str, str] = APP) -> dict[str, Any]:
+        files = self.cluster.directory
+        return {"bootstrap.servers": f"{self.cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
+                "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
+                "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
+                "sasl.password": user[1], "log_level": 0}
+
+    @contextlib.contextmanager
+    def consumer(self, node: str, user: tuple[str, str] = APP) -> Iterator[Any]:
+        settings = {"group.id": self.group, "enable.auto.commit": False, "fetch.wait.max.ms": 50}
+        with contextlib.closing(self.kafka.Consumer(self.settings(node, user) | settings)) as consumer:
+            try:
+                yield consumer
+            except self.kafka.KafkaException as error:
+                raise Failed(f"Kafka's port of {node}: {error}") from error
+
+    def at(self, offset: int) -> list[Any]:
+        return [self.kafka.TopicPartition(self.topic, partition, offset) for partition in range(self.partitions)]
+
+    def produce(self, node: str, step: int, user: tuple[str, str] = APP) -> list[Any]:
+        """Returns the error of each message, or None."""
+        producer, errors = self.kafka.Producer(self.settings(node, user) | {"enable.idempotence": user == APP}), []
+        for partition in range(self.partitions):
+            producer.produce(self.topic, f"{partition} {step}" * 2000, partition=partition,
+                             on_delivery=lambda error, _: errors.append(error))
+        producer.flush(60)
+        return errors
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.steps:
+            if self.cluster.read("cluster", "status")["version"] < 3:
+                return
+            for flag in ("--topic=app-*", "--consumer-group=app-*"):
+                self.cluster.run("role", "grant-permission", "app", "readwrite", flag)
+            admin = self.admin.AdminClient(self.settings(node, ROOT_USER))
+            new = self.admin.NewTopic(self.topic, self.partitions, config={"retention.ms": self.retention})
+            admin.create_topics([new])[self.topic].result(60)
+        errors = self.produce(node, step)
+        expect(errors == [None] * self.partitions, f"producing at {node} has the errors {errors}")
+        with self.consumer(node) as consumer:
+            consumer.commit(offsets=self.at(len(self.steps)), asynchronous=False)
+        self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if not self.steps:
+            return
+        wanted = [(partition, offset, f"{partition} {step}".encode() * 2000)
+                  for partition in range(self.partitions) for offset, step in enumerate(self.steps)]
+        with self.consumer(node) as consumer:
+            consumer.assign(self.at(0))
+            found = sorted((it.partition(), it.offset(), it.value()) for it in consumer.consume(len(wanted), 60))
+            expect(found == wanted, f"{node} has the messages {[(*it[:2], it[2][:20]) for it in found]}")
+            ends = [consumer.get_watermark_offsets(it, 60)[1] for it in self.at(0)]
+            offsets = [it.offset + 1 for it in consumer.committed(self.at(0), 60)]
+        expect(ends == offsets == [len(self.steps)] * self.partitions, f"{node} has ends {ends}, offsets {offsets}")
+        admin, resource = self.admin.AdminClient(self.settings(node)), self.admin.ConfigResource("topic", self.topic)
+        retention = admin.describe_configs([resource])[resource].result(60)["retention.ms"].value
+        expect(retention == self.retention, f"{node} has the retention {retention}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            codes = {error and error.code() for error in self.produce(node, 0, GUEST)}
+            expect(codes == {self.kafka.KafkaError.TOPIC_AUTHORIZATION_FAILED}, f"a guest at {node} gets {codes}")
+            with self.consumer(node, GUEST) as consumer:
+                expect(not consumer.list_topics(timeout=60).topics, f"{node} shows topics to a guest")
+
+    def delete(self) -> None:
+        """As docs/guides/recovery.md says for a topic that has lost partitions."""
+        eventually(lambda: self.cluster.run("topic", "delete", self.topic))
+        self.steps.clear()
+
+
+class Console(Kind):
+    """The web console stores nothing. It shows the data of `Keys` to those who may read it."""
+
+    def request(self, node: str, method: str, headers: dict[str, str], form: str = "") -> tuple[int, str, str]:
+        """Returns the status, the cookie and the page."""
+        files, host = self.cluster.directory, self.cluster.host(node)
+        tls = ssl.create_default_context(cafile=files / "ca.pem")
+        tls.load_cert_chain(files / "me.pem", files / "me.key")
+        with contextlib.closing(http.client.HTTPSConnection(host, CLIENT_PORT, context=tls, timeout=60)) as connection:
+            connection.request(method, "/console/keys", form, {"Origin": f"https://{host}:{CLIENT_PORT}", **headers})
+            response = connection.getresponse()
+            return response.status, response.getheader("Set-Cookie", "").split(";")[0], response.read().decode()
+
+    def page(self, node: str, user: tuple[str, str]) -> str:
+        _, cookie, _ = self.request(node, "POST", {}, urllib.parse.urlencode({"name": user[0], "password": user[1]}))
+        status, _, page = self.request(node, "GET", {"Cookie": cookie})
+        expect(status == 200, f"the console of {node} answers {status} to {user[0]}")
+        return page
+
+    def write(self, step: int) -> None:
+        pass
+
+    def compare(self, node: str) -> None:
+        if self.cluster.is_current(node):
+            expect(">app/<" in eventually(lambda: self.page(node, APP)), f"the console of {node} lacks the keys")
+
+    def check_refusals(self, node: str) -> None:
+        if self.cluster.is_current(node):
+            expect(self.request(node, "GET", {})[0] == 401, f"the console of {node} asks for no login")
+            expect("app/" not in eventually(lambda: self.page(node, GUEST)), f"{node} shows keys to a guest")
+
+
+class Definitions(Kind):
+    """The views of SQL and their owners, from cluster version 3 on. Only a binary with the engine has any."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] < 3:
+            return
+        if "engine" not in self.cluster.attempt("sql", "SELECT 1").stderr:
+            eventually(lambda: self.cluster.run("sql", f"CREATE VIEW step_{step} AS SELECT {step} AS step", user=APP))
+            self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if self.steps:
+            owners = {it["name"]: it["owner"] for it in self.cluster.read("sql", "SHOW TABLES", at=node)}
+            expect(owners == {f"step_{it}": APP[0] for it in self.steps}, f"{node} has the views {owners}")
+            rows = self.cluster.read("sql", f"SELECT * FROM step_{self.steps[0]}", at=node)
+            expect(rows == [{"step": self.steps[0]}], f"the first view has {rows} at {node}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            self.cluster.is_refused("sql", f"DROP VIEW step_{self.steps[0]}", at=node, user=GUEST)
+
+
+class Monitoring(Kind):
+    """The cluster's health, and its records of backups from cluster version 3 on."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        # The newest first. A restore begins without any.
+        self.backups: list[str] = []
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] >= 3:
+            self.backups.insert(0, self.cluster.read("backup", "create", "recorded", "--keyspace=orders")["backup"])
+
+    def compare(self, node: str) -> None:
+        if "a release without" in self.cluster.attempt("cluster", "backups", at=node).stderr:
+            return
+        records = self.cluster.read("cluster", "backups", at=node)
+        names = [it["backup"] for it in records if it["directory"].endswith("/recorded")]
+        expect(names == self.backups, f"{node} has records of the backups {names}, not of {self.backups}")
+        eventually(lambda: self.check_health(node))
+
+    def check_health(self, node: str) -> None:
+        ended = self.cluster.attempt("--output=json", "cluster", "health", at=node, user=GUEST)
+        expect(bool(ended.stdout), f"{node} does not tell the health: {ended.stderr}")
+        health = json.loads(ended.stdout)
+        # `Files` checks what a recovery has lost, and the disk is that of this machine.
+        findings = [it for it in health["findings"] if not it["kind"].startswith(("files-", "disk-"))]
+        expect(not findings, f"{node} finds {findings}")
+        answering = [it["name"] for it in health["members"] if it["answers"]]
+        expect(answering == sorted(self.cluster.running()), f"{node} hears from {answering}")
+        expect(health["version"] < 3 or all(it["report"] for it in health["members"]),
+               f"{node} lacks reports: {health}")
+
+    def check_refusals(self, node: str) -> None:
+        for view, user in (("health", None), ("traffic", None), ("slow", APP), ("backups", APP)):
+            self.cluster.is_refused("cluster", view, at=node, user=user)
+
+
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
+                                 Sagas, Topics, Console, Definitions, Monitoring)

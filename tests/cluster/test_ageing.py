@@ -1,0 +1,174 @@
+"""Steps a cluster of three nodes, with TLS and users, through a year, and checks that it does not grow.
+
+Each day, clients with new names write every kind of data and delete it, while a few clients stay connected. Records of
+each kind, files, descriptors, memory, metric series and the work of a restart are measured in the week before the
+middle of the run, and in its last week.
+"""
+
+import collections
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import re
+import time
+
+import pytest
+
+from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day
+from tests.cluster.lifecycle_data import add_user, client_tls
+from tests.harness.checks import eventually, expect
+from tests.harness.cluster import CLIENT_PORT, ROOT_USER, Cluster
+from tests.harness.run import Run
+from tests.sagas.api import send
+
+NODES = ("n1", "n2", "n3")
+# It alone is restarted, so the others show what a year of uptime leaves in memory.
+RESTARTED = "n3"
+# The first is from the production guide. With the others, a day fills buffers as a busy day would.
+FLAGS = ("--auto-compaction-retention=1h", "--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
+# The first weeks fill the cluster.
+DAYS, DAYS_MIN = 365, 60
+TEN_YEARS = "87600h"
+# The flag that switches each expiry off, and a figure that must then grow.
+EXPIRIES = {
+    "sagas": (f"--saga-keep-finished={TEN_YEARS}", "records of sagas"),
+    "deleted-files": (f"--files-keep-deleted={TEN_YEARS}", "records of metadata of files"),
+    "history": ("--auto-compaction-retention=0", "records of keys"),
+}
+# Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week. Some
+# records and threads last for seconds of real time, so their number depends on the machine's speed.
+NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1),
+         "restart MiB read": (1.25, 1.0)}
+# The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
+CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
+
+# The values of each figure within a week.
+Figures = dict[str, list[float]]
+
+
+class Ageing:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster, self.tls = cluster, client_tls(cluster)
+
+    def is_healthy(self) -> None:
+        self.cluster.run("cluster", "health")
+
+    def begin_day(self, number: int) -> Day:
+        name, run = f"day-{number}", self.cluster.run
+        add_user(self.cluster, (name, "password"))
+        run("role", "add", name)
+        run("role", "grant-permission", name, "readwrite", "--prefix", f"{name}/")
+        for role in (name, "root"):
+            run("user", "grant-role", name, role)
+        return Day(number, NODES[number % len(NODES)], name, (name, "password"), self.cluster.create_key(name))
+
+    def end_day(self, day: Day) -> None:
+        self.cluster.run("user", "delete", day.name)
+        self.cluster.run("role", "delete", day.name)
+        self.cluster.run("cluster", "clock", "step", "24h")
+
+    def get(self, node: str, path: str, body: object = None, token: str = "") -> str:
+        url = f"https://{self.cluster.host(node)}:{CLIENT_PORT}/{path}"
+        status, text = send(url, body, {"Authorization": token} if token else {}, self.tls)
+        expect(status == 200, f"{url}: {status} {text}")
+        return text
+
+    def process_file(self, node: str, name: str) -> pathlib.Path:
+        return pathlib.Path(f"/proc/{self.cluster.processes[node].pid}/{name}")
+
+    def measure(self, node: str) -> dict[str, float]:
+        login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
+        counts = json.loads(self.get(node, "v3/synod/clock/countrecords", {}, json.loads(login)["token"]))["counts"]
+        metrics = [line for line in self.get(node, "metrics").splitlines() if not line.startswith("#")]
+        resident_pages = int(self.process_file(node, "statm").read_text().split()[1])
+        return {
+            **{f"records of {it['group']}, kind {it['kind']}": int(it["count"]) for it in counts},
+            "files and directories": sum(1 + len(files) for _, _, files in os.walk(self.cluster.directory / node)),
+            "descriptors": len(os.listdir(self.process_file(node, "fd"))),
+            "threads": len(os.listdir(self.process_file(node, "task"))),
+            "resident MiB": resident_pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
+            "metric series": len({CLOSED_LABELS.sub("", line.rsplit(" ", 1)[0]) for line in metrics}),
+        }
+
+    def measure_restart(self) -> dict[str, float]:
+        """The work until the node is ready. The time on the wall depends on the machine's other load."""
+        self.cluster.stop(RESTARTED)
+        self.cluster.start(RESTARTED)
+        ticks = self.process_file(RESTARTED, "stat").read_text().rsplit(")", 1)[1].split()[11:13]
+        read_bytes = int(self.process_file(RESTARTED, "io").read_text().split()[1])
+        eventually(self.is_healthy)
+        return {"restart CPU seconds": sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
+                "restart MiB read": read_bytes / (1 << 20)}
+
+    def live(self, middle: int, days: int) -> tuple[Figures, Figures]:
+        """Returns the figures of the weeks that end on these days."""
+        ends = (middle, days)
+        weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
+        began = time.monotonic()
+        self.cluster.start(*NODES)
+        with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
+            kinds = [kind(self.cluster, stack) for kind in KINDS]
+            for number in range(1, days + 1):
+                day = self.begin_day(number)
+                for work in [pool.submit(kind.live, day) for kind in kinds]:
+                    work.result()
+                for end, week in zip(ends, weeks, strict=True):
+                    if end - WEEK < number <= end:
+                        for node in set(NODES) - {RESTARTED}:
+                            note(week, node, self.measure(node))
+                self.end_day(day)
+                if number in ends:
+                    for _ in range(3):
+                        note(weeks[ends.index(number)], RESTARTED, self.measure_restart())
+                if number % 30 == 0 or number in ends:
+                    print(f"  {time.monotonic() - began:4.0f} s  day {number}", flush=True)
+            for kind in kinds:
+                kind.check_old_clients(days)
+        return weeks
+
+
+def note(week: Figures, node: str, figures: dict[str, float]) -> None:
+    for name, value in figures.items():
+        week[f"{node}: {name}"].append(value)
+
+
+def growth(middle: Figures, end: Figures) -> list[str]:
+    """Figures rise and fall within a week, so one has grown if its last low is above its earlier peak."""
+    grown = []
+    for name, values in sorted(end.items()):
+        # A kind of record that is missing on some days was at zero.
+        low = 0 if "records" in name and len(values) < WEEK else min(values)
+        peak = max(middle.get(name, [0]))
+        figure = name.split(": ")[1]
+        factor, addend = NOISE.get(figure.split(" of ")[0], (1, 0))
+        line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
+        if low > peak * factor + addend:
+            grown.append(line)
+        elif "records" not in name and name.startswith((HOME, RESTARTED)):
+            print(f"  {line}")
+    return grown
+
+
+def grown_with_age(run: Run, days: int, *flags: str) -> list[str]:
+    middle = min(180, days // 2)
+    with run.secure_nodes(*FLAGS, *flags, size=len(NODES)) as cluster:
+        return growth(*Ageing(cluster).live(middle, days))
+
+
+@pytest.mark.consensus("raft")
+@pytest.mark.timeout(1800)
+def test_nothing_grows(run: Run) -> None:
+    """No figure grows between day 180 and day 365. The caches fill in the first months, so every tier takes a year."""
+    grown = grown_with_age(run, DAYS)
+    expect(not grown, "\n".join(["the cluster grows with its age:", *grown]))
+
+
+@pytest.mark.consensus("paxos")
+@pytest.mark.parametrize("expiry", [pytest.param(it, marks=[pytest.mark.huge] * (it != "sagas")) for it in EXPIRIES])
+def test_notices_missing_expiry(run: Run, expiry: str) -> None:
+    """With one expiry switched off, its records are found to grow."""
+    flag, figure = EXPIRIES[expiry]
+    grown = grown_with_age(run, DAYS_MIN, flag)
+    expect(any(figure in line for line in grown), f"the {figure} are not among {grown}")

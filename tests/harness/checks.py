@@ -1,0 +1,67 @@
+"""Expectations, and waiting until they hold."""
+
+import concurrent.futures
+import os
+import pathlib
+import shutil
+import time
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+# Only ends programs that hang.
+TIMEOUT_SECONDS = 300
+POLL_SECONDS = 0.2
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class Failed(Exception):
+    """Something is not as the documentation says. `eventually` retries it."""
+
+
+class Fatal(Exception):
+    """A failure that waiting cannot repair, such as a process that has ended."""
+
+
+class Missing(BaseException):
+    """This machine lacks a tool or a permission. The test is skipped, or fails if `CI` is set."""
+
+
+def expect(condition: bool, what: str) -> None:
+    if not condition:
+        raise Failed(what)
+
+
+def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -> T:
+    """Retries an attempt until it no longer raises `Failed`."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            return attempt()
+        except Failed:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(POLL_SECONDS)
+
+
+def wait_for(what: str, probe: Callable[[], object]) -> None:
+    """Retries a probe until it returns something that counts as true."""
+    eventually(lambda: expect(bool(probe()), f"not within {TIMEOUT_SECONDS} s: {what}"), TIMEOUT_SECONDS)
+
+
+def in_parallel(work: Callable[[T], R], items: Iterable[T], threads: int) -> list[R]:
+    with concurrent.futures.ThreadPoolExecutor(threads) as pool:
+        return list(pool.map(work, items))
+
+
+def need(*programs: str) -> None:
+    """Raises `Missing` unless these programs are on the path."""
+    if missing := [it for it in programs if shutil.which(it) is None]:
+        raise Missing(f"not installed: {', '.join(missing)}")
+
+
+def need_root() -> None:
+    """Raises `Missing` unless this process can become any user, which a user namespace does not allow."""
+    if os.geteuid() != 0 or pathlib.Path("/proc/self/uid_map").read_text().split()[2] == "1":
+        raise Missing("the test needs root")
