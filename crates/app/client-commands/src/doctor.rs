@@ -67,7 +67,8 @@ impl Doctor {
         for endpoint in 0..cluster.members() {
             let diagnosed = async {
                 let mut client = MonitoringClient::new(cluster.working_channel_at(endpoint).await?);
-                patiently(cluster.timeout.saturating_add(period), client.diagnose(request)).await
+                within_timeout(cluster.timeout.saturating_add(period), client.diagnose(request))
+                    .await
             };
             match diagnosed.await {
                 Ok(diagnosis) => return Ok((endpoint, diagnosis)),
@@ -81,7 +82,7 @@ impl Doctor {
 }
 
 /// Waits for a call for which the member asks the others.
-async fn patiently<T>(
+async fn within_timeout<T>(
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, Problem> {

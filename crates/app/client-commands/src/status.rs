@@ -36,7 +36,7 @@ warnings on the standard error. Before you stop or replace a member, use `synod 
 Exit code 3: an endpoint is unreachable, or its health is not `ok`.";
 
 /// How long a key space whose replicas are up may take to elect a leader, before that counts as an outage.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(2);
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The pause between two looks at such a key space.
 const ELECTION_POLL: Duration = Duration::from_millis(250);
@@ -140,7 +140,7 @@ fn findings_on(id: u64, cluster: &monitoring::HealthResponse) -> Vec<String> {
 
 /// Adds the key spaces that each endpoint reports as unusable.
 async fn add_outages(cluster: &Cluster, healths: &mut [Option<&mut Health>]) {
-    let deadline = Instant::now() + ELECTION_PATIENCE;
+    let deadline = Instant::now() + ELECTION_WAIT_MAX;
     for (index, health) in healths.iter_mut().enumerate() {
         let Some(health) = health else { continue };
         let call =

@@ -1,7 +1,7 @@
 //! The calls that concern the whole cluster.
 
 use crate::{
-    Answer, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context, Failure,
+    BackupRecord, BroadcastMessage, CallFuture, ClusterEvent, ClusterVersions, Context, Failure,
     GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
     MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
     Transactions,
@@ -20,58 +20,58 @@ pub trait Administration: Send + Sync + 'static {
     /// has followed, except for new members, which are part of a group when they have caught up.
     /// Fails with [`crate::Refused::Members`] in addition to what any request may meet. After an
     /// unknown outcome the change may still happen.
-    fn change_members(&self, context: &Context, change: MemberChange) -> Answer<u64>;
+    fn change_members(&self, context: &Context, change: MemberChange) -> CallFuture<u64>;
 
     /// Raises the cluster's version to the newest one that this node supports, unless a member is
     /// not ready for it, and returns the versions afterwards. Can be repeated.
-    fn upgrade_cluster(&self, context: &Context) -> Answer<ClusterVersions>;
+    fn upgrade_cluster(&self, context: &Context) -> CallFuture<ClusterVersions>;
 
     /// Accepts or steps the cluster time.
-    fn change_time(&self, change: TimeChange) -> Answer<Result<(), TimeRefusal>>;
+    fn change_time(&self, change: TimeChange) -> CallFuture<Result<(), TimeRefusal>>;
 
     /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
     /// replicas.
-    fn key_spaces(&self) -> Answer<Vec<KeySpace>>;
+    fn key_spaces(&self) -> CallFuture<Vec<KeySpace>>;
 
     /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
     /// request may meet.
-    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport>;
+    fn export_key_space(&self, name: String) -> CallFuture<KeySpaceExport>;
 
     /// Pins the states for a backup of the cluster, during a short pause of the commits over several groups. Needs cluster
     /// version 3. Leaves out the services with the `skipped` names.
-    fn pin_cluster(&self, skipped: Vec<&'static str>) -> Answer<PinnedCluster>;
+    fn pin_cluster(&self, skipped: Vec<&'static str>) -> CallFuture<PinnedCluster>;
 
     /// Creates a key space from a backup, and completes once it has all its replicas. Dropping the future gives it up. Fails with
     /// [`crate::Refused::KeySpaces`] in addition to what any request may meet.
-    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()>;
+    fn restore_key_space(&self, restore: KeySpaceRestore) -> CallFuture<()>;
 
     /// Creates the group of a service unless it has one, and waits until it runs. Completes without a group if too few members
     /// respond. Can be repeated.
-    fn create_service_group(&self, service: &'static Service) -> Answer<()>;
+    fn create_service_group(&self, service: &'static Service) -> CallFuture<()>;
 
     /// Creates the groups of streams that the cluster lacks, and waits until they run. It needs a majority of the members, and
     /// asks no other node if nothing is missing. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may
     /// meet, but only as long as the cluster has no usable groups.
-    fn create_stream_groups(&self) -> Answer<()>;
+    fn create_stream_groups(&self) -> CallFuture<()>;
 
     /// The leader and the hosts of a group, hosted here or not. What it learns from a host is reused for a moment. Fails with
     /// [`crate::Refused::UnknownGroup`] unless this node knows that the group runs.
-    fn route(&self, group: GroupId) -> Answer<GroupRoute>;
+    fn route(&self, group: GroupId) -> CallFuture<GroupRoute>;
 
-    /// Whether a data group takes more messages: `false` if one of its hosts has a [`crate::LackOfRoom`].
-    fn has_room_for_appends(&self, group: GroupId) -> bool;
+    /// Whether a data group takes more messages: `false` if one of its hosts has a [`crate::LackOfSpace`].
+    fn has_space_for_appends(&self, group: GroupId) -> bool;
 
     /// Changes the key spaces. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may meet.
-    fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()>;
+    fn change_key_spaces(&self, change: KeySpaceChange) -> CallFuture<()>;
 
     /// Plans on which members the key spaces should be. If the plan `begins`, the cluster carries it out. Otherwise returns what
     /// is left of the one that has begun, if there is one. Fails with [`crate::Refused::Plan`] in addition to what any request
     /// may meet.
-    fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan>;
+    fn plan_placement(&self, begins: bool) -> CallFuture<PlacementPlan>;
 
     /// Lets plans empty a member, or use it again. Fails with [`crate::Refused::Plan`] in addition to what any request may
     /// meet.
-    fn drain_member(&self, member: u64, drains: bool) -> Answer<()>;
+    fn drain_member(&self, member: u64, drains: bool) -> CallFuture<()>;
 
     /// Commits and reads over several groups.
     ///
@@ -80,7 +80,7 @@ pub trait Administration: Send + Sync + 'static {
     fn transactions(&self) -> Result<&dyn Transactions, Failure>;
 
     /// What the members that this one reaches have noticed of the cluster, the oldest first. They forget it when they stop.
-    fn events(&self) -> Answer<Vec<ClusterEvent>>;
+    fn events(&self) -> CallFuture<Vec<ClusterEvent>>;
 
     /// The members, as this one sees them, without asking others.
     fn nodes(&self) -> Result<Vec<NodeView>, Failure>;
@@ -98,11 +98,11 @@ pub trait Administration: Send + Sync + 'static {
     fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure>;
 
     /// Records a backup. Returns `false` if the cluster's version has no such records. Can be repeated.
-    fn add_backup_record(&self, record: BackupRecord) -> Answer<bool>;
+    fn add_backup_record(&self, record: BackupRecord) -> CallFuture<bool>;
 
     /// Sends a message to all members. Completes once it is on its way. Fails with [`crate::Refused::Broadcast`] in addition to what
     /// any request may meet.
-    fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()>;
+    fn broadcast(&self, message: BroadcastMessage, route: Route) -> CallFuture<()>;
 
     /// The messages that arrive at this member from now on.
     fn listen(&self) -> Result<broadcast::Receiver<BroadcastMessage>, Failure>;

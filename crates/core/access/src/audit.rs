@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_flood_of_refusals_is_counted_and_administrators_wait_for_room() {
+    async fn a_flood_of_refusals_is_counted_and_administrators_wait_for_space() {
         let (audit, mut events) = Audit::channel();
         let event = |user: &str| AuditEvent {
             user: Some(user.to_owned()),

@@ -71,7 +71,7 @@ pub use backups::{
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use commit::{Decision, FirstState, read_decide_commit};
 pub use context::Context;
-pub use data::{Answer, Backend, SharedBackend};
+pub use data::{Backend, CallFuture, SharedBackend};
 pub use environment::{ClusterKind, Environment};
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
@@ -84,7 +84,7 @@ pub use limits::RIGHTS_CONFIRMED_FOR;
 pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;
 pub use overview::{
-    GroupContent, GroupRoute, KnownGroup, KnownMember, LackOfRoom, LocalGroup, LocalReplica,
+    GroupContent, GroupRoute, KnownGroup, KnownMember, LackOfSpace, LocalGroup, LocalReplica,
     Overview,
 };
 pub use peers::{Opening, Peers};

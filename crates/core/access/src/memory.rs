@@ -7,7 +7,7 @@ mod transactions;
 
 use crate::access::denied;
 use crate::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, BroadcastMessage, ClusterEvent,
+    Administration, AlarmChange, Backend, BackupSource, BroadcastMessage, CallFuture, ClusterEvent,
     ClusterVersions, Context, Environment, Failure, Identity, KeySpaceChange, KeySpaceExport,
     KeySpaceRestore, Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics,
     NodeView, PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
@@ -244,16 +244,16 @@ fn versions() -> ClusterVersions {
     ClusterVersions { version: 1, newest: 2, members: vec![member] }
 }
 
-fn answer<T: Send + 'static>(result: Result<T, Failure>) -> Answer<T> {
+fn answer<T: Send + 'static>(result: Result<T, Failure>) -> CallFuture<T> {
     Box::pin(ready(result))
 }
 
 impl Backend for MemoryBackend {
-    fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
+    fn propose(&self, context: &Context, command: &Command) -> CallFuture<Applied> {
         answer(check(context).and_then(|()| self.shared.propose(context, command)))
     }
 
-    fn linearize(&self, context: &Context) -> Answer<()> {
+    fn linearize(&self, context: &Context) -> CallFuture<()> {
         let mut state = self.shared.lock();
         state.lagging = None;
         answer(check(context).and_then(|()| state.check()))
@@ -269,7 +269,7 @@ impl Backend for MemoryBackend {
     }
 
     /// Aborts nothing: waits until somebody has proposed the end of the transaction.
-    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> CallFuture<()> {
         self.shared.intent_waits.fetch_add(1, Ordering::Relaxed);
         let (backend, context) = (self.clone(), context.clone());
         let mut changed = self.shared.changed.subscribe();
@@ -285,7 +285,7 @@ impl Backend for MemoryBackend {
         })
     }
 
-    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
+    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> CallFuture<Renewals> {
         let mut state = self.shared.lock();
         let renewed = check(context).and_then(|()| state.check()).map(|()| {
             let mut renewals = Renewals::default();
@@ -300,7 +300,7 @@ impl Backend for MemoryBackend {
         answer(renewed)
     }
 
-    fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn renew(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         let mut state = self.shared.lock();
         let renewed = check(context).and_then(|()| state.check()).and_then(|()| {
             match state.lessor.renew(self.shared.now(), lease) {
@@ -314,7 +314,7 @@ impl Backend for MemoryBackend {
         answer(renewed)
     }
 
-    fn time_to_live(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn time_to_live(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         let state = self.shared.lock();
         let remaining = state.lessor.remaining(self.shared.now(), lease);
         let remaining = remaining.map(|remaining| LeaseTime {
@@ -324,14 +324,14 @@ impl Backend for MemoryBackend {
         answer(check(context).and_then(|()| state.check()).map(|()| remaining))
     }
 
-    fn move_leader(&self, context: &Context, to: StoreId) -> Answer<()> {
+    fn move_leader(&self, context: &Context, to: StoreId) -> CallFuture<()> {
         let own = to.0 == IDENTITY.member_id;
         let moved = if own { Ok(()) } else { Err(Failure::Refused(Refused::BadTransferee)) };
         answer(check(context).and_then(|()| self.shared.lock().check()).and(moved))
     }
 
     /// A compaction has freed everything already.
-    fn defragment(&self, context: &Context) -> Answer<()> {
+    fn defragment(&self, context: &Context) -> CallFuture<()> {
         answer(check(context))
     }
 
@@ -346,7 +346,7 @@ impl Backend for MemoryBackend {
         }]
     }
 
-    fn cluster_versions(&self, _context: &Context) -> Answer<ClusterVersions> {
+    fn cluster_versions(&self, _context: &Context) -> CallFuture<ClusterVersions> {
         let state = self.shared.lock();
         answer(state.check().map(|()| state.versions.clone()))
     }
@@ -355,11 +355,11 @@ impl Backend for MemoryBackend {
         self.shared.accounts.clone()
     }
 
-    fn confirm_accounts(&self) -> Answer<()> {
+    fn confirm_accounts(&self) -> CallFuture<()> {
         answer(self.shared.lock().check())
     }
 
-    fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
+    fn change_accounts(&self, change: Change, caller: Caller) -> CallFuture<()> {
         answer(self.shared.change_accounts(&change, &caller))
     }
 
@@ -367,7 +367,7 @@ impl Backend for MemoryBackend {
         self.shared.alarms.clone()
     }
 
-    fn change_alarm(&self, _context: &Context, change: AlarmChange) -> Answer<bool> {
+    fn change_alarm(&self, _context: &Context, change: AlarmChange) -> CallFuture<bool> {
         let state = self.shared.lock();
         answer(state.check().map(|()| {
             let mut alarms = self.shared.alarms.raised();
@@ -420,7 +420,7 @@ impl Backend for MemoryBackend {
 
 impl Administration for MemoryBackend {
     /// The only member stays alone.
-    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
+    fn change_members(&self, _context: &Context, change: MemberChange) -> CallFuture<u64> {
         let refusal = match change {
             MemberChange::Add { .. } => MemberRefusal::TooManyVoters,
             MemberChange::Remove { id } if id == IDENTITY.member_id => MemberRefusal::TooFewStarted,
@@ -430,11 +430,14 @@ impl Administration for MemoryBackend {
         answer(Err(Failure::Refused(Refused::Members(refusal))))
     }
 
-    fn change_time(&self, _change: crate::TimeChange) -> Answer<Result<(), crate::TimeRefusal>> {
+    fn change_time(
+        &self,
+        _change: crate::TimeChange,
+    ) -> CallFuture<Result<(), crate::TimeRefusal>> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
+    fn upgrade_cluster(&self, _context: &Context) -> CallFuture<ClusterVersions> {
         let mut state = self.shared.lock();
         let checked = state.check();
         if checked.is_ok() && state.versions.can_be_raised() {
@@ -443,7 +446,7 @@ impl Administration for MemoryBackend {
         answer(checked.map(|()| state.versions.clone()))
     }
 
-    fn broadcast(&self, message: BroadcastMessage, _route: Route) -> Answer<()> {
+    fn broadcast(&self, message: BroadcastMessage, _route: Route) -> CallFuture<()> {
         // An error means that there is no listener.
         let _ = self.shared.broadcasts.send(message);
         answer(Ok(()))
@@ -453,47 +456,47 @@ impl Administration for MemoryBackend {
         Ok(self.shared.broadcasts.subscribe())
     }
 
-    fn key_spaces(&self) -> Answer<Vec<crate::KeySpace>> {
+    fn key_spaces(&self) -> CallFuture<Vec<crate::KeySpace>> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn export_key_space(&self, _name: String) -> Answer<KeySpaceExport> {
+    fn export_key_space(&self, _name: String) -> CallFuture<KeySpaceExport> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn pin_cluster(&self, _skipped: Vec<&'static str>) -> Answer<crate::PinnedCluster> {
+    fn pin_cluster(&self, _skipped: Vec<&'static str>) -> CallFuture<crate::PinnedCluster> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn create_service_group(&self, _service: &'static synod_catalog::Service) -> Answer<()> {
+    fn create_service_group(&self, _service: &'static synod_catalog::Service) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn create_stream_groups(&self) -> Answer<()> {
+    fn create_stream_groups(&self) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn route(&self, _group: GroupId) -> Answer<crate::GroupRoute> {
+    fn route(&self, _group: GroupId) -> CallFuture<crate::GroupRoute> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn has_room_for_appends(&self, _group: GroupId) -> bool {
+    fn has_space_for_appends(&self, _group: GroupId) -> bool {
         true
     }
 
-    fn restore_key_space(&self, _restore: KeySpaceRestore) -> Answer<()> {
+    fn restore_key_space(&self, _restore: KeySpaceRestore) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn change_key_spaces(&self, _change: KeySpaceChange) -> Answer<()> {
+    fn change_key_spaces(&self, _change: KeySpaceChange) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn plan_placement(&self, _begins: bool) -> Answer<PlacementPlan> {
+    fn plan_placement(&self, _begins: bool) -> CallFuture<PlacementPlan> {
         answer(Err(NO_CLUSTER))
     }
 
-    fn drain_member(&self, _member: u64, _drains: bool) -> Answer<()> {
+    fn drain_member(&self, _member: u64, _drains: bool) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 
@@ -501,7 +504,7 @@ impl Administration for MemoryBackend {
         Ok(self)
     }
 
-    fn events(&self) -> Answer<Vec<ClusterEvent>> {
+    fn events(&self) -> CallFuture<Vec<ClusterEvent>> {
         answer(Err(NO_CLUSTER))
     }
 
@@ -523,7 +526,7 @@ impl Administration for MemoryBackend {
         Err(NO_CLUSTER)
     }
 
-    fn add_backup_record(&self, _record: crate::BackupRecord) -> Answer<bool> {
+    fn add_backup_record(&self, _record: crate::BackupRecord) -> CallFuture<bool> {
         answer(Err(NO_CLUSTER))
     }
 }

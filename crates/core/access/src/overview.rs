@@ -34,12 +34,12 @@ pub struct KnownMember {
     /// Whether its release may be asked for reports.
     pub can_report: bool,
     /// Why it takes no more messages, as it last told.
-    pub lacks_room: Option<LackOfRoom>,
+    pub lacks_space: Option<LackOfSpace>,
 }
 
 /// Why a member takes no more messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LackOfRoom {
+pub enum LackOfSpace {
     /// Its data groups are larger than its quota for streams.
     Quota,
     /// Its disk is nearly full.

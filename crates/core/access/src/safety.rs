@@ -1,18 +1,18 @@
 //! Lets the layers below monitoring use its verdict on members: the readiness probe, and the removal of a member.
 
-use crate::Answer;
+use crate::CallFuture;
 use std::sync::{Arc, OnceLock, Weak};
 
 /// Collects the members' reports, and judges them by [`synod_catalog::Survey::verdicts`].
 pub trait Judge: Send + Sync + 'static {
     /// Why this member has not been complete since its node started; `None` once it was.
-    fn incompleteness(self: Arc<Self>) -> Answer<Option<String>>;
+    fn incompleteness(self: Arc<Self>) -> CallFuture<Option<String>>;
 
     /// Why no client that verifies certificates can connect to this member; `None` if they can.
     fn expired_certificate(&self) -> Option<String>;
 
     /// What the removal of a member would put at risk; `None` if nothing.
-    fn risk_of_removal(self: Arc<Self>, member: u64) -> Answer<Option<String>>;
+    fn risk_of_removal(self: Arc<Self>, member: u64) -> CallFuture<Option<String>>;
 }
 
 /// The judge of a node. Clones share it. The reference is weak, because the judge refers to the node.

@@ -622,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn deleting_an_access_key_makes_room_and_is_required_of_every_group() {
+    fn deleting_an_access_key_makes_space_and_is_required_of_every_group() {
         let mut world = World::default();
         world.user("ann");
         let numbers = 0..u8::try_from(ACCESS_KEYS_MAX).unwrap();

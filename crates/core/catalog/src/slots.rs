@@ -144,8 +144,8 @@ impl SlotTable {
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> impl Iterator<Item = (usize, Slot)> {
-        let has_room = open_members(records, members).len() >= REPLICAS.min(members.len());
-        has_room.then(|| self.misplaced(records, members)).flatten().into_iter().flatten()
+        let has_space = open_members(records, members).len() >= REPLICAS.min(members.len());
+        has_space.then(|| self.misplaced(records, members)).flatten().into_iter().flatten()
     }
 
     /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few; `None` if

@@ -23,7 +23,7 @@ pub enum Obstacle {
     /// Other members may run a release that cannot help.
     OldCluster,
     /// The disk has no room for a second copy.
-    NoRoom,
+    NoSpace,
 }
 
 impl HostHandle {
@@ -43,7 +43,9 @@ impl HostHandle {
         let (obstacle, repair) = match () {
             () if members < 2 => (Some(Obstacle::OnlyReplica), Repair::None),
             () if !is_supported => (Some(Obstacle::OldCluster), Repair::None),
-            () if !has_room_for_copy(&engines, group) => (Some(Obstacle::NoRoom), Repair::Announce),
+            () if !has_space_for_copy(&engines, group) => {
+                (Some(Obstacle::NoSpace), Repair::Announce)
+            }
             // Nothing flushes the first group of a shared engine until the second one follows, and group 0 writes little.
             () if group == GroupId::DEFAULT && engines.damage_of(GroupId::META).is_some() => {
                 (None, Repair::Announce)
@@ -55,7 +57,7 @@ impl HostHandle {
     }
 }
 
-fn has_room_for_copy(engines: &Engines, group: GroupId) -> bool {
+fn has_space_for_copy(engines: &Engines, group: GroupId) -> bool {
     let needed_bytes = engines.bytes_of(group).saturating_sub(engines.replacement_bytes(group));
     engines.space().is_none_or(|space| needed_bytes <= space.spare_bytes())
 }

@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn messages_over_either_bound_are_dropped_and_room_comes_back() {
+    async fn messages_over_either_bound_are_dropped_and_space_comes_back() {
         let inbox = Inbox::default();
         assert!(inbox.message(message(INBOX_BYTES_MAX)));
         assert!(!inbox.message(message(1)));

@@ -11,7 +11,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 use std::time::Duration;
-use synod_access::{Answer, Context, Opening};
+use synod_access::{CallFuture, Context, Opening};
 use synod_catalog::{first_record, new_log};
 use synod_consensus::{Ballot, GroupId, LogIndex, Membership, Protocol, SnapshotMeta, StoreId};
 use synod_metrics::stages::{Stages, measure};
@@ -201,13 +201,13 @@ fn link(from: StoreId, faults: &Arc<Faults>, handles: &Handles) -> PeerSender {
     })
 }
 
-fn put(host: &HostHandle) -> Answer<Applied> {
+fn put(host: &HostHandle) -> CallFuture<Applied> {
     let put = Put { key: "key".into(), ..Put::default() };
     host.propose(&Context::new(GroupId::DEFAULT), &Command::Put(put))
 }
 
 /// The stages of the first attempt that succeeds.
-async fn stages_of<T>(attempt: impl Fn() -> Answer<T>) -> Stages {
+async fn stages_of<T>(attempt: impl Fn() -> CallFuture<T>) -> Stages {
     let attempts = async {
         loop {
             let mut stages = Stages::ZERO;
@@ -221,7 +221,7 @@ async fn stages_of<T>(attempt: impl Fn() -> Answer<T>) -> Stages {
 }
 
 /// Gives up requests after [`DELAY`], until one that has no outcome by then has spent half of that in `stage`.
-async fn until_stuck_in<T>(stage: fn(Stages) -> Duration, attempt: impl Fn() -> Answer<T>) {
+async fn until_stuck_in<T>(stage: fn(Stages) -> Duration, attempt: impl Fn() -> CallFuture<T>) {
     let attempts = async {
         loop {
             let mut stages = Stages::ZERO;

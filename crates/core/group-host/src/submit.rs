@@ -11,7 +11,7 @@ use crate::timeline::Timeline;
 use crate::timings::Kind;
 use bytes::Bytes;
 use std::sync::Arc;
-use synod_access::{Answer, Context, Failure, Refused, Unknown, adds_data};
+use synod_access::{CallFuture, Context, Failure, Refused, Unknown, adds_data};
 use synod_consensus::{Change, GroupId, Instant, StoreId};
 use synod_group::{Input, Proposal, RequestId};
 use synod_mvcc::{
@@ -24,7 +24,7 @@ impl HostHandle {
     /// Replicates a command and applies it. The proposal is submitted before this returns; dropping
     /// the future abandons the response, not the proposal. Only a large command may first wait for its turn beside the small
     /// writes of other groups, and is dropped with the future meanwhile.
-    pub fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
+    pub fn propose(&self, context: &Context, command: &Command) -> CallFuture<Applied> {
         let (group, deadline) = (context.group(), self.deadline());
         let timeline = Timeline::begin();
         match self.admit_command(context, command) {
@@ -80,7 +80,7 @@ impl HostHandle {
         Ok(Pending { host: self.clone(), kind: Kind::Write, request, receiver })
     }
 
-    fn answer<T: Send + 'static>(&self, begun: Result<Pending<T>, Failure>) -> Answer<T> {
+    fn answer<T: Send + 'static>(&self, begun: Result<Pending<T>, Failure>) -> CallFuture<T> {
         match begun {
             Ok(pending) => Box::pin(pending),
             Err(failure) => self.explained(std::future::ready(Err(failure))),
@@ -88,7 +88,7 @@ impl HostHandle {
     }
 
     /// Waits until the group's reader reflects every write that any node acknowledged before this call.
-    pub fn linearize(&self, group: GroupId) -> Answer<()> {
+    pub fn linearize(&self, group: GroupId) -> CallFuture<()> {
         self.answer(self.begin_read(group))
     }
 
@@ -101,7 +101,11 @@ impl HostHandle {
     }
 
     /// Asks the leader of `group` about a lease; the response is `None` if it does not exist.
-    pub fn ask_lessor(&self, group: GroupId, question: LeaseQuestion) -> Answer<Option<LeaseTime>> {
+    pub fn ask_lessor(
+        &self,
+        group: GroupId,
+        question: LeaseQuestion,
+    ) -> CallFuture<Option<LeaseTime>> {
         let asked = self.ask(group, question.encode());
         self.explained(async move {
             // An answer that cannot be decoded comes from a node that this one does not understand.
@@ -111,7 +115,7 @@ impl HostHandle {
     }
 
     /// Has the leader of `group` renew many leases at once.
-    pub fn ask_renewals(&self, group: GroupId, leases: Vec<LeaseId>) -> Answer<Renewals> {
+    pub fn ask_renewals(&self, group: GroupId, leases: Vec<LeaseId>) -> CallFuture<Renewals> {
         let asked = self.ask(group, RenewAll(leases).encode());
         self.explained(async move {
             let unreadable = |_| Failure::Unknown(Unknown::LeaderLost);
@@ -210,7 +214,7 @@ impl HostHandle {
     pub fn explained<T: Send + 'static>(
         &self,
         answer: impl Future<Output = Result<T, Failure>> + Send + 'static,
-    ) -> Answer<T> {
+    ) -> CallFuture<T> {
         let host = self.clone();
         Box::pin(async move { answer.await.map_err(|failure| host.explain(failure)) })
     }

@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn a_committed_proposal_makes_room_for_another() {
+    fn a_committed_proposal_makes_space_for_another() {
         let mut proposals = Proposals::new(StoreId(1), 1, 0);
         for _ in 0..HELD_BYTES_MAX / PAYLOAD_BYTES_MAX {
             assert_eq!(forward(&mut proposals), None);

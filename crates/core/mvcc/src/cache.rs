@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn nearly_all_that_there_is_room_for_is_kept() {
+    fn nearly_all_that_there_is_space_for_is_kept() {
         for keys in [100, 3_000, 10_000] {
             let mut cache = cache_of(2 * 10_000 * (ENTRY_OVERHEAD_BYTES + 5));
             (0..keys).for_each(|number| cache.set(key(number), None));
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn no_room_means_nothing_is_kept() {
+    fn no_space_means_nothing_is_kept() {
         let mut cache = cache_of(0);
         cache.set(key(1), None);
         assert_eq!(cache.get(&key(1)), None);

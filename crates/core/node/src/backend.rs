@@ -7,7 +7,7 @@ use crate::streams::open_stream;
 use std::future::Future;
 use std::time::Duration;
 use synod_access::{
-    Administration, AlarmChange, Answer, Backend, BackupRecord, BackupSource, BroadcastMessage,
+    Administration, AlarmChange, Backend, BackupRecord, BackupSource, BroadcastMessage, CallFuture,
     ClusterEvent, ClusterVersions, Context, Environment, Failure, GroupRoute, Identity,
     InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore,
     Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
@@ -49,7 +49,7 @@ impl NodeHandle {
         group: GroupId,
         change: Change,
         caller: Caller,
-    ) -> Answer<()> {
+    ) -> CallFuture<()> {
         self.host().explained(in_task(self.clone().carry_out_accounts(group, change, caller)))
     }
 
@@ -84,11 +84,11 @@ fn in_task<T: Send + 'static>(
 }
 
 impl Backend for NodeHandle {
-    fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
+    fn propose(&self, context: &Context, command: &Command) -> CallFuture<Applied> {
         self.host().propose(context, command)
     }
 
-    fn linearize(&self, context: &Context) -> Answer<()> {
+    fn linearize(&self, context: &Context) -> CallFuture<()> {
         self.host().linearize(context.group())
     }
 
@@ -100,28 +100,28 @@ impl Backend for NodeHandle {
         Ok(self.host().hosted(context.group())?.revision_changed())
     }
 
-    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> CallFuture<()> {
         let resolution = self.transactions().resolve_intent(context.group(), owner);
         self.host().explained(resolution)
     }
 
-    fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn renew(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         self.host().ask_lessor(context.group(), LeaseQuestion::Renew(lease))
     }
 
-    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
+    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> CallFuture<Renewals> {
         self.host().ask_renewals(context.group(), leases)
     }
 
-    fn time_to_live(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn time_to_live(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         self.host().ask_lessor(context.group(), LeaseQuestion::TimeToLive(lease))
     }
 
-    fn move_leader(&self, context: &Context, to: StoreId) -> Answer<()> {
+    fn move_leader(&self, context: &Context, to: StoreId) -> CallFuture<()> {
         self.host().explained(self.clone().transfer_all(context.group(), to))
     }
 
-    fn defragment(&self, context: &Context) -> Answer<()> {
+    fn defragment(&self, context: &Context) -> CallFuture<()> {
         // A client that gives up early can ask again for the result.
         self.host().explained(in_task(self.host().clone().free_history(context.group())))
     }
@@ -134,7 +134,7 @@ impl Backend for NodeHandle {
         roster.list()
     }
 
-    fn cluster_versions(&self, _context: &Context) -> Answer<ClusterVersions> {
+    fn cluster_versions(&self, _context: &Context) -> CallFuture<ClusterVersions> {
         self.host().explained(self.clone().survey_versions())
     }
 
@@ -142,11 +142,11 @@ impl Backend for NodeHandle {
         self.shared.realms.cluster().accounts.clone()
     }
 
-    fn confirm_accounts(&self) -> Answer<()> {
+    fn confirm_accounts(&self) -> CallFuture<()> {
         self.host().explained(self.clone().catch_up_accounts(GroupId::META))
     }
 
-    fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
+    fn change_accounts(&self, change: Change, caller: Caller) -> CallFuture<()> {
         self.change_accounts_of(GroupId::META, change, caller)
     }
 
@@ -154,7 +154,7 @@ impl Backend for NodeHandle {
         self.shared.realms.cluster().alarms.clone()
     }
 
-    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> CallFuture<bool> {
         self.host().explained(in_task(self.clone().carry_out_alarm(context.group(), change)))
     }
 
@@ -220,50 +220,50 @@ impl Backend for NodeHandle {
 }
 
 impl Administration for NodeHandle {
-    fn change_members(&self, _context: &Context, change: MemberChange) -> Answer<u64> {
+    fn change_members(&self, _context: &Context, change: MemberChange) -> CallFuture<u64> {
         self.host().explained(in_task(self.clone().carry_out_on_members(change)))
     }
 
-    fn change_time(&self, change: TimeChange) -> Answer<Result<(), TimeRefusal>> {
+    fn change_time(&self, change: TimeChange) -> CallFuture<Result<(), TimeRefusal>> {
         self.host().explained(self.clone().carry_out_on_time(change))
     }
 
-    fn upgrade_cluster(&self, _context: &Context) -> Answer<ClusterVersions> {
+    fn upgrade_cluster(&self, _context: &Context) -> CallFuture<ClusterVersions> {
         self.host().explained(self.clone().raise_version())
     }
 
-    fn key_spaces(&self) -> Answer<Vec<KeySpace>> {
+    fn key_spaces(&self) -> CallFuture<Vec<KeySpace>> {
         self.host().explained(self.clone().list_key_spaces())
     }
 
-    fn export_key_space(&self, name: String) -> Answer<KeySpaceExport> {
+    fn export_key_space(&self, name: String) -> CallFuture<KeySpaceExport> {
         self.host().explained(self.clone().export_named(name))
     }
 
-    fn pin_cluster(&self, skipped: Vec<&'static str>) -> Answer<PinnedCluster> {
+    fn pin_cluster(&self, skipped: Vec<&'static str>) -> CallFuture<PinnedCluster> {
         self.host().explained(in_task(self.clone().pin_all(skipped)))
     }
 
-    fn create_service_group(&self, service: &'static synod_catalog::Service) -> Answer<()> {
+    fn create_service_group(&self, service: &'static synod_catalog::Service) -> CallFuture<()> {
         self.host().explained(in_task(self.clone().found_service_group(service)))
     }
 
-    fn create_stream_groups(&self) -> Answer<()> {
+    fn create_stream_groups(&self) -> CallFuture<()> {
         if self.has_all_stream_groups() {
             return Box::pin(std::future::ready(Ok(())));
         }
         self.host().explained(in_task(self.clone().found_stream_groups()))
     }
 
-    fn route(&self, group: GroupId) -> Answer<GroupRoute> {
+    fn route(&self, group: GroupId) -> CallFuture<GroupRoute> {
         Box::pin(self.clone().find_route(group))
     }
 
-    fn has_room_for_appends(&self, group: GroupId) -> bool {
-        self.have_hosts_room(group)
+    fn has_space_for_appends(&self, group: GroupId) -> bool {
+        self.have_hosts_space(group)
     }
 
-    fn restore_key_space(&self, restore: KeySpaceRestore) -> Answer<()> {
+    fn restore_key_space(&self, restore: KeySpaceRestore) -> CallFuture<()> {
         let (waiting, caller) = oneshot::channel();
         let restored = in_task(self.clone().carry_out_restore(restore, caller));
         self.host().explained(async move {
@@ -272,15 +272,15 @@ impl Administration for NodeHandle {
         })
     }
 
-    fn change_key_spaces(&self, change: KeySpaceChange) -> Answer<()> {
+    fn change_key_spaces(&self, change: KeySpaceChange) -> CallFuture<()> {
         self.host().explained(in_task(self.clone().carry_out_on_key_spaces(change)))
     }
 
-    fn plan_placement(&self, begins: bool) -> Answer<PlacementPlan> {
+    fn plan_placement(&self, begins: bool) -> CallFuture<PlacementPlan> {
         self.host().explained(in_task(self.clone().make_plan(begins)))
     }
 
-    fn drain_member(&self, member: u64, drains: bool) -> Answer<()> {
+    fn drain_member(&self, member: u64, drains: bool) -> CallFuture<()> {
         self.host().explained(in_task(self.clone().set_member_draining(member, drains)))
     }
 
@@ -292,7 +292,7 @@ impl Administration for NodeHandle {
         Ok(self)
     }
 
-    fn events(&self) -> Answer<Vec<ClusterEvent>> {
+    fn events(&self) -> CallFuture<Vec<ClusterEvent>> {
         let collected = self.clone().collect_events();
         Box::pin(async move { Ok(collected.await) })
     }
@@ -317,11 +317,11 @@ impl Administration for NodeHandle {
         Ok(self.read_backup_records()?.iter().cloned().collect())
     }
 
-    fn add_backup_record(&self, record: BackupRecord) -> Answer<bool> {
+    fn add_backup_record(&self, record: BackupRecord) -> CallFuture<bool> {
         self.host().explained(self.clone().record_backup(record))
     }
 
-    fn broadcast(&self, message: BroadcastMessage, route: Route) -> Answer<()> {
+    fn broadcast(&self, message: BroadcastMessage, route: Route) -> CallFuture<()> {
         self.host().explained(self.clone().send_broadcast(message, route))
     }
 

@@ -1,8 +1,8 @@
 //! The configuration of a node.
 
 use crate::cluster_version::ClusterVersion;
+use crate::free_space::StreamLimits;
 use crate::limits::{REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFAULT};
-use crate::room::StreamLimits;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;

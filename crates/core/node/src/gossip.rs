@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
-use synod_access::{LackOfRoom, NodeView};
+use synod_access::{LackOfSpace, NodeView};
 use synod_catalog::Reach;
 use synod_consensus::{GroupId, StoreId};
 use synod_contract::gossip::load_percent;
@@ -94,8 +94,8 @@ impl Neighbours {
     }
 
     /// Why a living member takes no more messages, as it says.
-    pub(crate) fn lack_of_room(&self, store: StoreId) -> Option<LackOfRoom> {
-        self.lock().get(&store)?.as_ref()?.lacks_room
+    pub(crate) fn lack_of_space(&self, store: StoreId) -> Option<LackOfSpace> {
+        self.lock().get(&store)?.as_ref()?.lacks_space
     }
 
     /// Whom the living members reach, as they say.
@@ -126,7 +126,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
     let mut outgoing = node.shared.broadcasts.take();
     let (begun, mut facts) = (Instant::now(), own);
     let mut silences = Silences::default();
-    let mut room = node.shared.room.subscribe();
+    let mut lack_of_space = node.shared.lack_of_space.subscribe();
     let mut looks = interval(LOOK_INTERVAL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -151,7 +151,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
                 gossip.tick(begun.elapsed());
                 broadcast.tick(begun.elapsed());
             }
-            Ok(()) = room.changed() => looks.reset_immediately(),
+            Ok(()) = lack_of_space.changed() => looks.reset_immediately(),
             _ = looks.tick() => {
                 let others = node.other_members();
                 node.look(&others, &mut gossip, &mut facts, begun.elapsed());
@@ -200,14 +200,14 @@ impl NodeHandle {
     /// Tells the others what has changed, and meets members that are new.
     fn look(&self, others: &[StoreId], gossip: &mut Gossip, facts: &mut NodeFacts, now: Duration) {
         let unreached = others.iter().copied().filter(|store| !self.reaches(*store)).collect();
-        let (load_percent, lacks_room) = (load_percent(), *self.shared.room.borrow());
+        let (load_percent, lacks_space) = (load_percent(), *self.shared.lack_of_space.borrow());
         let is_new = facts.unreached != unreached
-            || facts.lacks_room != lacks_room
+            || facts.lacks_space != lacks_space
             || facts.load_percent.abs_diff(load_percent) >= LOAD_CHANGE
             || gossip.facts(self.store().0).is_none();
         if is_new {
             (facts.unreached, facts.load_percent) = (unreached, load_percent);
-            facts.lacks_room = lacks_room;
+            facts.lacks_space = lacks_space;
             gossip.set_facts(facts.encode()).expect("names, zones and members are bounded");
         }
         // Groups of members that have never met would not find each other by themselves.

@@ -10,7 +10,7 @@ use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_access::{Environment, LackOfRoom};
+use synod_access::{Environment, LackOfSpace};
 use synod_balance::Policy;
 use synod_consensus::StoreId;
 use synod_group_host::{HostHandle, StopReason, Transactions};
@@ -43,7 +43,7 @@ pub(crate) struct HandleShared {
     pub(crate) routes: Routes,
     pub(crate) complete_streams: CompleteStreams,
     /// Why this node takes no more messages.
-    pub(crate) room: watch::Sender<Option<LackOfRoom>>,
+    pub(crate) lack_of_space: watch::Sender<Option<LackOfSpace>>,
     /// Counts how often other groups may have to be served.
     pub(crate) serving: watch::Sender<u64>,
 }

@@ -28,6 +28,7 @@ mod config;
 mod data;
 mod error;
 mod events;
+mod free_space;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gossip;
@@ -45,7 +46,6 @@ mod overview;
 mod peer_admission;
 pub mod recovery;
 mod restore;
-mod room;
 mod roster;
 mod services;
 mod start;
@@ -58,6 +58,7 @@ pub use bootstrap::create_cluster_without;
 pub use cluster_version::ClusterVersion;
 pub use config::{JoinTarget, NodeConfig};
 pub use error::{StartError, StartErrorCause};
+pub use free_space::StreamLimits;
 pub use groups::{CreateGroupError, Replicas};
 pub use handle::NodeHandle;
 pub use join::create_join_token;
@@ -67,7 +68,6 @@ pub use restore::{
     FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
     RestoredService, RestoredState,
 };
-pub use room::StreamLimits;
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
 pub use synod_group_host::{NodeSize, StopReason, Tuning, paths};

@@ -153,7 +153,7 @@ pub const RESTORES_MAX: usize = 4;
 pub const STREAMS_RESERVE_BYTES_DEFAULT: u64 = 1 << 30;
 
 /// How often a node with streams looks at its free space. A fast disk fills a tenth of the reserve meanwhile.
-pub const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+pub const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long the creation of the groups of streams waits for their intended leaders, so that the first client need not follow a
 /// change of leaders: an election and a transfer.

@@ -4,6 +4,7 @@ use crate::accounts::follow_accounts;
 use crate::availability::watch_majority;
 use crate::cluster_version::Support;
 use crate::config::NodeConfig;
+use crate::free_space::watch_space;
 use crate::gossip::{NodeFacts, run_gossip};
 use crate::groups::follow_groups;
 use crate::handle::NodeHandle;
@@ -11,7 +12,6 @@ use crate::identity::{IdentityFile, SharedIdentityFile};
 use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
 use crate::members::{follow_members, watch_members};
-use crate::room::watch_room;
 use crate::roster::NodeRecord;
 use crate::time::keep_time;
 use crate::upgrade::{adopt_raised_version, publish_later, upgrade_automatically};
@@ -78,7 +78,7 @@ impl Node {
             tasks.spawn("absences", watch_members(handle.clone(), config.repair_after)),
             tasks.spawn("groups", follow_groups(handle.clone(), config.auto_compaction)),
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
-            tasks.spawn("room", watch_room(handle.clone(), config.streams)),
+            tasks.spawn("room", watch_space(handle.clone(), config.streams)),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("time", keep_time(handle.clone())),
             tasks.spawn("clock", handle.clone().tell_clock()),

@@ -27,7 +27,7 @@ impl NodeHandle {
                 is_connected: self.reaches(store),
                 last_connected: self.shared.neighbours.last_connected(store),
                 can_report: self.member_supports(store, ClusterVersion::V3),
-                lacks_room: self.lack_of_room(store),
+                lacks_space: self.lack_of_space(store),
                 member,
             }
         };

@@ -161,7 +161,7 @@ fn run(
         key_spaces: LocalKeySpaces::new(config.key_space_listen_hosts.clone()),
         routes: Routes::default(),
         complete_streams: CompleteStreams::default(),
-        room: watch::Sender::new(None),
+        lack_of_space: watch::Sender::new(None),
         serving: watch::Sender::new(0),
     };
     Ok(Node::new(NodeHandle { shared: Arc::new(shared) }, host, lock, identity, config))

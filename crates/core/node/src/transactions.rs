@@ -3,13 +3,13 @@
 use crate::handle::NodeHandle;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use synod_access::{Answer, SharedBackend, Transactions};
+use synod_access::{CallFuture, SharedBackend, Transactions};
 use synod_consensus::GroupId;
 use synod_mvcc::RightsCheck;
 use synod_transaction::{CommitId, Outcome, Page, Reason, Scan, Snapshots, Spec, Wanted};
 
 impl Transactions for NodeHandle {
-    fn key_space(&self, name: String) -> Answer<(GroupId, SharedBackend)> {
+    fn key_space(&self, name: String) -> CallFuture<(GroupId, SharedBackend)> {
         let node = self.clone();
         self.host().explained(async move {
             let port = node.key_space_named(&name).await?;
@@ -17,22 +17,22 @@ impl Transactions for NodeHandle {
         })
     }
 
-    fn commit(&self, spec: Spec) -> Answer<Outcome> {
+    fn commit(&self, spec: Spec) -> CallFuture<Outcome> {
         let transactions = self.transactions().clone();
         Box::pin(async move { transactions.commit(spec).await })
     }
 
-    fn settle_id(&self, id: CommitId, check: RightsCheck) -> Answer<Outcome> {
+    fn settle_id(&self, id: CommitId, check: RightsCheck) -> CallFuture<Outcome> {
         let transactions = self.transactions().clone();
         Box::pin(async move { transactions.settle_id(id, check).await })
     }
 
-    fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> Answer<Snapshots> {
+    fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> CallFuture<Snapshots> {
         let transactions = self.transactions().clone();
         Box::pin(async move { transactions.read(wanted).await })
     }
 
-    fn scan(&self, group: GroupId, scan: Scan) -> Answer<Result<Page, Reason>> {
+    fn scan(&self, group: GroupId, scan: Scan) -> CallFuture<Result<Page, Reason>> {
         let transactions = self.transactions().clone();
         Box::pin(async move { transactions.scan(group, scan).await })
     }

@@ -123,7 +123,7 @@ impl Log {
         let mut out = frame::begin();
         records.iter().for_each(|record| record.encode(&mut out));
         let count = u32::try_from(records.len()).expect("a batch's records are bounded in bytes");
-        let at = self.make_room(&out)?;
+        let at = self.make_space(&out)?;
         for record in records {
             self.index.check(record);
             self.index.apply(record, at);
@@ -166,12 +166,12 @@ impl Log {
 
     /// Begins a new segment if the batch does not fit in the newest. Returns the position of the
     /// batch.
-    fn make_room(&mut self, batch: &Writer) -> Result<LogPosition, LogError> {
+    fn make_space(&mut self, batch: &Writer) -> Result<LogPosition, LogError> {
         let payload_bytes = batch.len() - FRAME_HEADER_BYTES;
         if payload_bytes > BATCH_BYTES_MAX {
             return Err(LogError::TooLarge { bytes: payload_bytes });
         }
-        if !self.segments.has_room(frame::frame_bytes(payload_bytes)) {
+        if !self.segments.has_space(frame::frame_bytes(payload_bytes)) {
             // The existence of the next segment confirms that all of this one is synced.
             self.sync()?;
             let begun = self.segments.begin_next(self.first);
@@ -181,7 +181,7 @@ impl Log {
         Ok(self.segments.position())
     }
 
-    /// Writes a batch for which [`Log::make_room`] was called.
+    /// Writes a batch for which [`Log::make_space`] was called.
     fn write_frame(&mut self, batch: Writer, count: u32) -> Result<LogPosition, LogError> {
         let header = FrameHeader { count, synced: self.synced, first: self.first };
         let position = self.segments.position();

@@ -54,7 +54,7 @@ pub const READ_BYTES: usize = 64 << 10;
 pub const SHARED_BODY_BYTES_MIN: usize = READ_BYTES / 2;
 
 /// The read buffer is reclaimed, or a new one allocated, when it has less free space than this, in bytes.
-pub const READ_ROOM_BYTES_MIN: usize = 8 << 10;
+pub const READ_SPACE_BYTES_MIN: usize = 8 << 10;
 
 /// The maximum number of accepted connections. Each peer needs one, and some more while old ones
 /// time out. Further connections are closed at once.

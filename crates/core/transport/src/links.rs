@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn links_without_a_connection_make_room_for_new_ones() {
+    fn links_without_a_connection_make_space_for_new_ones() {
         let links = Links::default();
         let connected = links.to(StoreId(1));
         connected.dropped.add(7);

@@ -71,7 +71,7 @@ impl Outbox {
         if !waiting.open {
             return PushResult::Closed;
         }
-        if !waiting.has_room(&frame) {
+        if !waiting.has_space(&frame) {
             return PushResult::Full;
         }
         waiting.add(frame);
@@ -108,7 +108,7 @@ impl Outbox {
 
 impl Waiting {
     /// Whether a frame fits. A group that has little in the queue may always add a little.
-    fn has_room(&self, frame: &Frame) -> bool {
+    fn has_space(&self, frame: &Frame) -> bool {
         let (frames, bytes) = (self.frames + 1, self.bytes + frame.wire_bytes());
         if frames <= OUTBOX_FRAMES_MAX && bytes <= OUTBOX_BYTES_MAX {
             return true;
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_fills_the_queue_leaves_a_little_room_for_the_others() {
+    fn a_group_that_fills_the_queue_leaves_a_little_space_for_the_others() {
         let outbox = Outbox::default();
         outbox.open();
         while outbox.push(frame_of(1, OUTBOX_SHARE_BYTES)) == PushResult::Queued {}
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_that_leave_make_room_for_others() {
+    fn frames_that_leave_make_space_for_others() {
         let outbox = Outbox::default();
         outbox.open();
         let quarter = frame(OUTBOX_BYTES_MAX / 4);

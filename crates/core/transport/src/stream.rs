@@ -1,7 +1,7 @@
 //! Reads and writes frames, and defines the reasons for which a connection ends.
 
 use crate::hello::{Hello, HelloRead};
-use crate::limits::{IDLE_TIMEOUT, READ_BYTES, READ_ROOM_BYTES_MIN};
+use crate::limits::{IDLE_TIMEOUT, READ_BYTES, READ_SPACE_BYTES_MIN};
 use crate::{Frame, FrameError, FrameKind, FrameReader, Refusal};
 use bytes::BytesMut;
 use std::fmt;
@@ -148,7 +148,7 @@ async fn read_into(
     buffer: &mut BytesMut,
     missing: usize,
 ) -> Result<(), Disconnect> {
-    if buffer.capacity() - buffer.len() < missing.max(READ_ROOM_BYTES_MIN) {
+    if buffer.capacity() - buffer.len() < missing.max(READ_SPACE_BYTES_MIN) {
         buffer.reserve(missing.max(READ_BYTES));
     }
     match timeout(IDLE_TIMEOUT, socket.read_buf(buffer)).await {
@@ -251,7 +251,7 @@ mod tests {
         assert_eq!(held.len(), 1_000);
         let apart = |pair: &[Bytes]| pair[1].as_ptr().addr() != pair[0].as_ptr().addr() + 321;
         let buffers = 1 + held.windows(2).filter(|pair| apart(pair)).count();
-        let least = (1_000 * 321) / (READ_BYTES - READ_ROOM_BYTES_MIN) + 1;
+        let least = (1_000 * 321) / (READ_BYTES - READ_SPACE_BYTES_MIN) + 1;
         assert!(buffers <= least, "{buffers} buffers of 64 KiB are held");
     }
 }

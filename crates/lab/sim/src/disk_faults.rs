@@ -14,7 +14,7 @@ use crate::violation::Violation;
 /// Factor by which syncs of a slow disk take longer.
 pub(crate) const SLOW_TIMES: u64 = 10;
 /// Maximum number of bytes that a full disk still accepts.
-const ROOM_BYTES_MAX: u64 = 4_096;
+const SPACE_BYTES_MAX: u64 = 4_096;
 /// File extension of log segments.
 const SUFFIX: &str = ".log";
 /// Sector size of disks, in bytes.
@@ -36,14 +36,14 @@ impl Sim {
         self.stores[place].disk_state.stalled_until = self.now.plus(lasts);
     }
 
-    /// Leaves a disk almost without free space, until [`Event::MakeRoom`].
+    /// Leaves a disk almost without free space, until [`Event::MakeSpace`].
     pub(crate) fn fill_disk(&mut self, place: StoreIndex) {
         let store = &self.stores[place];
-        let room = self.operator.below(ROOM_BYTES_MAX);
+        let room = self.operator.below(SPACE_BYTES_MAX);
         store.disk.set_capacity_bytes(Some(store.disk.used_bytes() + room));
         let lasts = self.operator.between(300 * MILLISECOND, 2 * SECOND);
         self.counters.disk_faults += 1;
-        self.schedule.add(self.now.plus(lasts), Event::MakeRoom(place));
+        self.schedule.add(self.now.plus(lasts), Event::MakeSpace(place));
     }
 
     /// Returns the factor by which a sync takes longer.

@@ -96,7 +96,7 @@ pub enum Event {
     /// The operator acts.
     Operate,
     /// A full disk has free space again.
-    MakeRoom(StoreIndex),
+    MakeSpace(StoreIndex),
     /// All links are restored.
     Heal,
 }
@@ -138,7 +138,7 @@ impl Event {
             | Self::Fault
             | Self::Operate
             | Self::ManageGroups
-            | Self::MakeRoom(_)
+            | Self::MakeSpace(_)
             | Self::Heal => None,
         }
     }

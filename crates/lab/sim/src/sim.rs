@@ -410,7 +410,7 @@ impl Sim {
             Event::Synced(place, incarnation) if self.runs(place, incarnation) => {
                 self.synced(place)
             }
-            Event::MakeRoom(place) => {
+            Event::MakeSpace(place) => {
                 self.stores[place].disk.set_capacity_bytes(None);
                 Ok(())
             }

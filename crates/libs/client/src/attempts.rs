@@ -43,12 +43,12 @@ impl<T, F: Future<Output = Result<T, (Fate, Error)>>> Attempts<F> {
     }
 
     /// Waits until an attempt ends. A request that may be sent only once waits as long as it takes,
-    /// any other one for at most `patience`.
-    pub(crate) async fn next_within(&mut self, patience: Duration) -> Progress<T> {
+    /// any other one for at most `time_limit`.
+    pub(crate) async fn next_within(&mut self, time_limit: Duration) -> Progress<T> {
         if self.kind == Kind::Once {
             return self.next().await;
         }
-        tokio::time::timeout(patience, self.next()).await.unwrap_or(Progress::Slow)
+        tokio::time::timeout(time_limit, self.next()).await.unwrap_or(Progress::Slow)
     }
 
     /// Waits for the attempts that still run, and returns the result of the request.

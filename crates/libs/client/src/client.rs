@@ -168,10 +168,10 @@ impl Client {
         let deadline = Instant::now() + self.shared.options.timeout;
         let start = |reached| self.attempt(reached, kind, deadline, &call);
         let mut attempts = Attempts::new(kind);
-        let mut patience = self.shared.options.attempt_timeout;
+        let mut time_limit = self.shared.options.attempt_timeout;
         let mut pause = RETRY_PAUSE;
         loop {
-            if let Some(result) = self.try_each(&mut attempts, start, deadline, patience).await {
+            if let Some(result) = self.try_each(&mut attempts, start, deadline, time_limit).await {
                 return result;
             }
             if Instant::now() + pause >= deadline {
@@ -181,7 +181,7 @@ impl Client {
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
             if attempts.are_running() {
                 // So that a request that takes long everywhere is sent only a few times.
-                patience = patience.saturating_mul(2);
+                time_limit = time_limit.saturating_mul(2);
             }
         }
     }
@@ -198,22 +198,22 @@ impl Client {
         let deadline = Instant::now() + self.shared.options.timeout;
         let start = |reached| self.attempt(reached, kind, deadline, &call);
         let mut attempts = Attempts::new(kind);
-        let patience = self.shared.options.attempt_timeout;
-        match self.try_each(&mut attempts, start, deadline, patience).await {
+        let time_limit = self.shared.options.attempt_timeout;
+        match self.try_each(&mut attempts, start, deadline, time_limit).await {
             Some(result) => result,
             None => attempts.finish().await,
         }
     }
 
     /// Asks one member after the other: the next one when an attempt has failed, or when this one has
-    /// not answered for `patience`. Returns the result of the request, or `None` if it can be sent
+    /// not answered for `time_limit`. Returns the result of the request, or `None` if it can be sent
     /// again.
     async fn try_each<T, F>(
         &self,
         attempts: &mut Attempts<F>,
         start: impl Fn(MemberConnection) -> F,
         deadline: Instant,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Option<Result<T, Error>>
     where
         F: Future<Output = Result<T, (Fate, Error)>>,
@@ -229,7 +229,7 @@ impl Client {
                 }
             };
             attempts.start(start(reached.clone()));
-            match attempts.next_within(patience).await {
+            match attempts.next_within(time_limit).await {
                 Progress::Decided(result) => return Some(result),
                 Progress::Failed => {}
                 Progress::Slow => self.record_silence(&reached).await,

@@ -51,12 +51,12 @@ impl Lock {
         Guard::new(claim)
     }
 
-    /// Like [`Lock::acquire`], but returns `None` after `patience`.
+    /// Like [`Lock::acquire`], but returns `None` after `time_limit`.
     ///
     /// # Errors
     /// The same as [`Lock::acquire`].
-    pub async fn acquire_within(self, patience: Duration) -> Result<Option<Guard>, Error> {
-        match tokio::time::timeout(patience, self.acquire()).await {
+    pub async fn acquire_within(self, time_limit: Duration) -> Result<Option<Guard>, Error> {
+        match tokio::time::timeout(time_limit, self.acquire()).await {
             Ok(guard) => guard.map(Some),
             Err(_) => Ok(None),
         }

@@ -35,7 +35,7 @@ const DIGEST_AFTER_MAX: Duration = Duration::from_secs(4);
 const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_secs(2);
 /// With [`Route::Ring`], a message that has not come back after this time for each node begins again.
-const RING_PATIENCE: Duration = Duration::from_millis(50);
+const RING_HOP_TIMEOUT: Duration = Duration::from_millis(50);
 /// How many packets a tick retries to one node, so that catching up does not overflow its queue.
 const RETRIES_PER_TICK_MAX: usize = 256;
 /// Everything that is due within this time is done together: a node with many messages has little to do for each.
@@ -373,8 +373,8 @@ impl Broadcast {
             }
             Route::Ring => {
                 if id.0 == self.node && !self.peers.is_empty() {
-                    let patience = RING_PATIENCE * (self.peers.len() as u32 + 20);
-                    self.returns.insert(id, now + patience);
+                    let time_limit = RING_HOP_TIMEOUT * (self.peers.len() as u32 + 20);
+                    self.returns.insert(id, now + time_limit);
                 }
                 if let Some(next) = self.next_on_ring() {
                     self.deliver(now, id, next);

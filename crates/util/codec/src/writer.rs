@@ -6,7 +6,7 @@ use bytes::Bytes;
 const LARGE_BYTES: usize = 16 << 10;
 
 /// The room for the fields after a large one, and for padding to a sector.
-const ROOM_AFTER_LARGE_BYTES: usize = 4 << 10;
+const SPACE_AFTER_LARGE_BYTES: usize = 4 << 10;
 
 /// Appends fields to a growing buffer. Methods return the writer, so that calls can be chained.
 #[derive(Debug, Default, Clone)]
@@ -88,7 +88,7 @@ impl Writer {
     /// Writes raw bytes without a length.
     pub fn raw(&mut self, bytes: &[u8]) -> &mut Self {
         if bytes.len() >= LARGE_BYTES {
-            self.buffer.reserve(bytes.len() + ROOM_AFTER_LARGE_BYTES);
+            self.buffer.reserve(bytes.len() + SPACE_AFTER_LARGE_BYTES);
         }
         self.buffer.extend_from_slice(bytes);
         self

@@ -38,12 +38,12 @@ impl ProxyReport {
         out.u8(VERSION).u64(self.id).string(&self.name).string(&self.service);
         out.string(&self.release).u32(self.load_percent);
         let mut left = (BROADCAST_BYTES_MAX - PROXIES_TOPIC.len()).saturating_sub(out.len());
-        let has_room = |address: &&String| {
+        let has_space = |address: &&String| {
             // With its length, and that of the list.
             left = left.saturating_sub(address.len() + 4);
             left > 0
         };
-        let named: Vec<&String> = self.left_out.iter().take_while(has_room).collect();
+        let named: Vec<&String> = self.left_out.iter().take_while(has_space).collect();
         out.varint(named.len() as u64);
         named.into_iter().for_each(|address| {
             out.string(address);

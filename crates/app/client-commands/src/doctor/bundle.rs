@@ -1,6 +1,6 @@
 //! The file of `synod doctor --bundle`.
 
-use super::{anonymous_object, document, patiently};
+use super::{anonymous_object, document, within_timeout};
 use serde_json::{Map, Value, json};
 use std::fs::{File, remove_file};
 use std::io::{self, Write};
@@ -37,7 +37,7 @@ impl<'a> Bundle<'a> {
         let described = async {
             let client = MonitoringClient::new(cluster.working_channel_at(endpoint).await?);
             let mut client = client.max_decoding_message_size(DESCRIPTION_BYTES_MAX);
-            patiently(cluster.timeout, client.describe(DescribeRequest {})).await
+            within_timeout(cluster.timeout, client.describe(DescribeRequest {})).await
         };
         let events = cluster.at(endpoint, |channel| async move {
             let client = ClusterClient::new(channel);

@@ -52,13 +52,13 @@ pub(super) struct Sender {
 }
 
 impl<'a> Export<'a> {
-    /// Reads the first response of a member, which may pause for `patience`.
+    /// Reads the first response of a member, which may pause for `time_limit`.
     pub(super) async fn of_member(
         responses: Streaming<ExportResponse>,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<(Self, Sender), NotStored> {
         let responses = unfold(responses, move |mut responses| async move {
-            let next = match timeout(patience, responses.message()).await {
+            let next = match timeout(time_limit, responses.message()).await {
                 Ok(next) => next.transpose()?.map_err(|status| status.message().to_owned()),
                 Err(_) => Err("the member sends nothing any more".to_owned()),
             };

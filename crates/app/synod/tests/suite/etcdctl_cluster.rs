@@ -67,7 +67,7 @@ fn nodes_are_one_cluster(protocol: &str) {
 
 /// The steps of etcd's documentation on maintenance, with every node defragmented.
 #[test]
-fn compaction_and_defragmentation_make_room_in_a_full_quota() {
+fn compaction_and_defragmentation_make_space_in_a_full_quota() {
     if !has_etcdctl() {
         return;
     }

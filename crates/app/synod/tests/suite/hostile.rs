@@ -269,7 +269,7 @@ async fn a_full_disk_stops_the_leader_and_the_others_serve() {
 }
 
 /// Writes a key, waiting until the members have room or no longer count on one that has none.
-async fn put_once_there_is_room(node: &mut Clients, written: &mut Written, key: &str) {
+async fn put_once_there_is_space(node: &mut Clients, written: &mut Written, key: &str) {
     let trying = async {
         while let Err(status) = node.try_put(key, "room").await {
             assert!(
@@ -285,7 +285,7 @@ async fn put_once_there_is_room(node: &mut Clients, written: &mut Written, key: 
 
 /// Only one member has a small disk, and the writes go to another one.
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_are_refused_before_a_disk_is_full_and_deleting_them_makes_room() {
+async fn keys_are_refused_before_a_disk_is_full_and_deleting_them_makes_space() {
     let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1", "n2", "n3"]);
     let Some(_disk) = SmallDisk::mount(&cluster.nodes[0].data, 128) else { return };
     cluster.start_all();
@@ -312,7 +312,7 @@ async fn keys_are_refused_before_a_disk_is_full_and_deleting_them_makes_room() {
     };
     within_timeout("for the space of the keys", freeing).await;
     let mut written = Written::new();
-    put_once_there_is_room(&mut node, &mut written, "afterwards").await;
+    put_once_there_is_space(&mut node, &mut written, "afterwards").await;
     holds(&mut cluster.clients(0).await, &written).await;
     drop(cluster);
 }
@@ -358,7 +358,7 @@ async fn fill_a_disk(protocol: &str, of_leader: bool) {
         DISK,
         &["the disk", "Everything acknowledged is safe", "start the node again"],
     );
-    put_once_there_is_room(&mut node, &mut written, "without the victim").await;
+    put_once_there_is_space(&mut node, &mut written, "without the victim").await;
     serve_on(&cluster, Some(victim), &mut written).await;
     disks[victim].grow(256);
     cluster.restart(victim);

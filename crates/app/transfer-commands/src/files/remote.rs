@@ -42,7 +42,7 @@ impl Remote<'_> {
     /// The next member that responds.
     pub(super) async fn member(self) -> Result<Member, Problem> {
         let channel = self.0.working_channel().await?;
-        Ok(Member { channel, patience: self.0.timeout.max(PROBE_TIMEOUT_MIN) })
+        Ok(Member { channel, time_limit: self.0.timeout.max(PROBE_TIMEOUT_MIN) })
     }
 
     /// Makes a call that can be repeated, without a time limit.
@@ -115,7 +115,7 @@ impl Remote<'_> {
 pub(super) struct Member {
     channel: UserChannel,
     /// How long a probe may take.
-    patience: Duration,
+    time_limit: Duration,
 }
 
 impl Member {
@@ -139,7 +139,7 @@ impl Member {
         loop {
             sleep(PROBE_INTERVAL).await;
             let mut client = MaintenanceClient::new(self.channel.clone());
-            if timeout(self.patience, client.status(StatusRequest {})).await.is_err() {
+            if timeout(self.time_limit, client.status(StatusRequest {})).await.is_err() {
                 return;
             }
         }

@@ -105,10 +105,10 @@ impl Access {
         self.administration_for(&Need::Login)?.route(group).await
     }
 
-    /// See [`Administration::has_room_for_appends`].
+    /// See [`Administration::has_space_for_appends`].
     #[must_use]
-    pub fn has_room_for_appends(&self, group: GroupId) -> bool {
-        self.administration().is_ok_and(|it| it.has_room_for_appends(group))
+    pub fn has_space_for_appends(&self, group: GroupId) -> bool {
+        self.administration().is_ok_and(|it| it.has_space_for_appends(group))
     }
 
     /// See [`Administration::restore_key_space`].

@@ -2,7 +2,7 @@
 
 use super::{MemoryBackend, answer};
 use crate::{
-    Answer, Backend, Context, Failure, KeySpaceRefusal, Refused, SharedBackend, Transactions,
+    Backend, CallFuture, Context, Failure, KeySpaceRefusal, Refused, SharedBackend, Transactions,
 };
 use std::collections::BTreeMap;
 use synod_consensus::{GroupId, Instant};
@@ -17,7 +17,7 @@ impl MemoryBackend {
     fn run<T: Clone + Send + Sync + 'static>(
         &self,
         start: impl FnOnce(Config, u64, Instant) -> Task<T>,
-    ) -> Answer<T> {
+    ) -> CallFuture<T> {
         let (backend, mut now) = (self.clone(), Instant::default());
         let mut task = start(Config::default(), 0, now);
         Box::pin(async move {
@@ -52,23 +52,23 @@ impl MemoryBackend {
 }
 
 impl Transactions for MemoryBackend {
-    fn key_space(&self, _: String) -> Answer<(GroupId, SharedBackend)> {
+    fn key_space(&self, _: String) -> CallFuture<(GroupId, SharedBackend)> {
         answer(Err(Failure::Refused(Refused::KeySpaces(KeySpaceRefusal::NotFound))))
     }
 
-    fn commit(&self, spec: Spec) -> Answer<Outcome> {
+    fn commit(&self, spec: Spec) -> CallFuture<Outcome> {
         self.run(|config, seed, now| synod_transaction::commit(config, seed, now, spec))
     }
 
-    fn settle_id(&self, id: CommitId, check: RightsCheck) -> Answer<Outcome> {
+    fn settle_id(&self, id: CommitId, check: RightsCheck) -> CallFuture<Outcome> {
         self.run(|config, seed, now| synod_transaction::settle_id(config, seed, now, id, check))
     }
 
-    fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> Answer<Snapshots> {
+    fn read(&self, wanted: BTreeMap<GroupId, Wanted>) -> CallFuture<Snapshots> {
         self.run(|config, seed, now| synod_transaction::read(config, seed, now, wanted))
     }
 
-    fn scan(&self, group: GroupId, scan: Scan) -> Answer<Result<Page, Reason>> {
+    fn scan(&self, group: GroupId, scan: Scan) -> CallFuture<Result<Page, Reason>> {
         self.run(|config, seed, now| synod_transaction::scan(config, seed, now, group, scan))
     }
 }

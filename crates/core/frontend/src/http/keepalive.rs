@@ -38,11 +38,11 @@ pub(super) async fn until_unresponsive(
         if pings.send_ping(Ping::opaque()).is_err() {
             return;
         }
-        let mut patience = time_limit;
+        let mut wait_max = time_limit;
         loop {
-            match timeout(patience, poll_fn(|context| pings.poll_pong(context))).await {
+            match timeout(wait_max, poll_fn(|context| pings.poll_pong(context))).await {
                 Ok(Ok(_)) => break,
-                Err(_) if activity.take() => patience = interval + time_limit,
+                Err(_) if activity.take() => wait_max = interval + time_limit,
                 Ok(Err(_)) | Err(_) => return,
             }
         }

@@ -5,7 +5,7 @@ use synod_access::{Failure, Refused};
 use tonic::Code;
 
 /// A client that gives up after this long has most likely reached its timeout, and has not just lost interest.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FAILURE_AFTER: Duration = Duration::from_secs(1);
 
 /// How a request ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ impl Outcome {
         match self {
             Self::Done | Self::Refused => false,
             Self::Failed | Self::Unknown => true,
-            Self::Abandoned => took >= PATIENCE,
+            Self::Abandoned => took >= FAILURE_AFTER,
         }
     }
 }

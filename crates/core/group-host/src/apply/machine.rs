@@ -40,7 +40,7 @@ pub(crate) struct StateMachine {
     /// Whether counting keys has met damage. It only makes reads faster, so the state machine continues without it.
     cannot_count: bool,
     /// What the engine held in memory when all engines together last had room, in bytes.
-    bytes_with_room: u64,
+    bytes_with_space: u64,
     refresh_at: Instant,
     /// Whether damage keeps entries from being applied. They are dropped until a rebuilt state includes them.
     is_halted: bool,
@@ -67,7 +67,7 @@ impl StateMachine {
             has_background_work: true,
             is_counting: false,
             cannot_count: false,
-            bytes_with_room: 0,
+            bytes_with_space: 0,
             refresh_at: Instant::default(),
             is_halted: false,
         }
@@ -162,15 +162,15 @@ impl StateMachine {
     fn is_full(&mut self, threads: &ApplyThreads) -> bool {
         let own = self.engine.unflushed_bytes();
         // The sum visits every engine, so it is not taken for each small batch.
-        let had_room = own.abs_diff(self.bytes_with_room) < threads.tuning.batch_bytes as u64;
+        let had_space = own.abs_diff(self.bytes_with_space) < threads.tuning.batch_bytes as u64;
         // Group 0 writes little: the default key space has filled their engine.
-        if own <= threads.tuning.flush_bytes || had_room || self.group == GroupId::META {
+        if own <= threads.tuning.flush_bytes || had_space || self.group == GroupId::META {
             return false;
         }
         // A damaged engine may never flush again.
         let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX
             && self.engine.damage().is_none();
-        self.bytes_with_room = if is_full { 0 } else { own };
+        self.bytes_with_space = if is_full { 0 } else { own };
         is_full
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use synod_access::LackOfRoom;
+use synod_access::LackOfSpace;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_consensus::{MEMBERS_MAX, StoreId};
 
@@ -19,7 +19,7 @@ pub(crate) struct NodeFacts {
     pub(crate) load_percent: u32,
     /// The members to which it has no connection.
     pub(crate) unreached: BTreeSet<StoreId>,
-    pub(crate) lacks_room: Option<LackOfRoom>,
+    pub(crate) lacks_space: Option<LackOfSpace>,
 }
 
 impl NodeFacts {
@@ -30,11 +30,11 @@ impl NodeFacts {
         self.unreached.iter().for_each(|store| {
             out.u64(store.0);
         });
-        out.u8(match self.lacks_room {
+        out.u8(match self.lacks_space {
             None => 0,
-            Some(LackOfRoom::Quota) => 1,
-            Some(LackOfRoom::Disk) => 2,
-            Some(LackOfRoom::Full) => 3,
+            Some(LackOfSpace::Quota) => 1,
+            Some(LackOfSpace::Disk) => 2,
+            Some(LackOfSpace::Full) => 3,
         });
         out.into_bytes()
     }
@@ -49,13 +49,13 @@ impl NodeFacts {
         let load_percent = fields.u32()?;
         let count = fields.count_up_to("members that are not reached", MEMBERS_MAX)?;
         let unreached = (0..count).map(|_| fields.u64().map(StoreId)).collect::<Result<_, _>>()?;
-        let lacks_room = match if fields.remaining() > 0 { fields.u8()? } else { 0 } {
+        let lacks_space = match if fields.remaining() > 0 { fields.u8()? } else { 0 } {
             0 => None,
-            1 => Some(LackOfRoom::Quota),
-            3 => Some(LackOfRoom::Full),
-            _ => Some(LackOfRoom::Disk),
+            1 => Some(LackOfSpace::Quota),
+            3 => Some(LackOfSpace::Full),
+            _ => Some(LackOfSpace::Disk),
         };
-        Ok(Self { name, zone, release, load_percent, unreached, lacks_room })
+        Ok(Self { name, zone, release, load_percent, unreached, lacks_space })
     }
 }
 
@@ -69,11 +69,11 @@ mod tests {
         fn facts_survive_a_round_trip(
             name: String, zone: String, release: String, load_percent: u32,
             unreached in proptest::collection::btree_set(any::<u64>().prop_map(StoreId), 0..5),
-            lacks_room in prop::sample::select(vec![None, Some(LackOfRoom::Quota), Some(LackOfRoom::Disk), Some(LackOfRoom::Full)]),
+            lacks_space in prop::sample::select(vec![None, Some(LackOfSpace::Quota), Some(LackOfSpace::Disk), Some(LackOfSpace::Full)]),
         ) {
-            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_room };
+            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_space };
             let older = facts.encode().slice(..facts.encode().len() - 1);
-            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_room: None, ..facts.clone() }));
+            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_space: None, ..facts.clone() }));
             let later = [&facts.encode()[..], b"more"].concat();
             prop_assert_eq!(NodeFacts::decode(facts.encode()), Ok(facts.clone()));
             prop_assert_eq!(NodeFacts::decode(later.into()), Ok(facts));
@@ -94,7 +94,7 @@ mod tests {
             release: long(32),
             load_percent: 100,
             unreached: (0..MEMBERS_MAX as u64).map(StoreId).collect(),
-            lacks_room: None,
+            lacks_space: None,
         };
         assert!(facts.encode().len() <= synod_gossip::FACTS_BYTES_MAX);
     }

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_room_for_so_many_only() {
+    fn there_is_space_for_so_many_only() {
         let (proxies, now) = (Proxies::default(), Instant::now());
         (0..=PROXIES_MAX as u64).for_each(|id| proxies.hear(now, &report(id)));
         assert_eq!(proxies.view(now).len(), PROXIES_MAX);

@@ -8,7 +8,7 @@ use crate::members::unreadable;
 use crate::roster::Roster;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use synod_access::{Backend, Context, Failure, LackOfRoom, Refused};
+use synod_access::{Backend, Context, Failure, LackOfSpace, Refused};
 use synod_catalog::{
     GroupRecord, GroupRecords, GroupState, LabelledGroup, NoNewGroup, Places, REPLICAS, Replicas,
     Service,
@@ -170,7 +170,7 @@ impl NodeHandle {
         let (_, mut reachable) = self.voters(Replicas::Few)?;
         // A new replica would fill the rest of such a disk, and stop its node.
         reachable
-            .retain(|store| matches!(self.lack_of_room(*store), None | Some(LackOfRoom::Quota)));
+            .retain(|store| matches!(self.lack_of_space(*store), None | Some(LackOfSpace::Quota)));
         Ok(self.group_records()?.repair(group, &members, &reachable, in_group))
     }
 

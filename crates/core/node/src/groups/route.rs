@@ -109,7 +109,7 @@ impl NodeHandle {
     async fn leader_elsewhere(&self, group: GroupId, hosts: &[StoreId]) -> Option<StoreId> {
         let last = self.shared.routes.leader(group);
         let is_reached = last.and_then(|it| it.0).is_some_and(|leader| self.reaches(leader));
-        let (valid_for, patience) = if is_reached {
+        let (valid_for, time_limit) = if is_reached {
             (LEADER_VALID_FOR, NEWER_LEADER_TIMEOUT)
         } else {
             (NO_LEADER_VALID_FOR, LEADERS_TIMEOUT)
@@ -117,7 +117,7 @@ impl NodeHandle {
         if last.is_none_or(|(_, heard)| heard.elapsed() >= valid_for) {
             let refresh = self.clone().refresh_leader(group, hosts.to_vec(), Instant::now());
             // The task goes on, and a later request gets its result.
-            let _ = timeout(patience, tokio::spawn(refresh)).await;
+            let _ = timeout(time_limit, tokio::spawn(refresh)).await;
         }
         self.shared.routes.leader(group)?.0
     }

@@ -8,7 +8,7 @@ use crate::accounts::AccountsCopy;
 use crate::handle::NodeHandle;
 use std::sync::Arc;
 use synod_access::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context,
+    Administration, AlarmChange, Backend, BackupSource, CallFuture, ClusterVersions, Context,
     Environment, Failure, Identity, Leadership, Member, NodeMetrics, Refused, SharedAccounts,
     SharedAlarms, Status,
 };
@@ -67,8 +67,8 @@ impl KeySpacePort {
     fn ask<T: Send + 'static>(
         &self,
         context: &Context,
-        ask: impl FnOnce(&NodeHandle) -> Answer<T>,
-    ) -> Answer<T> {
+        ask: impl FnOnce(&NodeHandle) -> CallFuture<T>,
+    ) -> CallFuture<T> {
         match self.check(context) {
             Ok(()) => ask(&self.node),
             Err(failure) => Box::pin(std::future::ready(Err(failure))),
@@ -77,11 +77,11 @@ impl KeySpacePort {
 }
 
 impl Backend for KeySpacePort {
-    fn propose(&self, context: &Context, command: &Command) -> Answer<Applied> {
+    fn propose(&self, context: &Context, command: &Command) -> CallFuture<Applied> {
         self.ask(context, |node| node.propose(context, command))
     }
 
-    fn linearize(&self, context: &Context) -> Answer<()> {
+    fn linearize(&self, context: &Context) -> CallFuture<()> {
         self.ask(context, |node| node.linearize(context))
     }
 
@@ -95,28 +95,28 @@ impl Backend for KeySpacePort {
         self.node.revision_changed(context)
     }
 
-    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> CallFuture<()> {
         self.ask(context, |node| node.resolve_intent(context, owner))
     }
 
-    fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn renew(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         self.ask(context, |node| node.renew(context, lease))
     }
 
-    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
+    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> CallFuture<Renewals> {
         self.ask(context, |node| node.renew_all(context, leases))
     }
 
-    fn time_to_live(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn time_to_live(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         self.ask(context, |node| node.time_to_live(context, lease))
     }
 
-    fn move_leader(&self, _context: &Context, to: StoreId) -> Answer<()> {
+    fn move_leader(&self, _context: &Context, to: StoreId) -> CallFuture<()> {
         let (node, group) = (self.node.clone(), self.group);
         Box::pin(async move { node.host().transfer(group, to).await })
     }
 
-    fn defragment(&self, context: &Context) -> Answer<()> {
+    fn defragment(&self, context: &Context) -> CallFuture<()> {
         self.ask(context, |node| node.defragment(context))
     }
 
@@ -131,7 +131,7 @@ impl Backend for KeySpacePort {
         self.node.members(context).into_iter().map(here).collect()
     }
 
-    fn cluster_versions(&self, context: &Context) -> Answer<ClusterVersions> {
+    fn cluster_versions(&self, context: &Context) -> CallFuture<ClusterVersions> {
         self.node.cluster_versions(context)
     }
 
@@ -148,11 +148,11 @@ impl Backend for KeySpacePort {
         self.accounts.accounts.clone()
     }
 
-    fn confirm_accounts(&self) -> Answer<()> {
+    fn confirm_accounts(&self) -> CallFuture<()> {
         Box::pin(self.node.clone().catch_up_accounts(self.group))
     }
 
-    fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
+    fn change_accounts(&self, change: Change, caller: Caller) -> CallFuture<()> {
         self.node.change_accounts_of(self.group, change, caller)
     }
 
@@ -160,7 +160,7 @@ impl Backend for KeySpacePort {
         self.accounts.alarms.clone()
     }
 
-    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> CallFuture<bool> {
         self.ask(context, |node| node.change_alarm(context, change))
     }
 

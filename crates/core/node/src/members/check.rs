@@ -41,7 +41,7 @@ pub(super) fn effect_of(
     match change {
         MemberChange::Add { peer_urls, learner } => {
             check_urls(roster, peer_urls, None)?;
-            check_room(roster, *learner)?;
+            check_space(roster, *learner)?;
             let (state, name) = (MemberState::Expected, String::new());
             let record =
                 MemberRecord { state, learner: *learner, name, peer_urls: peer_urls.clone() };
@@ -83,7 +83,7 @@ pub(super) fn effect_of(
             if !member.has_joined() {
                 return Err(MemberRefusal::NotInSync);
             }
-            check_room(roster, false)?;
+            check_space(roster, false)?;
             Ok(Effect::of(StoreId(*id), &MemberRecord { learner: false, ..record_of(member) }))
         }
         MemberChange::Update { id, peer_urls } => {
@@ -132,7 +132,7 @@ fn check_urls(roster: &Roster, urls: &[String], own: Option<StoreId>) -> Result<
 }
 
 /// Checks that one more voter, or learner, is allowed.
-fn check_room(roster: &Roster, learner: bool) -> Result<(), MemberRefusal> {
+fn check_space(roster: &Roster, learner: bool) -> Result<(), MemberRefusal> {
     let count = roster.members.values().filter(|member| member.learner == learner).count();
     match learner {
         true if count >= LEARNERS_MAX => Err(MemberRefusal::TooManyLearners),

@@ -88,7 +88,7 @@ pub(super) async fn rule_out_other_restores(
     bootstrap.failure().cloned().map_or(Ok(()), |it| Err(StartErrorCause::Bootstrap(it)))
 }
 
-/// Waits until every other member has admitted or refused this node, at most for `patience`: those that
+/// Waits until every other member has admitted or refused this node, at most for `time_limit`: those that
 /// run answer much sooner.
 ///
 /// # Errors
@@ -96,7 +96,7 @@ pub(super) async fn rule_out_other_restores(
 pub(super) async fn wait_for_answers(
     admission: &PeerAdmission,
     config: &NodeConfig,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), StartErrorCause> {
     let others: BTreeMap<String, ()> =
         peer_addresses(config, admission).into_iter().map(|peer| (peer.name, ())).collect();
@@ -111,5 +111,5 @@ pub(super) async fn wait_for_answers(
             admission.progressed().await;
         }
     };
-    timeout(patience, answers).await.unwrap_or(Ok(()))
+    timeout(time_limit, answers).await.unwrap_or(Ok(()))
 }

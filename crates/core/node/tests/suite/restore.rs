@@ -10,7 +10,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_access::{
-    Administration, Answer, Backend, Context, Failure, KeySpaceRefusal, KeySpaceRestore,
+    Administration, Backend, CallFuture, Context, Failure, KeySpaceRefusal, KeySpaceRestore,
     MemberChange, Refused,
 };
 use synod_auth::Accounts;
@@ -213,7 +213,7 @@ async fn until_groups(data: PathBuf, count: usize) {
 fn begin_restore(
     node: &Node,
     applied: LogIndex,
-) -> (mpsc::Sender<Vec<(Bytes, Bytes)>>, Answer<()>) {
+) -> (mpsc::Sender<Vec<(Bytes, Bytes)>>, CallFuture<()>) {
     let (batches, records) = mpsc::channel(1);
     let (name, accounts) = ("orders".to_owned(), Accounts::default());
     let restore = KeySpaceRestore {

@@ -123,7 +123,7 @@ async fn every_data_group_requires_a_change_of_rights_before_it_returns_also_on_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_knows_which_groups_are_on_a_member_without_room() {
+async fn every_node_knows_which_groups_are_on_a_member_without_space() {
     let env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
     let reserve_of = |name: &str| Some(if name == "d" { u64::MAX } else { 0 });
     let nodes =
@@ -133,7 +133,7 @@ async fn every_node_knows_which_groups_are_on_a_member_without_room() {
         let is_on_full =
             route_when(&nodes["a"], group, |_| true).await.hosts.contains(&full.store());
         for node in nodes.values() {
-            until(|| node.handle().has_room_for_appends(group) != is_on_full).await;
+            until(|| node.handle().has_space_for_appends(group) != is_on_full).await;
         }
         if is_on_full {
             write(&nodes["d"], group, "only appends are refused").await;

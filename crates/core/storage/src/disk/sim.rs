@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_makes_room_and_is_lost_until_it_is_synced() {
+    fn a_hole_makes_space_and_is_lost_until_it_is_synced() {
         let disk = disk_with_unsynced_bytes(1);
         disk.set_capacity_bytes(Some(5120));
         let file = disk.open("d/a").unwrap();

@@ -126,7 +126,7 @@ impl Log {
     /// Records durably that the log begins at `first`, and then removes earlier segments.
     fn remove_before(&mut self, first: u64) -> Result<u64, LogError> {
         let marker = frame::begin();
-        self.make_room(&marker)?;
+        self.make_space(&marker)?;
         self.first = first;
         self.write_frame(marker, 0)?;
         self.sync()?;
@@ -205,7 +205,7 @@ impl Log {
     fn write_copies(&mut self, batch: &mut Batch) -> Result<(), LogError> {
         let Batch { out, items } = std::mem::take(batch);
         let Some(out) = out else { return Ok(()) };
-        let at = self.make_room(&out)?;
+        let at = self.make_space(&out)?;
         for item in &items {
             match item {
                 Item::Record(record) => self.index.apply(record, at),

@@ -95,7 +95,7 @@ impl Segments {
 
     /// Returns whether a frame fits in the newest segment. An empty segment takes a frame of any
     /// size.
-    pub(super) fn has_room(&self, frame_bytes: u64) -> bool {
+    pub(super) fn has_space(&self, frame_bytes: u64) -> bool {
         let end = self.position().offset;
         end == HEADER_BYTES || end + frame_bytes <= self.segment_bytes
     }

@@ -112,7 +112,7 @@ fn a_drain_ends_all_transactions_of_a_group_within_one_lease() {
 }
 
 #[test]
-fn nobody_is_patient_for_ever() {
+fn nobody_waits_for_ever() {
     let mut world = World::new();
     world.abandon(blind("held"), "commit");
     world.down.insert(DEFAULT);

@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 /// Longer than anything here takes; reaching it fails the test.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The certificates of this process' nodes. The module that declares this one says whether they are
 /// used.
@@ -145,7 +145,7 @@ pub fn at(name: &str, address: SocketAddr) -> PeerAddress {
 }
 
 pub async fn next(node: &mut Started) -> Seen {
-    timeout(PATIENCE, node.seen.recv()).await.expect("something should be seen").unwrap()
+    timeout(TIMEOUT, node.seen.recv()).await.expect("something should be seen").unwrap()
 }
 
 /// The next connection to a port that a test plays.
@@ -174,7 +174,7 @@ pub async fn talk(address: SocketAddr, raw: &[u8]) -> Vec<u8> {
     let _ = socket.flush().await;
     let mut answer = Vec::new();
     let reading = socket.read_to_end(&mut answer);
-    let _ = timeout(PATIENCE, reading).await.expect("the connection should be closed");
+    let _ = timeout(TIMEOUT, reading).await.expect("the connection should be closed");
     answer
 }
 

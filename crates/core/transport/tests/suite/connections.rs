@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use super::common::{PATIENCE, Seen, Started, at, framed, next, start, start_on, talk};
+use super::common::{Seen, Started, TIMEOUT, at, framed, next, start, start_on, talk};
 use bytes::Bytes;
 use std::time::Duration;
 use synod_consensus::{GroupId, StoreId};
@@ -27,7 +27,7 @@ async fn send_until_seen(from: &Started, to: &mut Started, store: u64, text: &'s
             }
         }
     };
-    timeout(PATIENCE, sending).await.expect("the message should arrive");
+    timeout(TIMEOUT, sending).await.expect("the message should arrive");
 }
 
 #[tokio::test]
@@ -48,7 +48,7 @@ async fn a_link_counts_bytes_round_trips_and_what_is_lost() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("{:?}", link()));
+        timeout(TIMEOUT, waiting).await.unwrap_or_else(|_| panic!("{:?}", link()));
     };
     a.transport.send(StoreId(2), GroupId(1), Bytes::new());
     assert_eq!((link().is_connected, link().dropped, link().sent_bytes), (false, 1, 0));
@@ -136,7 +136,7 @@ async fn a_new_greeting_reaches_every_dialled_peer() {
             }
         }
     };
-    timeout(PATIENCE, heard).await.expect("the new store id should be heard");
+    timeout(TIMEOUT, heard).await.expect("the new store id should be heard");
 }
 
 #[tokio::test]
@@ -187,5 +187,5 @@ async fn a_peer_is_lost_only_while_there_is_no_connection() {
     let wait = 2 * synod_transport::limits::LOST_AFTER;
     assert!(timeout(wait, &mut lost).await.is_err(), "a reconnection is no loss");
     b.transport.close();
-    timeout(PATIENCE, lost).await.unwrap().unwrap();
+    timeout(TIMEOUT, lost).await.unwrap().unwrap();
 }

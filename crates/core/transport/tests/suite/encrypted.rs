@@ -15,7 +15,7 @@ mod streams;
 mod versions;
 
 use common::{
-    PATIENCE, Seen, Started, at, framed, next, signed_by_new_authority, start, start_with,
+    Seen, Started, TIMEOUT, at, framed, next, signed_by_new_authority, start, start_with,
 };
 use std::net::SocketAddr;
 use synod_consensus::StoreId;
@@ -57,7 +57,7 @@ async fn another_authoritys_node_is_refused_and_told_so() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, connected).await.expect("those of one authority connect");
+    timeout(TIMEOUT, connected).await.expect("those of one authority connect");
     assert!(!a.transport.is_connected(StoreId(2)) && !b.transport.is_connected(StoreId(1)));
     assert!(a.node.0.known.lock().unwrap().is_empty());
     assert!(!b.node.0.known.lock().unwrap().contains_key("a"));
@@ -77,13 +77,13 @@ async fn who_encrypts_does_not_fall_back_to_plain_text() {
 async fn talk_first_bytes(a: &Started, plain: SocketAddr) -> Vec<u8> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     a.transport.set_peers(&[at("b", listener.local_addr().unwrap())]);
-    let (mut heard, _) = timeout(PATIENCE, listener.accept()).await.unwrap().unwrap();
+    let (mut heard, _) = timeout(TIMEOUT, listener.accept()).await.unwrap().unwrap();
     let mut first = vec![0; 5];
     heard.read_exact(&mut first).await.unwrap();
     let mut relayed = TcpStream::connect(plain).await.unwrap();
     relayed.write_all(&first).await.unwrap();
     let mut answer = Vec::new();
-    timeout(PATIENCE, relayed.read_to_end(&mut answer)).await.unwrap().unwrap();
+    timeout(TIMEOUT, relayed.read_to_end(&mut answer)).await.unwrap().unwrap();
     let refuse = framed(FrameKind::Refuse, b"");
     assert_eq!(answer[..4], refuse[..4], "a frame, that says why");
     assert!(String::from_utf8_lossy(&answer).contains("speaks plain text to its peers"));
@@ -104,5 +104,5 @@ async fn silent_connections_keep_no_peer_out() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, connected).await.expect("they connect");
+    timeout(TIMEOUT, connected).await.expect("they connect");
 }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use super::common::{PATIENCE, Seen, Started, at, framed, next, start, start_with, talk};
+use super::common::{Seen, Started, TIMEOUT, at, framed, next, start, start_with, talk};
 use std::io::ErrorKind;
 use synod_consensus::StoreId;
 use synod_testkit::authority::{Authority, Pair, for_clients, for_servers};
@@ -163,7 +163,7 @@ async fn a_node_that_wants_to_join_gets_only_that_service_which_learns_its_hosts
     let refused = a.transport.open_stream(StoreId(2), Service::GROUP).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unsupported);
     let _open = a.transport.open_stream(StoreId(2), Service::JOIN).await.unwrap();
-    let (_, stream) = timeout(PATIENCE, streams.recv()).await.unwrap().unwrap();
+    let (_, stream) = timeout(TIMEOUT, streams.recv()).await.unwrap().unwrap();
     assert!(stream.is_certified_for("https://a.nodes.example:2380"));
     assert!(!stream.is_certified_for("https://127.0.0.1:2380"));
 }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use super::common::{self, PATIENCE, Started, at, framed, start};
+use super::common::{self, Started, TIMEOUT, at, framed, start};
 use bytes::Bytes;
 use std::io;
 use std::net::SocketAddr;
@@ -45,16 +45,16 @@ async fn connect(from: &Started, name: &str, address: SocketAddr, store: u64) {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, waiting).await.expect("they should connect");
+    timeout(TIMEOUT, waiting).await.expect("they should connect");
 }
 
 async fn open(from: &Started, store: u64, service: Service) -> io::Result<Stream> {
     let opening = from.transport.open_stream(StoreId(store), service);
-    timeout(PATIENCE, opening).await.expect("it should be given or refused")
+    timeout(TIMEOUT, opening).await.expect("it should be given or refused")
 }
 
 async fn next(streams: &mut Streams) -> (StoreId, InboundStream) {
-    timeout(PATIENCE, streams.recv()).await.expect("a stream should come").unwrap()
+    timeout(TIMEOUT, streams.recv()).await.expect("a stream should come").unwrap()
 }
 
 fn pattern(seed: u8) -> Vec<u8> {
@@ -63,7 +63,7 @@ fn pattern(seed: u8) -> Vec<u8> {
 
 async fn read_all(mut from: impl AsyncReadExt + Unpin) -> Vec<u8> {
     let mut read = Vec::new();
-    timeout(PATIENCE, from.read_to_end(&mut read)).await.expect("it should end").unwrap();
+    timeout(TIMEOUT, from.read_to_end(&mut read)).await.expect("it should end").unwrap();
     read
 }
 
@@ -205,7 +205,7 @@ async fn who_does_not_wait_for_the_answer_gets_no_stream() {
 }
 
 #[tokio::test]
-async fn streams_are_bounded_and_a_dropped_one_makes_room() {
+async fn streams_are_bounded_and_a_dropped_one_makes_space() {
     let (a, _b, mut streams) = connected().await;
     let mut held = Vec::new();
     for _ in 0..INBOUND_STREAMS_MAX {

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use super::common::{PATIENCE, Started, accept, at, dial, framed, start};
+use super::common::{Started, TIMEOUT, accept, at, dial, framed, start};
 use bytes::Bytes;
 use std::sync::atomic::Ordering;
 use synod_consensus::StoreId;
@@ -31,7 +31,7 @@ async fn receive(socket: &mut Stream, reader: &mut FrameReader) -> Option<Frame>
         if let Some(frame) = reader.next_frame().unwrap() {
             return Some(frame);
         }
-        match timeout(PATIENCE, socket.read_buf(reader.buffer())).await.expect("no answer") {
+        match timeout(TIMEOUT, socket.read_buf(reader.buffer())).await.expect("no answer") {
             Ok(1..) => {}
             Ok(0) | Err(_) => return None,
         }
@@ -68,7 +68,7 @@ async fn until_connected(from: &Started, store: u64, connected: bool) {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, waiting).await.expect("the connection should have changed");
+    timeout(TIMEOUT, waiting).await.expect("the connection should have changed");
 }
 
 #[tokio::test]

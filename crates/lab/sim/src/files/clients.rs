@@ -14,7 +14,7 @@ use std::rc::Rc;
 use synod_files_rules::{Blob, Leased, Refusal};
 
 /// How long a client waits before it sends its next request, in microseconds.
-const PATIENCE: u64 = 300 * MILLISECOND;
+const TIMEOUT: u64 = 300 * MILLISECOND;
 /// The number of open uploads from which clients begin no more. Requests to so few of them conflict.
 const UPLOADS_WANTED: usize = 2;
 
@@ -67,7 +67,7 @@ async fn request(world: &World, operation: Operation) -> Response {
         world.check(Property::Linearizability, world.history.borrow_mut().end(id, &response));
         world.executor.send(&client, response);
     });
-    world.executor.receive(&responses, world.now().plus(PATIENCE)).await.ok_or(Error::Unknown)?
+    world.executor.receive(&responses, world.now().plus(TIMEOUT)).await.ok_or(Error::Unknown)?
 }
 
 async fn back_up_often(world: Rc<World>) {

@@ -145,9 +145,9 @@ impl Sim {
         let awake_since = store.paused_until.min(self.now).max(led_since.unwrap_or_default());
         let watches_since = syncing.since.max(store.now(awake_since));
         let waited = store.now(self.now).since(watches_since);
-        let patience = self.scenario.election_timeout * STALLED_ELECTION_TIMEOUTS;
+        let time_limit = self.scenario.election_timeout * STALLED_ELECTION_TIMEOUTS;
         let leads = replica.soft_state().role == Role::Leader;
-        if !leads || !syncing.upto.contains_key(&group) || waited < patience {
+        if !leads || !syncing.upto.contains_key(&group) || waited < time_limit {
             return Ok(());
         }
         let detail =

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 /// Longer than anything here takes on a slow machine; reaching it fails the test.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How many hosts this process has given out.
 static GIVEN: AtomicU8 = AtomicU8::new(0);
@@ -106,7 +106,7 @@ pub fn client_with(servers: &[&Server], options: Options) -> Client {
 }
 
 /// Waits for something that happens soon or never.
-pub async fn patiently<T>(what: &str, future: impl Future<Output = T>) -> T {
-    let waited = tokio::time::timeout(PATIENCE, future).await;
+pub async fn within_timeout<T>(what: &str, future: impl Future<Output = T>) -> T {
+    let waited = tokio::time::timeout(TIMEOUT, future).await;
     waited.unwrap_or_else(|_| panic!("waited in vain: {what}"))
 }

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common;
-use crate::common::{TestCluster, client, patiently};
+use crate::common::{TestCluster, client, within_timeout};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -21,7 +21,7 @@ async fn until_claims(client: &Client, name: &str, count: i64) {
             watcher.next().await.unwrap();
         }
     };
-    patiently("for the claims", look).await;
+    within_timeout("for the claims", look).await;
 }
 
 /// A session that is over soon when nobody answers.
@@ -47,7 +47,7 @@ async fn a_lock_is_held_by_one_and_handed_over_in_order() {
     let mut generation = first.sequencer().generation();
     first.release().await.unwrap();
     for expected in 1..3 {
-        let (number, guard) = patiently("for the lock", told.recv()).await.unwrap();
+        let (number, guard) = within_timeout("for the lock", told.recv()).await.unwrap();
         let guard = guard.unwrap();
         assert_eq!(number, expected);
         assert!(guard.sequencer().generation() > generation);
@@ -67,7 +67,7 @@ async fn shared_claims_hold_together_and_permits_up_to_their_number() {
     let second = shared(1).try_acquire().await.unwrap().unwrap();
     assert!(sessions[2].lock("s").try_acquire().await.unwrap().is_none());
     drop((first, second));
-    patiently("for both to go", sessions[2].lock("s").acquire()).await.unwrap();
+    within_timeout("for both to go", sessions[2].lock("s").acquire()).await.unwrap();
 
     let two = Mode::permits(2).unwrap();
     let permit = |number: usize| sessions[number].lock("p").mode(two);
@@ -77,7 +77,7 @@ async fn shared_claims_hold_together_and_permits_up_to_their_number() {
     let waiting = tokio::spawn(permit(2).acquire());
     until_claims(&cluster.client, "p", 3).await;
     first.release().await.unwrap();
-    patiently("for the permit", waiting).await.unwrap().unwrap();
+    within_timeout("for the permit", waiting).await.unwrap().unwrap();
 }
 
 #[tokio::test]
@@ -96,8 +96,8 @@ async fn who_gives_up_waiting_leaves_nothing_behind() {
     let cluster = TestCluster::start().await;
     let (holder, other) = (cluster.session().await, cluster.session().await);
     let guard = holder.lock("l").acquire().await.unwrap();
-    let patience = Duration::from_millis(50);
-    assert!(other.lock("l").acquire_within(patience).await.unwrap().is_none());
+    let time_limit = Duration::from_millis(50);
+    assert!(other.lock("l").acquire_within(time_limit).await.unwrap().is_none());
     until_claims(&cluster.client, "l", 1).await;
     assert_eq!(guard.state(), Hold::Held);
 }
@@ -108,7 +108,7 @@ async fn a_guard_tells_that_somebody_deleted_its_claim() {
     let session = cluster.session().await;
     let guard = session.lock("l").acquire().await.unwrap();
     cluster.client.delete(Keys::one(guard.sequencer().claim().clone())).await.unwrap();
-    assert_eq!(patiently("for the loss", guard.lost()).await, Loss::ClaimDeleted);
+    assert_eq!(within_timeout("for the loss", guard.lost()).await, Loss::ClaimDeleted);
     assert_eq!(guard.state(), Hold::Lost(Loss::ClaimDeleted));
     assert_eq!(guard.session().state(), State::Safe);
     assert_eq!(cluster.client.check(guard.sequencer()).await.unwrap(), Check::Ended);
@@ -120,9 +120,9 @@ async fn a_guard_tells_that_the_cluster_ended_its_session() {
     let session = short_session(&cluster).await;
     let guard = session.lock("l").acquire().await.unwrap();
     cluster.client.lease_revoke(session.lease()).await.unwrap();
-    let loss = patiently("for the loss", guard.lost()).await;
+    let loss = within_timeout("for the loss", guard.lost()).await;
     assert!(matches!(loss, Loss::ClaimDeleted | Loss::Session(End::Gone)), "{loss}");
-    assert_eq!(patiently("for the end", session.expired()).await, End::Gone);
+    assert_eq!(within_timeout("for the end", session.expired()).await, End::Gone);
 }
 
 /// Without a leader nothing is renewed; the guard goes through jeopardy to loss, by its own clock.
@@ -132,8 +132,8 @@ async fn a_guard_goes_through_jeopardy_to_loss_when_nobody_answers() {
     let session = short_session(&cluster).await;
     let guard = session.lock("l").acquire().await.unwrap();
     cluster.backend.fail_with(Some(Failure::Refused(Refused::NoLeader)));
-    assert_ne!(patiently("for a change", guard.changed(Hold::Held)).await, Hold::Held);
-    let end = patiently("for the end", session.expired()).await;
+    assert_ne!(within_timeout("for a change", guard.changed(Hold::Held)).await, Hold::Held);
+    let end = within_timeout("for the end", session.expired()).await;
     assert_eq!(end, End::GraceOver);
     assert_eq!(guard.state(), Hold::Lost(Loss::Session(End::GraceOver)));
 }
@@ -147,14 +147,14 @@ async fn a_lock_delay_keeps_a_lock_from_others_after_an_end_without_a_word() {
     let session = cluster.client.session(options).await.unwrap();
     let guard = session.lock("l").acquire().await.unwrap();
     cluster.backend.fail_with(Some(Failure::Refused(Refused::NoLeader)));
-    patiently("for the end", session.expired()).await;
+    within_timeout("for the end", session.expired()).await;
     cluster.backend.fail_with(None);
     let lingering = async {
         while cluster.client.check(guard.sequencer()).await.unwrap() != Check::Lingering {
             tokio::task::yield_now().await;
         }
     };
-    patiently("for the lease to linger", lingering).await;
+    within_timeout("for the lease to linger", lingering).await;
     let other = cluster.session().await;
     assert!(other.lock("l").try_acquire().await.unwrap().is_none());
 }
@@ -205,7 +205,7 @@ async fn many_contenders_count_without_losing_any() {
             }
         });
     }
-    patiently("for all", workers.join_all()).await;
+    within_timeout("for all", workers.join_all()).await;
     assert_eq!(cluster.client.get("n").await.unwrap().value().unwrap().len(), 64);
 }
 
@@ -216,19 +216,19 @@ async fn an_election_has_one_leader_and_tells_who_follows() {
     let mut observer = cluster.client.observe("e");
     assert_eq!(cluster.client.leader("e").await.unwrap(), None);
     let first = a.election("e").campaign("a").await.unwrap();
-    assert_eq!(patiently("for a", observer.next()).await.unwrap().value, "a");
+    assert_eq!(within_timeout("for a", observer.next()).await.unwrap().value, "a");
     let campaign = b.election("e");
     let waiting = tokio::spawn(async move { campaign.campaign("b").await });
     until_claims(&cluster.client, "e", 2).await;
     first.proclaim("a again").await.unwrap();
-    assert_eq!(patiently("for a", observer.next()).await.unwrap().value, "a again");
+    assert_eq!(within_timeout("for a", observer.next()).await.unwrap().value, "a again");
     first.resign().await.unwrap();
-    let second = patiently("for b to lead", waiting).await.unwrap().unwrap();
-    assert_eq!(patiently("for b", observer.next()).await.unwrap().value, "b");
+    let second = within_timeout("for b to lead", waiting).await.unwrap().unwrap();
+    assert_eq!(within_timeout("for b", observer.next()).await.unwrap().value, "b");
     assert_eq!(cluster.client.leader("e").await.unwrap().unwrap().value, "b");
     second.resign().await.unwrap();
     let third = a.election("e").campaign("c").await.unwrap();
-    assert_eq!(patiently("for c", observer.next()).await.unwrap().value, "c");
+    assert_eq!(within_timeout("for c", observer.next()).await.unwrap().value, "c");
     cluster.client.delete(Keys::one(third.sequencer().claim().clone())).await.unwrap();
     let late = third.proclaim("c again").await.unwrap_err();
     assert_eq!(late, Error::Lost(Loss::ClaimDeleted));
@@ -248,7 +248,7 @@ async fn a_session_that_nobody_holds_any_more_ends_its_lease() {
             tokio::task::yield_now().await;
         }
     };
-    patiently("for the lease to go", gone).await;
+    within_timeout("for the lease to go", gone).await;
     let closed = cluster.session().await;
     closed.close().await.unwrap();
     assert_eq!(closed.state(), State::Expired(End::Closed));
@@ -265,7 +265,7 @@ async fn barriers_let_go_together() {
     tokio::task::yield_now().await;
     assert!(!waiting.is_finished());
     barrier.release().await.unwrap();
-    patiently("for the barrier", waiting).await.unwrap().unwrap();
+    within_timeout("for the barrier", waiting).await.unwrap().unwrap();
 
     let inside = Arc::new(AtomicUsize::new(0));
     let mut parties = tokio::task::JoinSet::new();
@@ -281,7 +281,7 @@ async fn barriers_let_go_together() {
             }
         });
     }
-    patiently("for all three", parties.join_all()).await;
+    within_timeout("for all three", parties.join_all()).await;
 }
 
 #[tokio::test]

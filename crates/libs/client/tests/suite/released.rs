@@ -4,7 +4,7 @@
 #![allow(deprecated, reason = "released names remain as deprecated aliases")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::{TestCluster, patiently};
+use crate::common::{TestCluster, within_timeout};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -117,7 +117,7 @@ async fn a_key_is_moved_by_a_transaction_if_nobody_changed_it() {
 async fn changes(watcher: &mut Watcher, count: usize) -> Vec<(EventType, Bytes, i64)> {
     let mut seen = Vec::new();
     while seen.len() < count {
-        let Changes { revision, events } = patiently("changes", watcher.next()).await.unwrap();
+        let Changes { revision, events } = within_timeout("changes", watcher.next()).await.unwrap();
         assert_eq!(watcher.next_revision(), revision + 1);
         seen.extend(events.into_iter().map(|event: Event| {
             let writes_before = event.prev_kv.as_ref().map_or(0, |before| before.version);
@@ -145,7 +145,7 @@ async fn a_watch_tells_each_change_once_and_in_order() {
 
     client.compact(last).await.unwrap();
     let mut late = client.watch(Watch::new("jobs/1").from(first)).await.unwrap();
-    let error = patiently("the refusal", late.next()).await.unwrap_err();
+    let error = within_timeout("the refusal", late.next()).await.unwrap_err();
     assert_eq!(advice(&error), "read everything anew");
 }
 
@@ -235,7 +235,7 @@ async fn a_lock_protects_a_resource_until_it_is_lost() {
     assert_eq!(accepts(client, &sequencer).await, Ok(true));
     assert_eq!(accepts(client, "jobs").await, Err(SequencerError::NotASequencer));
     client.delete(guard.sequencer().claim().clone()).await.unwrap();
-    assert_eq!(patiently("the loss", guard.lost()).await, Loss::ClaimDeleted);
+    assert_eq!(within_timeout("the loss", guard.lost()).await, Loss::ClaimDeleted);
     assert_eq!(guard.changed(Hold::Held).await, Hold::Lost(Loss::ClaimDeleted));
     assert!(!client.txn(guarded).await.unwrap().succeeded);
     assert_eq!(accepts(client, &sequencer).await, Ok(false));
@@ -277,9 +277,9 @@ async fn an_election_tells_who_leads_and_what_it_proclaims() {
     let mut observer: Observer = client.observe("primary");
     let leader: Leader = candidate.campaign("a:80").await.unwrap();
     assert!(may_go_on(&leader));
-    assert_eq!(patiently("the leader", observer.next()).await.unwrap().value, "a:80");
+    assert_eq!(within_timeout("the leader", observer.next()).await.unwrap().value, "a:80");
     leader.proclaim("a:8080").await.unwrap();
-    assert_eq!(patiently("its new address", observer.next()).await.unwrap().value, "a:8080");
+    assert_eq!(within_timeout("its new address", observer.next()).await.unwrap().value, "a:8080");
     leader.resign().await.unwrap();
     assert_eq!(client.leader("primary").await.unwrap(), None);
     let guard = candidate.campaign("a:80").await.unwrap().into_guard();
@@ -298,9 +298,9 @@ async fn barriers_let_everybody_go_on_together() {
     let sessions = [open_session(&cluster).await, open_session(&cluster).await];
     let [one, other]: [DoubleBarrier; 2] = sessions.map(|it| it.double_barrier("start", 2));
     let entered = async { tokio::join!(one.enter(), other.enter()) };
-    assert_eq!(patiently("both to enter", entered).await, (Ok(()), Ok(())));
+    assert_eq!(within_timeout("both to enter", entered).await, (Ok(()), Ok(())));
     let left = async { tokio::join!(one.leave(), other.leave()) };
-    assert_eq!(patiently("both to leave", left).await, (Ok(()), Ok(())));
+    assert_eq!(within_timeout("both to leave", left).await, (Ok(()), Ok(())));
 }
 
 /// Finds the addresses of members by their names.

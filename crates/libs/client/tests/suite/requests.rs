@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common;
-use crate::common::{Server, TestCluster, client, client_with, patiently};
+use crate::common::{Server, TestCluster, client, client_with, within_timeout};
 use std::time::Duration;
 use synod_access::MemoryBackend;
 use synod_access::{Failure, Refused, Unknown};
@@ -75,7 +75,7 @@ async fn what_was_certainly_refused_for_now_is_sent_again_until_it_is_done() {
     let writing = tokio::spawn(async move { client.put("k", "x").await });
     tokio::task::yield_now().await;
     backend.fail_with(None);
-    patiently("for the write", writing).await.unwrap().unwrap();
+    within_timeout("for the write", writing).await.unwrap().unwrap();
     assert_eq!(cluster.client.get("k").await.unwrap().kvs[0].version, 2);
 }
 
@@ -90,7 +90,7 @@ async fn a_write_of_which_nothing_is_known_is_not_sent_again_and_a_read_is() {
     let reading = tokio::spawn(async move { client.get("k").await });
     tokio::task::yield_now().await;
     backend.fail_with(None);
-    let read = patiently("for the read", reading).await.unwrap().unwrap();
+    let read = within_timeout("for the read", reading).await.unwrap().unwrap();
     assert_eq!(read.kvs[0].version, 1);
 }
 
@@ -138,7 +138,7 @@ async fn a_watch_goes_on_over_lost_members_and_tells_each_event_once() {
                 }));
             }
         };
-        patiently("for the events", reading).await;
+        within_timeout("for the events", reading).await;
     }
     assert_eq!(told, written);
 }

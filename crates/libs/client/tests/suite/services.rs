@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::{Server, TestCluster, patiently};
+use crate::common::{Server, TestCluster, within_timeout};
 use std::time::Duration;
 use synod_client::{Get, Instance, Instances, Keys, SessionOptions};
 
@@ -19,14 +19,14 @@ async fn servers_come_and_go() {
     let mut servers = client.instances("web").await.unwrap();
     assert_eq!(servers.current(), [first]);
     let two = client.register("web", &second, options).await.unwrap();
-    patiently("a new server", servers.changed()).await.unwrap();
+    within_timeout("a new server", servers.changed()).await.unwrap();
     assert_eq!(servers.current().len(), 2);
     one.end().await.unwrap();
-    patiently("a removed server", servers.changed()).await.unwrap();
+    within_timeout("a removed server", servers.changed()).await.unwrap();
     assert_eq!(servers.current(), [second]);
     client.lease_revoke(two_lease(client).await).await.unwrap();
-    patiently("the loss", two.lost()).await;
-    patiently("a lost server", servers.changed()).await.unwrap();
+    within_timeout("the loss", two.lost()).await;
+    within_timeout("a lost server", servers.changed()).await.unwrap();
     assert_eq!(servers.current(), []);
 }
 
@@ -38,13 +38,13 @@ async fn two_lease(client: &synod_client::Client) -> i64 {
 /// Waits until exactly these servers are listed.
 async fn until_listed(servers: &mut Instances, expected: &[Instance]) {
     while servers.current() != expected {
-        patiently("a change of the servers", servers.changed()).await.unwrap();
+        within_timeout("a change of the servers", servers.changed()).await.unwrap();
     }
 }
 
 /// Waits until a service has so many keys.
 async fn until_keys(client: &synod_client::Client, count: usize) {
-    patiently("the keys", async {
+    within_timeout("the keys", async {
         while client.get(Get::prefix("web/")).await.unwrap().kvs.len() != count {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -62,7 +62,7 @@ async fn a_server_is_listed_under_its_own_service_only() {
     let _before = register("web/admin", "a:1").await;
     let mut servers = cluster.client.instances("web").await.unwrap();
     let _after = (register("web/admin", "a:2").await, register("web", "unix:///run/web").await);
-    patiently("a new server", servers.changed()).await.unwrap();
+    within_timeout("a new server", servers.changed()).await.unwrap();
     assert_eq!(servers.current(), [Instance::new("unix:///run/web")]);
     assert_eq!(cluster.client.instances("web/admin").await.unwrap().current().len(), 2);
 }
@@ -79,7 +79,7 @@ async fn a_server_stays_registered_whatever_happens_to_its_key() {
     assert_eq!(servers.current(), [new], "the newest registration counts");
 
     second.end().await.unwrap();
-    patiently("the old weight", servers.changed()).await.unwrap();
+    within_timeout("the old weight", servers.changed()).await.unwrap();
     assert_eq!(servers.current(), [old], "there is no moment without the server");
 
     client.delete(Keys::prefix("web/")).await.unwrap();

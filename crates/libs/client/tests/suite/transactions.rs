@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::PATIENCE;
+use crate::common::TIMEOUT;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -83,8 +83,7 @@ fn connect(router: tonic::transport::server::Router) -> Transactions {
     let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
     let address = incoming.local_addr().unwrap().to_string();
     tokio::spawn(router.serve_with_incoming(incoming));
-    let options =
-        Options { timeout: PATIENCE, attempt_timeout: PATIENCE, connect_timeout: PATIENCE };
+    let options = Options { timeout: TIMEOUT, attempt_timeout: TIMEOUT, connect_timeout: TIMEOUT };
     Client::connect([address], options).unwrap().transactions().with_user("orders", "ann", "secret")
 }
 

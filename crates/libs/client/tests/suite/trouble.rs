@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::{TestCluster, client_with, patiently};
+use crate::common::{TestCluster, client_with, within_timeout};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -82,7 +82,7 @@ async fn a_read_waits_until_an_overload_is_over_and_a_write_is_refused() {
     let reading = tokio::spawn(async move { client.get("k").await });
     tokio::time::sleep(Duration::from_millis(100)).await;
     cluster.backend.fail_with(None);
-    patiently("for the read", reading).await.unwrap().unwrap();
+    within_timeout("for the read", reading).await.unwrap().unwrap();
 
     cluster.backend.fail_with(Some(Failure::Refused(Refused::TooManyRequests)));
     let options = Options { timeout: Duration::from_millis(200), ..Options::default() };
@@ -138,7 +138,7 @@ async fn a_watch_that_ends_right_after_its_creation_is_repeated_ever_later() {
 async fn a_watch_that_is_not_permitted_ends_with_the_reason() {
     let (client, _) = client_whose_watches_end(Status::permission_denied("not for you")).await;
     let mut watcher = client.watch("k").await.unwrap();
-    let error = patiently("for the end", watcher.next()).await.unwrap_err();
+    let error = within_timeout("for the end", watcher.next()).await.unwrap_err();
     let Error::Refused(refusal) = &error else { panic!("{error}") };
     assert_eq!((refusal.code, refusal.message.as_str()), (Code::PermissionDenied, "not for you"));
 }

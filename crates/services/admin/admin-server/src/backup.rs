@@ -173,7 +173,7 @@ async fn pass_on(
     while let Some(chunk) = chunks.recv().await {
         let chunk = chunk.map_err(failure)?;
         let bytes = chunk.len();
-        match client.send_timeout(chunk, pace.patience(Instant::now())).await {
+        match client.send_timeout(chunk, pace.time_limit(Instant::now())).await {
             Ok(()) => pace.sent(bytes),
             Err(SendTimeoutError::Timeout(_)) => return Err(backup_too_slow()),
             Err(SendTimeoutError::Closed(_)) => return Ok(()),
@@ -199,7 +199,7 @@ impl Pace {
     }
 
     /// How long the client may take for the next chunk.
-    fn patience(&self, now: Instant) -> Duration {
+    fn time_limit(&self, now: Instant) -> Duration {
         self.deadline.saturating_duration_since(now).min(self.stall_timeout)
     }
 }
@@ -209,17 +209,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_client_that_reads_too_slowly_on_average_loses_its_patience() {
+    async fn a_client_that_reads_too_slowly_on_average_times_out() {
         let stall_timeout = Duration::from_secs(60);
         let mut pace = Pace::start(stall_timeout);
         let start = pace.deadline - stall_timeout;
         let at = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(pace.patience(at(0)), stall_timeout);
+        assert_eq!(pace.time_limit(at(0)), stall_timeout);
         for _ in 0..100 {
             pace.sent(BACKUP_BYTES_PER_SECOND_MIN as usize);
         }
-        assert_eq!(pace.patience(at(50)), stall_timeout, "it may pause, but not for longer");
-        assert_eq!(pace.patience(at(150)), Duration::from_secs(10));
-        assert_eq!(pace.patience(at(161)), Duration::ZERO);
+        assert_eq!(pace.time_limit(at(50)), stall_timeout, "it may pause, but not for longer");
+        assert_eq!(pace.time_limit(at(150)), Duration::from_secs(10));
+        assert_eq!(pace.time_limit(at(161)), Duration::ZERO);
     }
 }

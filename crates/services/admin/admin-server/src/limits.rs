@@ -77,7 +77,7 @@ pub(crate) const MEASUREMENT_GRACE: Duration = Duration::from_secs(5);
 
 /// How long a diagnosis waits for a member's state: four round trips of a slow link. Half of it is the error of a clock's offset,
 /// which must stay below the threshold of that finding.
-pub(crate) const PATIENT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const DOCTOR_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How many diagnoses a member measures for at once: a console at each of five members, and some operators. Each takes a thread.
 pub(crate) const MEASUREMENTS_MAX: usize = 8;

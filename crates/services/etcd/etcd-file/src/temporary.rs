@@ -31,7 +31,7 @@ impl TemporaryFile {
 
 impl Write for TemporaryFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if !has_room(&fstatvfs(&self.0)?) {
+        if !has_space(&fstatvfs(&self.0)?) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         self.0.write(bytes)
@@ -48,7 +48,7 @@ impl Seek for TemporaryFile {
     }
 }
 
-fn has_room(disk: &StatVfs) -> bool {
+fn has_space(disk: &StatVfs) -> bool {
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     free >= FREE_BYTES_MIN || disk.f_bavail >= disk.f_blocks / FREE_FRACTION_MIN
 }
@@ -66,7 +66,7 @@ mod tests {
             [(1024, 1 << 20, true), (1023, 1 << 20, false), (50, 1000, true), (49, 1000, false)]
         {
             (disk.f_bavail, disk.f_blocks) = (free, total);
-            assert_eq!(has_room(&disk), expected, "{free} of {total}");
+            assert_eq!(has_space(&disk), expected, "{free} of {total}");
         }
     }
 }

@@ -32,7 +32,7 @@ const BEFORE: Duration = Duration::from_secs(5);
 /// Between two attempts of a client.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// When to give up.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::main]
 async fn main() {
@@ -146,7 +146,7 @@ async fn open(endpoints: &[String], connections: usize) {
     let logins: Vec<_> = logins.collect();
     let (mut open, mut right, mut last) = (Vec::new(), 0, begun);
     for login in logins {
-        let left = PATIENCE.saturating_sub(begun.elapsed());
+        let left = TIMEOUT.saturating_sub(begun.elapsed());
         if let Ok(ended) = timeout(left, login).await {
             let (channel, is_right) = ended.expect("a login does not panic");
             open.push(channel);

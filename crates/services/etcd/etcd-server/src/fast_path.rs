@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-type Answer = BoxFuture<'static, Result<Bytes, Status>>;
+type ResponseFuture = BoxFuture<'static, Result<Bytes, Status>>;
 
 /// Reads, writes and transactions.
 pub(crate) struct KvCalls(pub(crate) ServiceBase);
@@ -55,7 +55,7 @@ impl UnaryCalls for KvCalls {
         access: Access,
         metadata: &MetadataMap,
         message: Bytes,
-    ) -> Result<Answer, Status> {
+    ) -> Result<ResponseFuture, Status> {
         let base = self.0.call(access);
         base.check_leader(metadata)?;
         // One future for each kind, so that a put allocates only what a put needs.
@@ -92,7 +92,7 @@ impl UnaryCalls for KvCalls {
 
 /// Runs a call that may have a large answer in a task of its own, so that the other calls of the
 /// connection continue while the answer is encoded. The task is aborted if this future is dropped.
-fn spawn_if_large(is_large: bool, answer: Answer) -> Answer {
+fn spawn_if_large(is_large: bool, answer: ResponseFuture) -> ResponseFuture {
     if !is_large {
         return answer;
     }

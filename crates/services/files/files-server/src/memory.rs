@@ -96,7 +96,7 @@ mod tests {
     use futures::FutureExt;
 
     #[tokio::test]
-    async fn hundreds_of_stalled_uploads_leave_room_for_another() {
+    async fn hundreds_of_stalled_uploads_leave_space_for_another() {
         let memory = Memory::new();
         let mut begin =
             || tokio::task::unconstrained(memory.begin_upload(u64::MAX, false)).now_or_never();

@@ -47,7 +47,7 @@ struct State {
     balancer: Balancer,
     admission: Admission,
     budget: Budget,
-    patience: Patience,
+    hedge_delay: Patience,
     servers: BTreeMap<u64, Known>,
     refused: u64,
 }
@@ -73,7 +73,7 @@ impl Service {
             balancer: Balancer::new(settings.policy, &[], seed),
             admission: Admission::new(settings.deadline),
             budget: Budget::default(),
-            patience: Patience::default(),
+            hedge_delay: Patience::default(),
             servers: BTreeMap::new(),
             refused: 0,
         };
@@ -142,8 +142,8 @@ impl Service {
         let now = self.begun.elapsed();
         let mut state = self.state();
         // Each may need a connection to a server.
-        let has_room = (state.admission.pending() as usize) < self.settings.connections_max;
-        if !has_room || !state.admission.admit(now) {
+        let has_space = (state.admission.pending() as usize) < self.settings.connections_max;
+        if !has_space || !state.admission.admit(now) {
             state.refused += 1;
             return None;
         }
@@ -178,8 +178,8 @@ impl Service {
     }
 
     /// How long to wait before a second server is asked.
-    pub(crate) fn patience(&self) -> Option<Duration> {
-        self.state().patience.time()
+    pub(crate) fn hedge_delay(&self) -> Option<Duration> {
+        self.state().hedge_delay.time()
     }
 }
 
@@ -275,7 +275,7 @@ impl Attempt {
         self.stage = Stage::Recorded;
         let mut state = self.service.state();
         state.balancer.answered(self.service.begun.elapsed(), self.server, took, true);
-        state.patience.answered(took);
+        state.hedge_delay.answered(took);
         state.count(self.server, true);
     }
 

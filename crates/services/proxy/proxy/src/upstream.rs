@@ -68,8 +68,8 @@ impl Upstream<'_> {
         let (mut tried, mut last, mut seen) = (Vec::new(), None, 0);
         let hedges = self.service.settings.hedges && head.method.is_safe();
         while let Some(attempt) = self.next(&mut tried) {
-            let outcome = match hedges.then(|| self.service.patience()).flatten() {
-                Some(patience) => self.send_hedged(attempt, head, &mut tried, patience).await,
+            let outcome = match hedges.then(|| self.service.hedge_delay()).flatten() {
+                Some(hedge_delay) => self.send_hedged(attempt, head, &mut tried, hedge_delay).await,
                 None => self.send(attempt, without_body(head), Some(head)).await,
             };
             match outcome {
@@ -94,13 +94,13 @@ impl Upstream<'_> {
         attempt: Attempt,
         head: &request::Parts,
         tried: &mut Vec<u64>,
-        patience: Duration,
+        hedge_delay: Duration,
     ) -> Outcome {
         let send = |attempt| self.send(attempt, without_body(head), Some(head));
         let mut first = std::pin::pin!(send(attempt));
         tokio::select! {
             outcome = &mut first => return outcome,
-            () = sleep(patience) => {}
+            () = sleep(hedge_delay) => {}
         }
         let second = if self.service.may_repeat() { self.choose(tried) } else { None };
         let Some(second) = second else { return first.await };

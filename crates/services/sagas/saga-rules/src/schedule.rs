@@ -146,8 +146,8 @@ impl Schedule {
 
     /// The next transaction whose turn has come. It needs an [`update`](Self::update).
     pub fn pop(&mut self, now_ms: u64) -> Option<Arc<str>> {
-        let has_room = |it: &Service| it.calls < SERVICE_CALLS_MAX && !it.queue.is_empty();
-        if let Some((name, service)) = self.services.iter_mut().find(|(_, it)| has_room(it)) {
+        let has_space = |it: &Service| it.calls < SERVICE_CALLS_MAX && !it.queue.is_empty();
+        if let Some((name, service)) = self.services.iter_mut().find(|(_, it)| has_space(it)) {
             let (name, gid) = (Arc::clone(name), service.queue.pop_front()?);
             if service.calls == 0 && service.queue.is_empty() {
                 self.services.remove(&name);

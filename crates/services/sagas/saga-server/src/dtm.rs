@@ -200,10 +200,10 @@ impl Api {
         began: Instant,
         wanted: Status,
     ) -> Reply {
-        let patience =
+        let time_limit =
             Duration::from_millis(900) * changed.definition.options.request_timeout_seconds();
         let progress = tokio::select! {
-            last = self.sagas.wait(gid, changed.clone(), began + patience) => last.progress,
+            last = self.sagas.wait(gid, changed.clone(), began + time_limit) => last.progress,
             () = self.frontend.closing.clone().signal() => changed.progress,
         };
         match (progress.status, wanted) {

@@ -148,14 +148,14 @@ impl Sagas {
         let decide = |current: Option<&Transaction>, now_ms| {
             let after = request.decide(current, now_ms)?;
             if current.is_none() {
-                self.check_room(access)?;
+                self.check_space(access)?;
             }
             Ok(after)
         };
         Change { access, needs: &needs, gid, counters: &self.0.counters }.commit(decide).await
     }
 
-    fn check_room(&self, access: &Access) -> Result<(), Error> {
+    fn check_space(&self, access: &Access) -> Result<(), Error> {
         if self.0.counters.open.load(Ordering::Relaxed) >= OPEN_MAX {
             return Err(Error::TooManyOpen);
         }

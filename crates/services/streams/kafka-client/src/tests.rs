@@ -155,7 +155,7 @@ async fn start(faults: &[Fault], timeout: Duration) -> (Client, Arc<Mutex<Broker
     (Client::new(Options { bootstrap, tls: None, login: None, timeout }), broker)
 }
 
-const PATIENT: Duration = Duration::from_mins(1);
+const LONG_TIMEOUT: Duration = Duration::from_mins(1);
 
 fn value(offset: i64) -> Bytes {
     offset.to_string().into()
@@ -200,7 +200,7 @@ async fn every_batch_is_written_once_and_in_order_whatever_fails() {
     scripts.push([Fault::None, Fault::None, Fault::Forget]);
     for script in scripts {
         runs.spawn(async move {
-            let (client, broker) = start(&script, PATIENT).await;
+            let (client, broker) = start(&script, LONG_TIMEOUT).await;
             let expected: Vec<_> = (0..12).map(|number| Ok(number * RECORDS)).collect();
             assert_eq!(produce(&client, 12).await, expected, "{script:?}");
             assert_eq!(broker.lock().unwrap().log.len(), 12, "{script:?}");
@@ -215,7 +215,7 @@ async fn every_batch_is_written_once_and_in_order_whatever_fails() {
 async fn nothing_is_written_after_a_refused_batch() {
     let refusal = Fault::Refuse(ErrorCode::MESSAGE_TOO_LARGE);
     for (script, written) in [(&[refusal][..], 0), (&[Fault::None, refusal], 1)] {
-        let (client, broker) = start(script, PATIENT).await;
+        let (client, broker) = start(script, LONG_TIMEOUT).await;
         let outcomes = produce(&client, 9).await;
         assert!(outcomes[written..].iter().all(|it| matches!(it, Err(Error::Refused(_)))));
         assert_eq!(broker.lock().unwrap().log.len(), written);
@@ -225,7 +225,7 @@ async fn nothing_is_written_after_a_refused_batch() {
 #[tokio::test]
 async fn a_refused_retry_leaves_the_outcome_unknown() {
     let script = [Fault::Close, Fault::Refuse(ErrorCode::TOPIC_AUTHORIZATION_FAILED)];
-    let outcomes = produce(&start(&script, PATIENT).await.0, 2).await;
+    let outcomes = produce(&start(&script, LONG_TIMEOUT).await.0, 2).await;
     assert!(matches!(outcomes[..], [Err(Error::Unknown(_)), Err(Error::Refused(_))]));
 }
 

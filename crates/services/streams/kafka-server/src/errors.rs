@@ -8,7 +8,7 @@ use synod_kafka_wire::ErrorCode;
 pub(crate) fn of_partition(failure: &Failure) -> Error {
     match failure {
         Failure::Refused(Refused::Denied(_)) => denied(),
-        Failure::Refused(Refused::DiskFull) => no_room(),
+        Failure::Refused(Refused::DiskFull) => no_space(),
         Failure::Refused(Refused::TooManyRequests) => Error::new(
             ErrorCode::NOT_ENOUGH_REPLICAS,
             "the node is overloaded; nothing was written",
@@ -51,7 +51,7 @@ pub(crate) fn not_leader() -> Error {
     Error::new(ErrorCode::NOT_LEADER_OR_FOLLOWER, "this node does not lead the partition")
 }
 
-pub(crate) fn no_room() -> Error {
+pub(crate) fn no_space() -> Error {
     let text = "the quota of streams is used up, or a disk is nearly full: shorten the retention, or add space";
     Error::new(ErrorCode::POLICY_VIOLATION, text)
 }

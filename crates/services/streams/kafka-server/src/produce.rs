@@ -1,7 +1,7 @@
 //! Produce and `InitProducerId`.
 
 use crate::append_queue::{AppendQueues, Appended, Queued};
-use crate::errors::{fields, no_room};
+use crate::errors::{fields, no_space};
 use crate::{Call, refusals};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -94,8 +94,8 @@ async fn queue(
             "zstd needs version 7 of Produce",
         ));
     }
-    if !call.access.has_room_for_appends(group) {
-        return Err(no_room());
+    if !call.access.has_space_for_appends(group) {
+        return Err(no_space());
     }
     if topic.settings.retention_bytes().is_some() {
         call.streams.0.growth.add(batch.bytes().len());

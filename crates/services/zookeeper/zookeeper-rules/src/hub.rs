@@ -243,8 +243,8 @@ impl<O: Outlet> Hub<O> {
     pub fn close_leaderless(&self, now: Instant, options: &Options) {
         for it in self.connections.values() {
             let third = it.session.map(|session| session.pulse.timeout() / 3);
-            let patience = options.leaderless_max.min(third.unwrap_or(options.leaderless_max));
-            if self.leader.is_missing(now, patience) {
+            let time_limit = options.leaderless_max.min(third.unwrap_or(options.leaderless_max));
+            if self.leader.is_missing(now, time_limit) {
                 it.outlet.close();
             }
         }

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
 
 /// Longer than anything here takes; reaching it fails the test.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A directory with an authority and a certificate of it.
 pub struct Place {
@@ -80,7 +80,7 @@ pub async fn handshake_as(server: &ServerTls, client: &ClientTls, host: &str) ->
         client.connect(&format!("{host}:{}", address.port()), socket).await
     };
     let both = async { tokio::join!(accepting, dialling) };
-    tokio::time::timeout(PATIENCE, both).await.expect("a handshake ends")
+    tokio::time::timeout(TIMEOUT, both).await.expect("a handshake ends")
 }
 
 /// Shakes hands with a client that shows what [`ClientTls`] would not load. Returns the server's result.

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common::{
-    Both, PATIENCE, Place, accept_from, client, handshake, handshake_as, server, shown,
+    Both, Place, TIMEOUT, accept_from, client, handshake, handshake_as, server, shown,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -61,7 +61,7 @@ async fn what_one_end_writes_the_other_one_reads() {
     };
     let mut answer = Vec::new();
     let all = async { tokio::join!(echo, writing, read.read_to_end(&mut answer)) };
-    tokio::time::timeout(PATIENCE, all).await.unwrap().2.unwrap();
+    tokio::time::timeout(TIMEOUT, all).await.unwrap().2.unwrap();
     assert!(answer == pattern(), "it came back as it went");
     assert!(Stream::reunite(read, write).is_encrypted());
 }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
-use crate::common::{PATIENCE, Place, client, server};
+use crate::common::{Place, TIMEOUT, client, server};
 use std::net::SocketAddr;
 use synod_tls::limits::HANDSHAKES_MAX;
 use synod_tls::{Stream, accept_all};
@@ -33,14 +33,14 @@ async fn nobody_waits_for_those_who_never_shake_hands() {
         silent.push(TcpStream::connect(address).await.unwrap());
     }
     let served = async { tokio::join!(dial(&place, address), accepted.recv()) };
-    let (mut dialled, served) = timeout(PATIENCE, served).await.expect("it is served");
+    let (mut dialled, served) = timeout(TIMEOUT, served).await.expect("it is served");
     let mut served = served.unwrap();
     served.write_all(b"x").await.unwrap();
     served.flush().await.unwrap();
     assert_eq!(dialled.read_u8().await.unwrap(), b'x');
     // The oldest gave way; it would wait for ever otherwise, or for its time.
     let mut byte = [0];
-    let closed = timeout(PATIENCE, silent[0].read(&mut byte)).await.expect("it was closed");
+    let closed = timeout(TIMEOUT, silent[0].read(&mut byte)).await.expect("it was closed");
     assert!(matches!(closed, Ok(0) | Err(_)));
 }
 
@@ -51,7 +51,7 @@ async fn who_speaks_plain_http_is_told_to_use_https() {
     let mut socket = TcpStream::connect(address).await.unwrap();
     socket.write_all(b"GET /health HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
     let mut answer = String::new();
-    timeout(PATIENCE, socket.read_to_string(&mut answer)).await.unwrap().unwrap();
+    timeout(TIMEOUT, socket.read_to_string(&mut answer)).await.unwrap().unwrap();
     assert!(answer.starts_with("HTTP/1.1 400 ") && answer.contains("use https://"), "{answer}");
 }
 
@@ -65,5 +65,5 @@ async fn the_port_closes_when_nobody_serves_any_more() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, refused).await.expect("nobody listens any more");
+    timeout(TIMEOUT, refused).await.expect("nobody listens any more");
 }

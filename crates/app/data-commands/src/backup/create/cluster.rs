@@ -24,7 +24,7 @@ pub(super) struct ClusterExport {
     requests: Sender<ExportClusterRequest>,
     responses: Streaming<ExportClusterResponse>,
     /// How long the member may be silent while it sends states.
-    pub(super) patience: Duration,
+    pub(super) time_limit: Duration,
 }
 
 impl ClusterExport {
@@ -32,7 +32,8 @@ impl ClusterExport {
     pub(super) async fn open(cluster: &Cluster) -> Result<Option<Self>, Problem> {
         let call = |channel| async move {
             let (requests, stream) = mpsc::channel(1);
-            let export = |responses| Some(Self { requests, responses, patience: cluster.timeout });
+            let export =
+                |responses| Some(Self { requests, responses, time_limit: cluster.timeout });
             match client(channel).export_cluster(ReceiverStream::new(stream)).await {
                 Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
                 opened => Ok(opened?.map(export)),
@@ -86,9 +87,9 @@ impl ClusterExport {
         &mut self,
         writer: &mut BackupWriter,
     ) -> Result<Result<Option<pb::Cluster>, NotStored>, Problem> {
-        let (patience, mut has_ended) = (self.patience, false);
+        let (time_limit, mut has_ended) = (self.time_limit, false);
         let responses = unfold((self, &mut has_ended), |(export, has_ended)| async move {
-            let response = match export.next(patience).await {
+            let response = match export.next(time_limit).await {
                 Ok(Sent::State(response)) => Ok(response),
                 Ok(Sent::EndOfState(problem)) => {
                     *has_ended = true;
@@ -115,9 +116,9 @@ impl ClusterExport {
     }
 
     /// The next response that is no keep-alive, or why there is none.
-    pub(super) async fn next(&mut self, patience: Duration) -> Result<Sent, String> {
+    pub(super) async fn next(&mut self, time_limit: Duration) -> Result<Sent, String> {
         loop {
-            match timeout(patience, self.responses.message()).await {
+            match timeout(time_limit, self.responses.message()).await {
                 Ok(Ok(Some(ExportClusterResponse { kind: Some(kind) }))) => return Ok(kind),
                 Ok(Ok(Some(_))) => {}
                 Ok(Ok(None)) => return Err("the data ended early".to_owned()),

@@ -13,7 +13,7 @@ use synod_cli::problem::Problem;
 use synod_files_server::{Object, Saved};
 
 /// How long the command waits for the member at least. That may itself wait for a member that has failed.
-const PATIENCE_MIN: Duration = Duration::from_secs(60);
+const TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
 /// The objects whose bytes were read from the cluster, because no earlier backup had them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Read {
 
 struct Export {
     call: ClusterExport,
-    patience: Duration,
+    time_limit: Duration,
     skips_lost: bool,
     read: Read,
 }
@@ -38,8 +38,8 @@ pub(super) async fn save(
     // It reads the last index first: once it sends files, the member would not wait that long.
     let mut files = backup.files(id);
     call.send(ExportClusterRequest::default()).await;
-    let patience = call.patience.max(PATIENCE_MIN);
-    let mut export = Export { call, patience, skips_lost, read: Read::default() };
+    let time_limit = call.time_limit.max(TIMEOUT_MIN);
+    let mut export = Export { call, time_limit, skips_lost, read: Read::default() };
     loop {
         match export.next().await? {
             Sent::Page(page) => export.store_page(&mut files, page).await?,
@@ -53,7 +53,7 @@ pub(super) async fn save(
 
 impl Export {
     async fn next(&mut self) -> Result<Sent, Problem> {
-        match self.call.next(self.patience).await.map_err(|cause| incomplete(&cause))? {
+        match self.call.next(self.time_limit).await.map_err(|cause| incomplete(&cause))? {
             Part::Files(response) => response.kind.ok_or_else(out_of_order),
             Part::State(_) | Part::EndOfState(_) => Err(out_of_order()),
         }

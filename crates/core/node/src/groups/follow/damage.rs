@@ -52,7 +52,7 @@ fn problem(group: GroupId, replica: &DamagedReplica) -> MemberProblem {
             Some(Obstacle::OldCluster) => {
                 "Run `synod cluster upgrade`, after which the member rebuilds it, or replace the member."
             }
-            Some(Obstacle::NoRoom) => {
+            Some(Obstacle::NoSpace) => {
                 "Rebuilding it needs room for a second copy: enlarge the disk, or replace the member."
             }
         },

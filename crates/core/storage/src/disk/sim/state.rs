@@ -118,7 +118,7 @@ impl State {
 
     pub(super) fn write(&mut self, id: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let completion = self.operation()?;
-        let room = self.room_for(id, offset, bytes.len());
+        let room = self.space_for(id, offset, bytes.len());
         let start = to_usize(offset)?;
         self.file(id).write(start, &bytes[..room]);
         if room < bytes.len() {
@@ -128,7 +128,7 @@ impl State {
     }
 
     /// Returns how many of the bytes fit on the disk.
-    fn room_for(&self, id: FileId, offset: u64, wanted: usize) -> usize {
+    fn space_for(&self, id: FileId, offset: u64, wanted: usize) -> usize {
         let Some(capacity) = self.capacity_bytes else { return wanted };
         let own = self.files.get(&id).map_or(0, |file| file.visible.len() as u64);
         let end_max = capacity.saturating_sub(self.used_bytes()).saturating_add(own);

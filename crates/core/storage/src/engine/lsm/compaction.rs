@@ -207,7 +207,7 @@ const PANICKED: &str =
 
 fn work(shared: &Shared, signal: &Signal) {
     let _ending = Ending { shared, signal };
-    let mut worker = Worker { shared, signal, too_little_room: None };
+    let mut worker = Worker { shared, signal, too_little_space: None };
     while let Some(rewrites) = signal.take_work(shared) {
         if shared.stop_on_error(worker.turn(rewrites)).is_err() {
             return;
@@ -221,7 +221,7 @@ struct Worker<'a> {
     shared: &'a Shared,
     signal: &'a Signal,
     /// The room in which the last merge did not fit, in bytes. Another attempt would fill it again in vain.
-    too_little_room: Option<u64>,
+    too_little_space: Option<u64>,
 }
 
 impl Worker<'_> {
@@ -267,7 +267,7 @@ impl Worker<'_> {
         let Self { shared, signal, .. } = *self;
         for _ in 0..MERGES_PER_WAKING_MAX {
             let before = shared.tree.current_version().id();
-            if self.merge_levels()? == Merged::NoRoom
+            if self.merge_levels()? == Merged::NoSpace
                 && shared.count_unmerged_runs() >= UNMERGED_RUNS_MAX
             {
                 // Each run costs the next merge a file descriptor.
@@ -282,15 +282,15 @@ impl Worker<'_> {
     }
 
     fn merge_levels(&mut self) -> Result<Merged, EngineError> {
-        let room_bytes = self.shared.merges.room_bytes();
+        let space_bytes = self.shared.merges.space_bytes();
         let is_hopeless = |failed: u64| {
-            room_bytes <= failed + failed / 4 && room_bytes < self.shared.table_bytes()
+            space_bytes <= failed + failed / 4 && space_bytes < self.shared.table_bytes()
         };
-        if self.too_little_room.is_some_and(is_hopeless) {
-            return Ok(Merged::NoRoom);
+        if self.too_little_space.is_some_and(is_hopeless) {
+            return Ok(Merged::NoSpace);
         }
         let merged = self.shared.merge(Arc::new(Leveled::default()))?;
-        self.too_little_room = (merged == Merged::NoRoom).then_some(room_bytes);
+        self.too_little_space = (merged == Merged::NoSpace).then_some(space_bytes);
         Ok(merged)
     }
 }

@@ -19,7 +19,7 @@ const TABLE_BYTES: u64 = 64 << 20;
 pub(super) enum Merged {
     Done,
     /// Nothing has changed.
-    NoRoom,
+    NoSpace,
 }
 
 impl Shared {
@@ -59,9 +59,9 @@ impl Shared {
         operation: &str,
         merged: lsm_tree::Result<()>,
     ) -> Result<Merged, EngineError> {
-        if self.merges.ran_out_of_room.swap(false, Ordering::Relaxed) {
+        if self.merges.ran_out_of_space.swap(false, Ordering::Relaxed) {
             self.remove_unused_files();
-            return Ok(Merged::NoRoom);
+            return Ok(Merged::NoSpace);
         }
         merged.map_err(|error| self.merge_failed(operation, &error))?;
         self.refresh_tables();

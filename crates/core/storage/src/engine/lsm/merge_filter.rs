@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A merge measures the disk again after it has written this many bytes: far less than [`Space::floor_bytes`].
-const BYTES_PER_ROOM_CHECK: usize = 256 << 10;
+const BYTES_PER_SPACE_CHECK: usize = 256 << 10;
 
 /// What the engine shares with the filter of its merge. An engine runs one merge at a time.
 pub(super) struct MergeControl {
@@ -22,7 +22,7 @@ pub(super) struct MergeControl {
     unflushed_bytes: Arc<AtomicU64>,
     is_interrupted: AtomicBool,
     /// Whether the filter has ended the merge for lack of room.
-    pub(super) ran_out_of_room: AtomicBool,
+    pub(super) ran_out_of_space: AtomicBool,
     relocation: Mutex<Option<Relocation>>,
 }
 
@@ -32,10 +32,10 @@ impl MergeControl {
         space: fn(&Path) -> io::Result<Space>,
         pacing: &Pacing,
     ) -> Self {
-        let (is_interrupted, ran_out_of_room, relocation) = Default::default();
+        let (is_interrupted, ran_out_of_space, relocation) = Default::default();
         let (directory, unflushed_bytes) =
             (directory.to_owned(), Arc::clone(&pacing.unflushed_bytes));
-        Self { directory, space, unflushed_bytes, is_interrupted, ran_out_of_room, relocation }
+        Self { directory, space, unflushed_bytes, is_interrupted, ran_out_of_space, relocation }
     }
 
     /// Lets the merge in progress and all later ones fail. The tree deletes their files when it is opened again.
@@ -48,7 +48,7 @@ impl MergeControl {
     }
 
     /// How many bytes a merge may write. Not every file system tells its free space.
-    pub(super) fn room_bytes(&self) -> u64 {
+    pub(super) fn space_bytes(&self) -> u64 {
         let spare = (self.space)(&self.directory).map_or(u64::MAX, Space::spare_bytes);
         spare.saturating_sub(self.unflushed_bytes.load(Ordering::Relaxed))
     }
@@ -108,10 +108,10 @@ impl<P> MergeFilter<P> {
         Ok((Verdict::ReplaceValue(value), bytes))
     }
 
-    fn has_room_for(&mut self, bytes: usize) -> bool {
+    fn has_space_for(&mut self, bytes: usize) -> bool {
         self.unchecked_bytes += bytes;
-        self.unchecked_bytes < BYTES_PER_ROOM_CHECK
-            || self.control.room_bytes() >= std::mem::take(&mut self.unchecked_bytes) as u64
+        self.unchecked_bytes < BYTES_PER_SPACE_CHECK
+            || self.control.space_bytes() >= std::mem::take(&mut self.unchecked_bytes) as u64
     }
 }
 
@@ -122,8 +122,8 @@ impl<P: FnMut(usize) + Send> CompactionFilter for MergeFilter<P> {
         }
         let (verdict, value_bytes) = self.judge(&item)?;
         let bytes = item.key().len() + value_bytes;
-        if !self.has_room_for(bytes) {
-            self.control.ran_out_of_room.store(true, Ordering::Relaxed);
+        if !self.has_space_for(bytes) {
+            self.control.ran_out_of_space.store(true, Ordering::Relaxed);
             return Err(lsm_tree::Error::Unrecoverable);
         }
         (self.pace)(bytes);

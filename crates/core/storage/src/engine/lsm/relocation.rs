@@ -77,18 +77,18 @@ impl Usage {
     }
 }
 
-/// The files to empty in one merge that may write `room_bytes`, those with most garbage first.
+/// The files to empty in one merge that may write `space_bytes`, those with most garbage first.
 fn choose(
     mut files: Vec<Usage>,
     table_bytes: u64,
-    room_bytes: u64,
+    space_bytes: u64,
     urgency: Urgency,
 ) -> BTreeSet<u64> {
     let small = files.iter().filter(|it| it.is_small()).count() as u64;
     let joins = small > SMALL_FILES_MAX + table_bytes / SMALL_FILE_BYTES;
     files.retain(|it| it.is_stale() || joins && it.is_small());
     files.sort_by_key(|it| it.live_bytes * 100 / it.bytes());
-    let mut left = room_bytes.saturating_sub(table_bytes).min(COPIED_BYTES_MAX.max(table_bytes));
+    let mut left = space_bytes.saturating_sub(table_bytes).min(COPIED_BYTES_MAX.max(table_bytes));
     files.retain(|it| left.checked_sub(it.live_bytes).map(|rest| left = rest).is_some());
     let garbage_bytes: u64 = files.iter().map(|it| it.garbage_bytes).sum();
     let garbage_bytes_min = match urgency {
@@ -109,7 +109,7 @@ impl Shared {
         if !dead.is_empty() {
             self.drop_dead_blob_files()?;
         }
-        let files = choose(live, self.table_bytes(), self.merges.room_bytes(), urgency);
+        let files = choose(live, self.table_bytes(), self.merges.space_bytes(), urgency);
         if files.is_empty() {
             return Ok(false);
         }
@@ -170,8 +170,8 @@ mod tests {
 
     #[test]
     fn a_merge_copies_only_what_fits_beside_the_new_tables() {
-        let chosen = |room_bytes| {
-            choose(files(1000, 16 * MIB, 16 * MIB), 10 * MIB, room_bytes, Background).len()
+        let chosen = |space_bytes| {
+            choose(files(1000, 16 * MIB, 16 * MIB), 10 * MIB, space_bytes, Background).len()
         };
         assert_eq!([chosen(25 * MIB), chosen(42 * MIB), chosen(u64::MAX)], [0, 2, 64]);
     }

@@ -60,7 +60,7 @@ impl Shared {
             && self.table_bytes() >= RECLAIMED_BYTES_MIN;
         let is_worthwhile =
             is_much_removed || self.is_worth_reclaiming(u64::MAX, in_tables + in_blob_files);
-        if is_worthwhile && self.table_bytes().min(in_tables) <= self.merges.room_bytes() {
+        if is_worthwhile && self.table_bytes().min(in_tables) <= self.merges.space_bytes() {
             self.remove_garbage(in_tables)?;
         }
         Ok(())
@@ -71,11 +71,11 @@ impl Shared {
         self.pacing.hurry(|| self.flush())?;
         Ok(match self.remove_garbage(u64::MAX)? {
             Merged::Done => Ok(()),
-            Merged::NoRoom => Err(EngineError(format!(
+            Merged::NoSpace => Err(EngineError(format!(
                 "rewriting the data may take {} bytes, but the disk has only {} to spare; nothing was changed: make room, \
                  and try again",
                 self.table_bytes(),
-                self.merges.room_bytes()
+                self.merges.space_bytes()
             ))),
         })
     }
@@ -84,10 +84,10 @@ impl Shared {
     fn remove_garbage(&self, live_bytes: u64) -> Result<Merged, EngineError> {
         let merged = if self.tree.tombstone_count() == 0 {
             Merged::Done
-        } else if self.has_room_for_tables(live_bytes)? {
+        } else if self.has_space_for_tables(live_bytes)? {
             self.merge_all()?
         } else {
-            Merged::NoRoom
+            Merged::NoSpace
         };
         // Only a merge finds out which large values are gone, and only the next one frees them.
         while self.collect_blob_files(Urgency::Requested)? {}
@@ -95,10 +95,10 @@ impl Shared {
     }
 
     /// Old and new tables exist at the same time.
-    fn has_room_for_tables(&self, live_bytes: u64) -> Result<bool, EngineError> {
-        let room_bytes = self.merges.room_bytes();
-        Ok(self.table_bytes().min(live_bytes) <= room_bytes
-            || self.measure_live()?.in_tables <= room_bytes)
+    fn has_space_for_tables(&self, live_bytes: u64) -> Result<bool, EngineError> {
+        let space_bytes = self.merges.space_bytes();
+        Ok(self.table_bytes().min(live_bytes) <= space_bytes
+            || self.measure_live()?.in_tables <= space_bytes)
     }
 
     /// Reads all tables, but no blob file.

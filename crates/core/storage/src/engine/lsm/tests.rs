@@ -288,11 +288,11 @@ fn remove(shared: &Shared, keys: std::ops::Range<u8>) {
 }
 
 #[test]
-fn a_merge_without_room_leaves_no_file_and_the_engine_continues() {
+fn a_merge_without_space_leaves_no_file_and_the_engine_continues() {
     let directory = tempfile::tempdir().unwrap();
     let shared = crowded(directory.path());
     let before = bytes_in(directory.path());
-    assert_eq!(shared.merge_all().unwrap(), merge::Merged::NoRoom);
+    assert_eq!(shared.merge_all().unwrap(), merge::Merged::NoSpace);
     assert_eq!(bytes_in(directory.path()), before);
     assert!(shared.check_running().is_ok() && shared.diagnosis.damage().is_none());
     assert_eq!(
@@ -302,7 +302,7 @@ fn a_merge_without_room_leaves_no_file_and_the_engine_continues() {
 }
 
 #[test]
-fn a_rewrite_needs_room_only_for_what_is_live() {
+fn a_rewrite_needs_space_only_for_what_is_live() {
     let directory = tempfile::tempdir().unwrap();
     let shared = crowded(directory.path());
     remove(&shared, 0..10);

@@ -43,8 +43,8 @@ impl ClusterExport {
         files: Option<Files>,
         mut requests: Streaming<ExportClusterRequest>,
     ) -> Result<(), Status> {
-        let patience = self.call.limits.snapshot_stall_timeout;
-        let start = next(&mut requests, patience).await?.ok_or_else(unexpected)?;
+        let time_limit = self.call.limits.snapshot_stall_timeout;
+        let start = next(&mut requests, time_limit).await?.ok_or_else(unexpected)?;
         let files = files.filter(|_| !start.skip_files);
         let skipped = [(files.is_none(), FILES.name), (start.skip_streams, STREAMS.name)];
         let skipped: Vec<_> = skipped.into_iter().filter(|it| it.0).map(|it| it.1).collect();
@@ -57,10 +57,10 @@ impl ClusterExport {
         next(&mut requests, BACKUP_INDEX_TIMEOUT).await?.ok_or_else(unexpected)?;
         let of_files = |kind| response(Sent::Files(pb::ExportFilesResponse { kind: Some(kind) }));
         let Some(export) = export else {
-            let sent = self.client.send_timeout(of_files(SentOfFiles::End(0)), patience).await;
-            return sent.map_err(|_| stalled(patience));
+            let sent = self.client.send_timeout(of_files(SentOfFiles::End(0)), time_limit).await;
+            return sent.map_err(|_| stalled(time_limit));
         };
-        let exporter = Exporter { export, client: self.client, response: of_files, patience };
+        let exporter = Exporter { export, client: self.client, response: of_files, time_limit };
         exporter.run(requests.map_ok(|it| it.wanted)).await
     }
 
@@ -141,8 +141,8 @@ impl ClusterExport {
             };
             let bytes = chunk.len();
             let state = pb::ExportResponse { chunk, ..std::mem::take(&mut first) };
-            let patience = pace.patience(Instant::now());
-            let sent = self.client.send_timeout(response(Sent::State(state)), patience).await;
+            let time_limit = pace.time_limit(Instant::now());
+            let sent = self.client.send_timeout(response(Sent::State(state)), time_limit).await;
             sent.map_err(|_| backup_too_slow())?;
             pace.sent(bytes);
         };

@@ -46,11 +46,11 @@ impl pb::file_backup_server::FileBackup for FileBackup {
             let end = ExportFilesResponse { kind: Some(Sent::End(0)) };
             return Ok(Response::new(once(ready(Ok(end))).boxed()));
         };
-        let (permit, patience) = (permit(&call)?, call.limits.snapshot_stall_timeout);
+        let (permit, time_limit) = (permit(&call)?, call.limits.snapshot_stall_timeout);
         Ok(responses(|client| async move {
             let _permit = permit;
             let response = |kind| ExportFilesResponse { kind: Some(kind) };
-            Exporter { export, client, response, patience }
+            Exporter { export, client, response, time_limit }
                 .run(requests.map_ok(|it| it.wanted))
                 .await
         }))
@@ -63,13 +63,13 @@ impl pb::file_backup_server::FileBackup for FileBackup {
         let (call, mut requests) = self.0.admit(request)?;
         call.require_root().await?;
         let files = self.1.as_ref().ok_or_else(no_files)?;
-        let (permit, patience) = (permit(&call)?, call.limits.snapshot_stall_timeout);
-        let first = next(&mut requests, patience).await?.and_then(|it| it.kind);
+        let (permit, time_limit) = (permit(&call)?, call.limits.snapshot_stall_timeout);
+        let first = next(&mut requests, time_limit).await?.and_then(|it| it.kind);
         let Some(Received::Start(start)) = first else { return Err(unexpected()) };
         let restore = files.begin_restore(&call.access, start.backup).await.map_err(status_of)?;
         Ok(responses(|client| async move {
             let _permit = permit;
-            receive(restore, requests, client, patience).await
+            receive(restore, requests, client, time_limit).await
         }))
     }
 }
@@ -89,16 +89,16 @@ pub(super) fn responses<
 
 pub(super) async fn next<T>(
     requests: &mut (impl Stream<Item = Result<T, Status>> + Unpin),
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<Option<T>, Status> {
-    timeout(patience, requests.try_next()).await.map_err(|_| stalled(patience))?
+    timeout(time_limit, requests.try_next()).await.map_err(|_| stalled(time_limit))?
 }
 
 pub(super) struct Exporter<T> {
     pub(super) export: Export,
     pub(super) client: Sender<T>,
     pub(super) response: fn(Sent) -> T,
-    pub(super) patience: Duration,
+    pub(super) time_limit: Duration,
 }
 
 impl<T> Exporter<T> {
@@ -117,7 +117,7 @@ impl<T> Exporter<T> {
             let record = |saved: &Saved| pb::FileRecord { key: saved.key(), value: saved.value() };
             self.send(Sent::Page(pb::FilePage { records: page.iter().map(record).collect() }))
                 .await?;
-            for at in next(&mut wanted, self.patience).await?.ok_or_else(unexpected)? {
+            for at in next(&mut wanted, self.time_limit).await?.ok_or_else(unexpected)? {
                 let Some(Saved::Object(name, object)) = page.get(at as usize).cloned() else {
                     return Err(unexpected());
                 };
@@ -148,8 +148,8 @@ impl<T> Exporter<T> {
     }
 
     async fn send(&self, kind: Sent) -> Result<(), Status> {
-        let sent = self.client.send_timeout((self.response)(kind), self.patience);
-        sent.await.map_err(|_| stalled(self.patience))
+        let sent = self.client.send_timeout((self.response)(kind), self.time_limit);
+        sent.await.map_err(|_| stalled(self.time_limit))
     }
 }
 
@@ -157,14 +157,14 @@ async fn receive(
     restore: Restore,
     requests: Streaming<pb::RestoreFilesRequest>,
     client: Sender<RestoreFilesResponse>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), Status> {
     // A client that has left ends the requests too.
     let first = RestoreFilesResponse { position: restore.position(), ..Default::default() };
     let _ = client.send(first).await;
     let (items, received) = mpsc::channel(QUEUED_MESSAGES_MAX);
     let (passed, restored) =
-        tokio::join!(pass_on(requests, items, patience), restore.run(received));
+        tokio::join!(pass_on(requests, items, time_limit), restore.run(received));
     passed?;
     let synod_files_server::Restored { objects, bytes, skipped } = restored.map_err(status_of)?;
     let _ =
@@ -176,11 +176,11 @@ async fn receive(
 async fn pass_on(
     mut requests: Streaming<pb::RestoreFilesRequest>,
     items: Sender<RestoreItem>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), Status> {
     loop {
         let request = tokio::select! {
-            request = next(&mut requests, patience) => request?,
+            request = next(&mut requests, time_limit) => request?,
             () = items.closed() => None,
         };
         let item = match request.map(|it| it.kind) {
@@ -199,8 +199,8 @@ fn hold_ended() -> Status {
     status(Code::Aborted, text, true)
 }
 
-pub(super) fn stalled(patience: Duration) -> Status {
-    let text = format!("synod: the client neither read nor sent anything for {patience:?}");
+pub(super) fn stalled(time_limit: Duration) -> Status {
+    let text = format!("synod: the client neither read nor sent anything for {time_limit:?}");
     status(Code::Aborted, &text, false)
 }
 

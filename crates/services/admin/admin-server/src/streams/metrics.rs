@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn abandoned_groups_and_topics_take_only_the_room_that_is_left() {
+    fn abandoned_groups_and_topics_take_only_the_space_that_is_left() {
         let (mut crowded, alone) = (survey(), survey().text());
         for name in (0..50).map(|number| format!("A{number}")) {
             let group = pb::ConsumerGroup { name: name.clone(), ..crowded.groups[0].clone() };

@@ -85,7 +85,7 @@ struct Level {
 }
 
 impl Level {
-    fn has_room_for(&self, element: &Element) -> bool {
+    fn has_space_for(&self, element: &Element) -> bool {
         let used = page::HEADER_BYTES + self.bytes + element.encoded_bytes();
         self.elements.is_empty() || used <= PAGE_BYTES
     }
@@ -128,7 +128,7 @@ impl Tree {
         if level == self.levels.len() {
             self.levels.push(Level::default());
         }
-        if !self.levels[level].has_room_for(&element) {
+        if !self.levels[level].has_space_for(&element) {
             // bbolt fails on a branch with a single child, unless it is the root. So each page leaves
             // an element for the next one.
             self.finish_page(level, usize::from(level > 0), file)?;

@@ -36,7 +36,7 @@ const PUTS_PER_SECOND: u32 = 100;
 const RENEWALS_PER_SECOND: u32 = 20;
 const LONG_SECONDS: i64 = 36_000;
 /// The time for granting those that end is so many times what it took the others, for each two requests.
-const PATIENCE: f64 = 3.0;
+const SLOWDOWN_MAX: f64 = 3.0;
 /// What is looked at before and after each event.
 const CALM: Duration = Duration::from_secs(10);
 /// Leases of this name and the next ones live long; those of the other end.
@@ -63,7 +63,7 @@ async fn main() {
     let puts = steady_puts(&channels);
     let renewals = steady_renewals(&channels, leases - ending);
     let share = 2.0 * ending as f64 / (leases - ending) as f64;
-    let end = Instant::now() + 2 * CALM + granted_in.mul_f64(PATIENCE * share);
+    let end = Instant::now() + 2 * CALM + granted_in.mul_f64(SLOWDOWN_MAX * share);
     each(ending, &channels, move |number, channel| grant_to_end(channel, number, end)).await;
     assert!(
         Instant::now() + CALM < end,

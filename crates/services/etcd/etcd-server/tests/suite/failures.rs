@@ -216,7 +216,7 @@ async fn a_watcher_that_reads_late_misses_nothing() {
 
 /// They depend on how long an election takes.
 #[tokio::test]
-async fn the_patience_without_a_leader_and_the_shortest_lease_can_be_set() {
+async fn the_wait_without_a_leader_and_the_shortest_lease_can_be_set() {
     let leaderless_grace = Duration::from_millis(20);
     let limits = Limits { lease_ttl_seconds_min: 8, leaderless_grace, ..Limits::default() };
     let server = Server::start_with(limits).await;

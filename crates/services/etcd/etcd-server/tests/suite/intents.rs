@@ -178,7 +178,7 @@ async fn a_list_in_chunks_waits_unless_it_is_serializable() {
 
 /// A lock that never ends: the client is told, in time, that nothing was done.
 #[tokio::test]
-async fn patience_has_an_end_and_the_refusal_is_certain() {
+async fn waiting_has_an_end_and_the_refusal_is_certain() {
     let limits = Limits { intent_timeout: Duration::from_millis(200), ..Limits::default() };
     let server = Server::start_with(limits).await;
     let mut kv = Clients::connect(&server.endpoint).await.kv;

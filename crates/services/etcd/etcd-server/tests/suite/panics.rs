@@ -6,7 +6,7 @@ use crate::common::http::{get, post};
 use crate::failures::{everything, watch};
 use std::time::Duration;
 use synod_access::{
-    Administration, AlarmChange, Answer, Backend, BackupSource, ClusterVersions, Context,
+    Administration, AlarmChange, Backend, BackupSource, CallFuture, ClusterVersions, Context,
     Environment, Failure, Identity, Leadership, Member, MemoryBackend, NodeMetrics, SharedAccounts,
     SharedAlarms, Status,
 };
@@ -24,11 +24,11 @@ use tonic::Code;
 struct Panicking(MemoryBackend);
 
 impl Backend for Panicking {
-    fn propose(&self, _: &Context, _: &Command) -> Answer<Applied> {
+    fn propose(&self, _: &Context, _: &Command) -> CallFuture<Applied> {
         Box::pin(async { panic!("on purpose") })
     }
 
-    fn linearize(&self, context: &Context) -> Answer<()> {
+    fn linearize(&self, context: &Context) -> CallFuture<()> {
         self.0.linearize(context)
     }
 
@@ -40,27 +40,27 @@ impl Backend for Panicking {
         self.0.revision_changed(context)
     }
 
-    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> Answer<()> {
+    fn resolve_intent(&self, context: &Context, owner: TransactionId) -> CallFuture<()> {
         self.0.resolve_intent(context, owner)
     }
 
-    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> Answer<Renewals> {
+    fn renew_all(&self, context: &Context, leases: Vec<LeaseId>) -> CallFuture<Renewals> {
         self.0.renew_all(context, leases)
     }
 
-    fn renew(&self, context: &Context, lease: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn renew(&self, context: &Context, lease: LeaseId) -> CallFuture<Option<LeaseTime>> {
         self.0.renew(context, lease)
     }
 
-    fn time_to_live(&self, _: &Context, _: LeaseId) -> Answer<Option<LeaseTime>> {
+    fn time_to_live(&self, _: &Context, _: LeaseId) -> CallFuture<Option<LeaseTime>> {
         panic!("on purpose")
     }
 
-    fn move_leader(&self, context: &Context, to: StoreId) -> Answer<()> {
+    fn move_leader(&self, context: &Context, to: StoreId) -> CallFuture<()> {
         self.0.move_leader(context, to)
     }
 
-    fn defragment(&self, context: &Context) -> Answer<()> {
+    fn defragment(&self, context: &Context) -> CallFuture<()> {
         self.0.defragment(context)
     }
 
@@ -68,7 +68,7 @@ impl Backend for Panicking {
         self.0.members(context)
     }
 
-    fn cluster_versions(&self, context: &Context) -> Answer<ClusterVersions> {
+    fn cluster_versions(&self, context: &Context) -> CallFuture<ClusterVersions> {
         self.0.cluster_versions(context)
     }
 
@@ -76,11 +76,11 @@ impl Backend for Panicking {
         self.0.accounts()
     }
 
-    fn confirm_accounts(&self) -> Answer<()> {
+    fn confirm_accounts(&self) -> CallFuture<()> {
         self.0.confirm_accounts()
     }
 
-    fn change_accounts(&self, change: Change, caller: Caller) -> Answer<()> {
+    fn change_accounts(&self, change: Change, caller: Caller) -> CallFuture<()> {
         self.0.change_accounts(change, caller)
     }
 
@@ -112,7 +112,7 @@ impl Backend for Panicking {
         self.0.alarms()
     }
 
-    fn change_alarm(&self, context: &Context, change: AlarmChange) -> Answer<bool> {
+    fn change_alarm(&self, context: &Context, change: AlarmChange) -> CallFuture<bool> {
         self.0.change_alarm(context, change)
     }
 

@@ -519,7 +519,7 @@ impl Fixture {
                 Err(status) => is_denial(status.message()),
             }
         };
-        timeout(patience(expected), call).await.unwrap_or(false)
+        timeout(time_limit(expected), call).await.unwrap_or(false)
     }
 
     /// The same through the JSON gateway.
@@ -546,7 +546,7 @@ impl Fixture {
             }
             false
         };
-        timeout(patience(expected), read).await.unwrap_or(false)
+        timeout(time_limit(expected), read).await.unwrap_or(false)
     }
 
     /// The calls and users of the refusals since the last look. A refusal is logged before its response is sent.
@@ -566,7 +566,7 @@ impl Fixture {
         if *needs != Root {
             return self.take_refusals().is_empty();
         }
-        let event = timeout(patience(true), self.server.events.next()).await;
+        let event = timeout(time_limit(true), self.server.events.next()).await;
         event.is_ok_and(|event| {
             let event = event.unwrap();
             let is_refused = matches!(event.result, AuditResult::Refused(_));
@@ -579,7 +579,7 @@ const DENIALS: [Error; 4] =
     [Error::AuthFailed, Error::InvalidAuthToken, Error::PermissionDenied, Error::UserEmpty];
 
 /// What must come is awaited. What may never end is not.
-fn patience(must_come: bool) -> Duration {
+fn time_limit(must_come: bool) -> Duration {
     Duration::from_millis(if must_come { 20_000 } else { 100 })
 }
 

@@ -137,7 +137,7 @@ async fn a_large_answer_waits_for_its_client_and_others_do_not() {
 
 /// Some clients open the window of their connection again only when all of it is used.
 #[tokio::test]
-async fn an_idle_watch_takes_no_room_from_others() {
+async fn an_idle_watch_takes_no_space_from_others() {
     const WINDOW_BYTES: usize = 65_535;
     let server = Server::start().await;
     let mut settings = h2::client::Builder::new();

@@ -36,7 +36,7 @@ impl Head {
     }
 
     /// An empty segment takes a chunk of any size.
-    fn has_room_for(&self, chunk: &Chunk, segment_bytes: u64) -> bool {
+    fn has_space_for(&self, chunk: &Chunk, segment_bytes: u64) -> bool {
         self.end == FIRST_OFFSET || self.place(chunk).end() <= segment_bytes
     }
 
@@ -75,7 +75,7 @@ impl ChunkStore {
             return Ok(());
         }
         match &mut self.head {
-            Some(head) if head.has_room_for(chunk, self.options.segment_bytes) => {
+            Some(head) if head.has_space_for(chunk, self.options.segment_bytes) => {
                 head.append(chunk)
             }
             _ => self.begin_segment()?.append(chunk),

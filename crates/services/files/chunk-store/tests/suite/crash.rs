@@ -22,7 +22,7 @@ fn chunk_of(id: u16) -> Chunk {
 enum Step {
     Append(u16),
     /// Appends while the disk has only this many free bytes.
-    AppendWithRoom(u16, u64),
+    AppendWithSpace(u16, u64),
     Sync,
     Free(Vec<u16>),
     Restart,
@@ -33,7 +33,7 @@ fn workload(seed: u64) -> Vec<Step> {
     let id = |random: &mut SplitMix64| random.below(NAMES.into()) as u16;
     let step = |_| match random.below(20) {
         0..10 => Step::Append(id(&mut random)),
-        10..12 => Step::AppendWithRoom(id(&mut random), random.below(6000)),
+        10..12 => Step::AppendWithSpace(id(&mut random), random.below(6000)),
         12..15 => Step::Sync,
         15..19 => Step::Free((0..=random.below(5)).map(|_| id(&mut random)).collect()),
         _ => Step::Restart,
@@ -158,7 +158,7 @@ impl Run {
         let disk = &self.machine.disk;
         match step {
             Step::Append(id) => self.model.append(&mut store, *id)?,
-            Step::AppendWithRoom(id, room) => {
+            Step::AppendWithSpace(id, room) => {
                 disk.set_capacity_bytes(Some(disk.used_bytes() + room));
                 let appended = self.model.append(&mut store, *id);
                 disk.set_capacity_bytes(None);

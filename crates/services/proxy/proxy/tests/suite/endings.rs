@@ -1,6 +1,6 @@
 //! Clients and servers that close their connections at awkward moments.
 
-use crate::servers::{Manual, patiently, proxy_on_one_thread, read_head, read_rest, send};
+use crate::servers::{Manual, proxy_on_one_thread, read_head, read_rest, send, within_timeout};
 use std::io::ErrorKind;
 use std::time::Duration;
 use synod_proxy::limits::IDLE_TIMEOUT_WITHOUT_RETRY;
@@ -41,7 +41,7 @@ async fn a_half_closed_client_gets_its_response_however_late() {
     let (mut upstream, _) = server.request().await;
     // Two probes come first.
     let mut start = [0; 2];
-    patiently(client.read_exact(&mut start)).await.unwrap();
+    within_timeout(client.read_exact(&mut start)).await.unwrap();
     upstream.write_all(EMPTY).await.unwrap();
     let response =
         String::from_utf8(start.into()).unwrap() + &read_rest(&mut client).await.unwrap();
@@ -58,7 +58,7 @@ async fn a_client_that_leaves_frees_its_server() {
             upstream.write_all(begun).await.unwrap();
             read_head(&mut client).await;
             // With nothing unread, closing sends FIN and not RST.
-            patiently(client.read_exact(&mut [0; 6])).await.unwrap();
+            within_timeout(client.read_exact(&mut [0; 6])).await.unwrap();
         }
         drop(client);
         assert_eq!(read_rest(&mut upstream).await.unwrap(), "");
@@ -129,7 +129,7 @@ async fn a_client_that_reads_only_after_its_upload_gets_an_early_refusal() {
         upstream.write_all(b"HTTP/1.1 413 Large\r\ncontent-length: 0\r\n\r\n").await.unwrap();
         upstream
     };
-    let (written, _upstream) = tokio::join!(patiently(client.write_all(&body)), refuse);
+    let (written, _upstream) = tokio::join!(within_timeout(client.write_all(&body)), refuse);
     written.unwrap();
     assert!(read_head(&mut client).await.contains(" 413 "));
 }

@@ -1,8 +1,8 @@
 //! The proxy's metrics, as a monitor reads them.
 
 use crate::servers::{
-    Manual, absent, exchange, patiently, proxy, read_head, read_rest, request, send, serve_raw,
-    serve_text,
+    Manual, absent, exchange, proxy, read_head, read_rest, request, send, serve_raw, serve_text,
+    within_timeout,
 };
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
@@ -75,7 +75,7 @@ async fn a_request_that_no_server_answers_is_a_timeout_or_cancelled() {
     let (monitor, client) = (Monitor::of(&mut left), send(&left, GET).await);
     let _upstream = server.request().await;
     drop(client);
-    patiently(async {
+    within_timeout(async {
         while !monitor.ask("GET /metrics").await.contains("{outcome=\"cancelled\"} 1\n") {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }

@@ -18,7 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 /// Ends a test that hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts a server that answers like this.
 pub(crate) async fn serve<F, A>(answer: F) -> Target
@@ -90,7 +90,7 @@ pub(crate) async fn exchange(proxy: &Proxy, sent: &str) -> String {
         stream.read_to_string(&mut received).await.unwrap();
         received
     };
-    timeout(PATIENCE, exchanging).await.expect("an answer")
+    timeout(TIMEOUT, exchanging).await.expect("an answer")
 }
 
 /// Sends a request, and returns its status and body.
@@ -146,7 +146,7 @@ impl Manual {
 
     /// The next new connection, and the head of its first request.
     pub(crate) async fn request(&self) -> (TcpStream, String) {
-        let (mut stream, _) = patiently(self.0.accept()).await.unwrap();
+        let (mut stream, _) = within_timeout(self.0.accept()).await.unwrap();
         let head = read_head(&mut stream).await;
         (stream, head)
     }
@@ -171,7 +171,7 @@ pub(crate) async fn send(proxy: &Proxy, sent: &str) -> TcpStream {
 pub(crate) async fn read_head(stream: &mut TcpStream) -> String {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
-        head.push(patiently(stream.read_u8()).await.unwrap());
+        head.push(within_timeout(stream.read_u8()).await.unwrap());
     }
     String::from_utf8(head).unwrap()
 }
@@ -179,15 +179,15 @@ pub(crate) async fn read_head(stream: &mut TcpStream) -> String {
 /// Reads until the connection is closed.
 pub(crate) async fn read_rest(stream: &mut TcpStream) -> std::io::Result<String> {
     let mut rest = String::new();
-    patiently(stream.read_to_string(&mut rest)).await.map(|_| rest)
+    within_timeout(stream.read_to_string(&mut rest)).await.map(|_| rest)
 }
 
-pub(crate) async fn patiently<T>(future: impl Future<Output = T>) -> T {
-    timeout(PATIENCE, future).await.expect("it happens soon or never")
+pub(crate) async fn within_timeout<T>(future: impl Future<Output = T>) -> T {
+    timeout(TIMEOUT, future).await.expect("it happens soon or never")
 }
 
 pub(crate) async fn until(condition: impl Fn() -> bool) {
-    patiently(async {
+    within_timeout(async {
         while !condition() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

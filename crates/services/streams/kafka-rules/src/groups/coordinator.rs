@@ -146,9 +146,9 @@ impl Coordinator {
         }
         // The frequent requests take no time in proportion to the group.
         let is_frequent = matches!(request, Request::Heartbeat(..) | Request::Commit { .. });
-        let (claim, room_bytes) = (self.claim, MEMORY_BYTES_MAX.saturating_sub(self.memory_bytes));
+        let (claim, space_bytes) = (self.claim, MEMORY_BYTES_MAX.saturating_sub(self.memory_bytes));
         let active = self.active(name);
-        if let Err(code) = active.handle(ticket, request, claim, room_bytes, now_ms) {
+        if let Err(code) = active.handle(ticket, request, claim, space_bytes, now_ms) {
             active.group.respond(ticket, code);
         }
         let is_unscheduled = active.timer_ms.is_none();
@@ -251,11 +251,11 @@ impl Active {
         ticket: Ticket,
         request: Request,
         claim: Revision,
-        room_bytes: usize,
+        space_bytes: usize,
         now_ms: u64,
     ) -> Result<(), ErrorCode> {
         let response = match request {
-            Request::Join(join) => return self.group.join(ticket, &join, room_bytes, now_ms),
+            Request::Join(join) => return self.group.join(ticket, &join, space_bytes, now_ms),
             Request::Sync(sync) => return self.group.sync(ticket, *sync, now_ms),
             Request::Heartbeat(from, generation) => {
                 Response::Code(self.group.heartbeat(&from, generation, now_ms))

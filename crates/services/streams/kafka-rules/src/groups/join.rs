@@ -67,12 +67,12 @@ fn new_id(prefix: &str, random: u128) -> String {
 }
 
 impl Group {
-    /// `room_bytes` is how much more memory the group may take.
+    /// `space_bytes` is how much more memory the group may take.
     pub(super) fn join(
         &mut self,
         ticket: Ticket,
         join: &Join,
-        room_bytes: usize,
+        space_bytes: usize,
         now_ms: u64,
     ) -> Result<(), ErrorCode> {
         let mut session = requested(join, now_ms)?;
@@ -87,7 +87,7 @@ impl Group {
                 Some(id.clone())
             }
         };
-        self.admit(&session, predecessor.as_ref(), &join.request.protocol_type, room_bytes)?;
+        self.admit(&session, predecessor.as_ref(), &join.request.protocol_type, space_bytes)?;
         if is_new && join.fetches_id && session.member.instance.is_none() {
             self.offered_ids.insert(id.clone(), session.expires_ms);
             let error_code = ErrorCode::MEMBER_ID_REQUIRED;
@@ -125,7 +125,7 @@ impl Group {
         session: &Session,
         predecessor: Option<&String>,
         protocol_type: &str,
-        room_bytes: usize,
+        space_bytes: usize,
     ) -> Result<(), ErrorCode> {
         let others = || self.sessions.values().filter(|it| Some(&it.member.id) != predecessor);
         let is_common = |name: &String| others().all(|it| it.offer(name).is_some());
@@ -139,7 +139,7 @@ impl Group {
         // Assignments are checked when they arrive.
         if others().chain([session]).map(Session::record_bytes).sum::<usize>() > RECORD_BYTES_MAX
             || (!is_counted && self.sessions.len() + self.offered_ids.len() >= MEMBERS_MAX)
-            || session.memory_bytes() > room_bytes + before.map_or(0, Session::memory_bytes)
+            || session.memory_bytes() > space_bytes + before.map_or(0, Session::memory_bytes)
         {
             return Err(ErrorCode::GROUP_MAX_SIZE_REACHED);
         }

@@ -64,7 +64,7 @@ impl Arena {
         };
         let number = u32::try_from(number).expect("no memory holds 2^32 large values");
         let key_length = u16::try_from(key.len()).expect("the batch was checked");
-        let last = self.make_room(HEADER_BYTES + key.len() + after_key.len());
+        let last = self.make_space(HEADER_BYTES + key.len() + after_key.len());
         let chunk = &mut self.chunks[last];
         let place = Place((last as u64) << 32 | chunk.len() as u64);
         chunk.extend_from_slice(&sequence.to_ne_bytes());
@@ -78,7 +78,7 @@ impl Arena {
     }
 
     /// Returns the number of the last chunk, which then has room for `bytes`.
-    fn make_room(&mut self, bytes: usize) -> usize {
+    fn make_space(&mut self, bytes: usize) -> usize {
         let (used, size) = self.chunks.last().map_or((0, 0), |last| (last.len(), last.capacity()));
         if size - used < bytes {
             let size = (2 * size).clamp(CHUNK_BYTES_MIN, CHUNK_BYTES_MAX);

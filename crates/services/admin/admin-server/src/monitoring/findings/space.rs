@@ -4,7 +4,7 @@ use super::super::observation::{Observation, ObservedMember};
 use super::super::reports::State;
 use super::Finding;
 use super::groups::{describe, is_of_messages, status_command};
-use synod_access::{GroupContent, KnownGroup, LackOfRoom};
+use synod_access::{GroupContent, KnownGroup, LackOfSpace};
 
 /// From this share on, a quota or a disk is nearly full.
 const USED_PERCENT_MAX: u64 = 90;
@@ -63,14 +63,14 @@ fn quota(cluster: &Observation, group: &KnownGroup) -> Option<Finding> {
 
 pub(super) fn messages(cluster: &Observation) -> Vec<Finding> {
     let finding = |member: &ObservedMember| {
-        let (name, lack) = (member.name(), member.known.lacks_room?);
+        let (name, lack) = (member.name(), member.known.lacks_space?);
         let has_messages = |it: &KnownGroup| is_of_messages(it) && it.hosts.contains(&member.id());
         let (cause, remedy) = match lack {
-            LackOfRoom::Quota => (
+            LackOfSpace::Quota => (
                 "its messages exceed the quota",
                 "Delete topics, shorten their retention, or raise --streams-quota-bytes.",
             ),
-            LackOfRoom::Disk | LackOfRoom::Full => (
+            LackOfSpace::Disk | LackOfSpace::Full => (
                 "its disk is nearly full",
                 "Delete topics, shorten their retention, or enlarge the disk.",
             ),

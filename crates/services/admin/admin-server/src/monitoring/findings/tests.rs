@@ -89,7 +89,7 @@ fn member(id: u64, all: &[u64], groups: &[KnownGroup]) -> ObservedMember {
         is_connected: true,
         last_connected: Some(UNIX_EPOCH + Duration::from_millis(NOW)),
         can_report: true,
-        lacks_room: None,
+        lacks_space: None,
     };
     ObservedMember {
         known,
@@ -228,12 +228,12 @@ fn a_group_with_too_few_replicas_is_a_finding_from_three_voters_on() {
 }
 
 #[test]
-fn a_data_group_is_named_when_it_lacks_room_or_a_majority() {
+fn a_data_group_is_named_when_it_lacks_space_or_a_majority() {
     let mut cluster = healthy();
     cluster.groups[ORDERS].content =
         GroupContent::Service(GroupLabel { service: &STREAMS, data_group: Some(1) });
     for member in &mut cluster.members[..2] {
-        member.known.lacks_room = Some(synod_access::LackOfRoom::Disk);
+        member.known.lacks_space = Some(synod_access::LackOfSpace::Disk);
     }
     let refused = "!messages-refused: Producers of the partitions on n2 are refused, because its \
                    disk is nearly full. [topic list]";

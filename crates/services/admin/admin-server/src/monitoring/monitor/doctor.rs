@@ -6,8 +6,8 @@ use super::super::measurements::Measurements;
 use super::super::observation::ObservedMember;
 use super::{Asking, Monitor, Outcome, Shared};
 use crate::limits::{
-    DESCRIBED_METRICS_BYTES_MAX, DIAGNOSIS_SECONDS_DEFAULT, LATEST_DIAGNOSIS_AGE_MAX,
-    MEASUREMENT_GRACE, PATIENT_REPORT_TIMEOUT,
+    DESCRIBED_METRICS_BYTES_MAX, DIAGNOSIS_SECONDS_DEFAULT, DOCTOR_REPORT_TIMEOUT,
+    LATEST_DIAGNOSIS_AGE_MAX, MEASUREMENT_GRACE,
 };
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ impl Monitor {
         seconds: u8,
     ) -> Result<pb::DiagnoseResponse, Failure> {
         let measurements = self.0.collect_measurements(seconds).await?;
-        let mut cluster = self.0.observe(None, Asking::within(PATIENT_REPORT_TIMEOUT)).await?;
+        let mut cluster = self.0.observe(None, Asking::within(DOCTOR_REPORT_TIMEOUT)).await?;
         for member in &mut cluster.members {
             // One that pauses just now is not down.
             member.answers |= member.known.is_connected && measurements.contains_key(&member.id());

@@ -4,12 +4,12 @@ use super::{Asking, Shared};
 use crate::monitoring::own_problems::expired_for_clients;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use synod_access::{Answer, Failure, Judge};
+use synod_access::{CallFuture, Failure, Judge};
 use synod_consensus::{GroupId, StoreId};
 
 impl Judge for Shared {
     /// A member stays ready: a change of rows would otherwise take all members out of their load balancer at once.
-    fn incompleteness(self: Arc<Self>) -> Answer<Option<String>> {
+    fn incompleteness(self: Arc<Self>) -> CallFuture<Option<String>> {
         Box::pin(async move {
             if self.was_complete.load(Ordering::Relaxed) {
                 return Ok(None);
@@ -26,7 +26,7 @@ impl Judge for Shared {
         expired_for_clients(&self.meter.certificates())
     }
 
-    fn risk_of_removal(self: Arc<Self>, member: u64) -> Answer<Option<String>> {
+    fn risk_of_removal(self: Arc<Self>, member: u64) -> CallFuture<Option<String>> {
         Box::pin(async move {
             let cluster = self.observe(None, Asking::QUICKLY).await?;
             // One that has not joined has no verdict, and no data.

@@ -2,7 +2,7 @@
 
 use super::{
     Administrator, Fixture, Nothing, ROUTES, Raw, Route, is_denial, message_of,
-    methods_in_proto_files, patience,
+    methods_in_proto_files, time_limit,
 };
 use bytes::Bytes;
 use prost::Message;
@@ -130,7 +130,7 @@ async fn everything_ends_after(change: Change) {
         WAITS.map(|route| (route.0, tokio::spawn(open(endpoint.clone(), route, token.clone()))));
     let mut changed = backend.revision_changed(&MemoryBackend::CONTEXT).unwrap();
     while claims(&backend) < 1 + WAITS.len() {
-        timeout(patience(true), changed.changed()).await.unwrap().unwrap();
+        timeout(time_limit(true), changed.changed()).await.unwrap().unwrap();
     }
 
     fixture.take_refusals();
@@ -140,17 +140,17 @@ async fn everything_ends_after(change: Change) {
         if path.ends_with("/LeaseKeepAlive") {
             sender.send(message_of(route, "").0).unwrap();
         }
-        let ended = timeout(patience(true), ends_with_denial(path, responses)).await;
+        let ended = timeout(time_limit(true), ends_with_denial(path, responses)).await;
         assert_eq!(ended, Ok(true), "{path}");
         expected.push(((*path).to_owned(), user.clone()));
     }
     for (path, wait) in waits {
-        let refusal = timeout(patience(true), wait).await.expect(path).unwrap().unwrap_err();
+        let refusal = timeout(time_limit(true), wait).await.expect(path).unwrap().unwrap_err();
         assert!(is_denial(refusal.message()), "{path}: {refusal}");
         expected.push((path.to_owned(), user.clone()));
     }
     while claims(&backend) > 1 {
-        timeout(patience(true), changed.changed()).await.expect("a claim stays").unwrap();
+        timeout(time_limit(true), changed.changed()).await.expect("a claim stays").unwrap();
     }
     let refusals = fixture.take_refusals();
     assert_eq!(refusals.len(), expected.len(), "{refusals:?}");

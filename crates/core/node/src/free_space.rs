@@ -5,9 +5,9 @@
 //! refuse every command that adds data.
 
 use crate::handle::NodeHandle;
-use crate::limits::{ROOM_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
+use crate::limits::{SPACE_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::time::Duration;
-use synod_access::{ClusterKind, LackOfRoom, MemberProblem};
+use synod_access::{ClusterKind, LackOfSpace, MemberProblem};
 use synod_consensus::{GroupId, StoreId};
 use synod_group_host::{Admission, Engines};
 use synod_storage::Space;
@@ -82,22 +82,22 @@ impl StreamLimits {
         self,
         message_bytes: Option<u64>,
         disk: Option<Disk>,
-        last: Option<LackOfRoom>,
-    ) -> Option<LackOfRoom> {
+        last: Option<LackOfSpace>,
+    ) -> Option<LackOfSpace> {
         let margin = |lack, bytes| if last == Some(lack) { bytes } else { 0 };
         let is_below = |disk: Disk, lack, reserve: u64| {
             disk.space.free_bytes < reserve.saturating_add(margin(lack, reserve / 8))
         };
-        if disk.is_some_and(|disk| is_below(disk, LackOfRoom::Full, disk.reserve_bytes())) {
-            return Some(LackOfRoom::Full);
+        if disk.is_some_and(|disk| is_below(disk, LackOfSpace::Full, disk.reserve_bytes())) {
+            return Some(LackOfSpace::Full);
         }
         let used_bytes = message_bytes?;
         let reserve = |disk: Disk| self.reserve_bytes.unwrap_or(disk.streams_reserve_bytes());
-        let is_used_up = |quota: u64| used_bytes > quota - margin(LackOfRoom::Quota, quota / 32);
-        if disk.is_some_and(|disk| is_below(disk, LackOfRoom::Disk, reserve(disk))) {
-            Some(LackOfRoom::Disk)
+        let is_used_up = |quota: u64| used_bytes > quota - margin(LackOfSpace::Quota, quota / 32);
+        if disk.is_some_and(|disk| is_below(disk, LackOfSpace::Disk, reserve(disk))) {
+            Some(LackOfSpace::Disk)
         } else {
-            self.quota_bytes.is_some_and(is_used_up).then_some(LackOfRoom::Quota)
+            self.quota_bytes.is_some_and(is_used_up).then_some(LackOfSpace::Quota)
         }
     }
 }
@@ -125,7 +125,7 @@ impl Grace {
 }
 
 /// Runs as long as the node.
-pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
+pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
     let (mut revision, mut data_groups) = (None, Vec::new());
     let (mut was_low, mut search_at) = (false, Instant::now());
     let mut grace = Grace::default();
@@ -135,8 +135,8 @@ pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
             data_groups = node.stream_groups().unwrap_or_default().data;
         }
         let disk = node.measure_disk(&engines);
-        let lack = node.measure_room(limits, &data_groups, disk);
-        node.admit_by_room(disk, &mut grace);
+        let lack = node.measure_space(limits, &data_groups, disk);
+        node.admit_by_space(disk, &mut grace);
         let is_low = disk.is_some_and(Disk::is_low);
         if std::mem::replace(&mut was_low, is_low) != is_low {
             node.host().set_low_on_space(is_low);
@@ -146,11 +146,11 @@ pub(crate) async fn watch_room(node: NodeHandle, limits: StreamLimits) {
             search_at = Instant::now() + GARBAGE_SEARCH_INTERVAL;
         }
         drop(engines);
-        let is_close = is_low && lack != Some(LackOfRoom::Full);
+        let is_close = is_low && lack != Some(LackOfSpace::Full);
         sleep(node.host().clock().until_check(if is_close {
             CLOSE_CHECK_INTERVAL
         } else {
-            ROOM_CHECK_INTERVAL
+            SPACE_CHECK_INTERVAL
         }))
         .await;
     }
@@ -168,33 +168,33 @@ impl NodeHandle {
         })
     }
 
-    fn measure_room(
+    fn measure_space(
         &self,
         limits: StreamLimits,
         groups: &[GroupId],
         disk: Option<Disk>,
-    ) -> Option<LackOfRoom> {
+    ) -> Option<LackOfSpace> {
         let used_bytes =
             groups.iter().map(|group| self.host().size_of(*group)).reduce(|sum, bytes| sum + bytes);
-        let last = *self.shared.room.borrow();
+        let last = *self.shared.lack_of_space.borrow();
         let lack = limits.judge(used_bytes, disk, last);
         if lack == last {
             return lack;
         }
-        self.shared.room.send_replace(lack);
+        self.shared.lack_of_space.send_replace(lack);
         let name = &self.shared.name;
         let (kind, text) = match lack {
-            Some(LackOfRoom::Full) => {
+            Some(LackOfSpace::Full) => {
                 ("full", format!("{name} refuses all new data: its disk is nearly full"))
             }
-            Some(LackOfRoom::Disk) => {
+            Some(LackOfSpace::Disk) => {
                 ("full", format!("{name} refuses messages: its disk is nearly full"))
             }
-            Some(LackOfRoom::Quota) => (
+            Some(LackOfSpace::Quota) => (
                 "full",
                 format!("{name} refuses messages: they take more than --streams-quota-bytes"),
             ),
-            None if last == Some(LackOfRoom::Full) => {
+            None if last == Some(LackOfSpace::Full) => {
                 ("room", format!("{name} has room for data again"))
             }
             None => ("room", format!("{name} has room for messages again")),
@@ -202,7 +202,7 @@ impl NodeHandle {
         warn!(used_bytes, free_bytes = disk.map(|it| it.space.free_bytes), "{text}");
         self.note(kind, name, text);
         let problems = &self.shared.environment.problems;
-        match disk.filter(|_| lack == Some(LackOfRoom::Full)) {
+        match disk.filter(|_| lack == Some(LackOfSpace::Full)) {
             Some(disk) => problems.raise(problem(disk)),
             None => problems.clear(PROBLEM, ""),
         }
@@ -210,9 +210,9 @@ impl NodeHandle {
     }
 
     /// Has this node refuse new data for the groups of all members that are full.
-    fn admit_by_room(&self, disk: Option<Disk>, grace: &mut Grace) {
-        let is_full = |store| self.lack_of_room(store) == Some(LackOfRoom::Full);
-        let has_room_to_delete =
+    fn admit_by_space(&self, disk: Option<Disk>, grace: &mut Grace) {
+        let is_full = |store| self.lack_of_space(store) == Some(LackOfSpace::Full);
+        let has_space_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
         let is_service = |group| self.service_with_group(group).is_some();
         let streams = self.stream_groups().ok().and_then(|groups| groups.service);
@@ -221,31 +221,31 @@ impl NodeHandle {
             let mut refuses = shared.with_status(|it| it.group.membership.stores().any(is_full));
             if Some(group) == streams {
                 let is_spared = grace.lasts(refuses, self.host().size_of(group), disk);
-                refuses &= !(is_spared && has_room_to_delete);
+                refuses &= !(is_spared && has_space_to_delete);
             }
             shared.set_admission(match refuses {
                 false => Admission::Everything,
-                true if has_room_to_delete && is_service(group) => Admission::Deletions,
+                true if has_space_to_delete && is_service(group) => Admission::Deletions,
                 true => Admission::NothingNew,
             });
         }
     }
 
     /// Why a member takes no more messages, as far as this node knows.
-    pub(crate) fn lack_of_room(&self, store: StoreId) -> Option<LackOfRoom> {
+    pub(crate) fn lack_of_space(&self, store: StoreId) -> Option<LackOfSpace> {
         if store == self.store() {
-            return *self.shared.room.borrow();
+            return *self.shared.lack_of_space.borrow();
         }
-        self.shared.neighbours.lack_of_room(store)
+        self.shared.neighbours.lack_of_space(store)
     }
 
-    /// See [`synod_access::Administration::has_room_for_appends`].
-    pub(crate) fn have_hosts_room(&self, group: GroupId) -> bool {
-        let has_room = |store| self.lack_of_room(store).is_none();
+    /// See [`synod_access::Administration::has_space_for_appends`].
+    pub(crate) fn have_hosts_space(&self, group: GroupId) -> bool {
+        let has_space = |store| self.lack_of_space(store).is_none();
         match self.host().status().group(group) {
             // While the group moves, its old and its new hosts store every message.
-            Some(own) => own.with_status(|it| it.group.membership.stores().all(has_room)),
-            None => self.hosts_of(group).unwrap_or_default().into_iter().all(has_room),
+            Some(own) => own.with_status(|it| it.group.membership.stores().all(has_space)),
+            None => self.hosts_of(group).unwrap_or_default().into_iter().all(has_space),
         }
     }
 }
@@ -276,7 +276,7 @@ mod tests {
         assert!(!lasts(true, (1 << 30) + STREAMS_GRACE_BYTES + 1));
         assert!(lasts(false, 2 << 30) && lasts(true, 3 << 30));
     }
-    use LackOfRoom::{Disk, Full, Quota};
+    use LackOfSpace::{Disk, Full, Quota};
 
     const GIB: u64 = 1 << 30;
 
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn only_new_clusters_keep_room_for_a_rewrite() {
+    fn only_new_clusters_keep_space_for_a_rewrite() {
         let judge = |free_bytes, is_upgraded, last| {
             let space = Space { free_bytes, total_bytes: 100 * GIB };
             let disk = super::Disk { space, rewrite_bytes: 10 * GIB, is_upgraded };
