@@ -238,7 +238,7 @@ def test_keyboard(run: Run) -> None:
 
 
 def leader(tab: Tab) -> str:
-    return tab.column("members")[tab.column("members", 3).index("leader")]
+    return tab.column("members")[tab.column("members", 4).index("leader")]
 
 
 def await_verdict(tab: Tab, pattern: str) -> None:
