@@ -38,8 +38,9 @@ EXPIRIES = {
     "history": ("--auto-compaction-retention=0", "records of keys"),
 }
 # Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week. Some
-# records and threads last for seconds of real time, so their number depends on the machine's speed.
-NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 0.0), "restart CPU seconds": (1.25, 0.1),
+# records and threads last for seconds of real time, so their number depends on the machine's speed. Some bounded
+# buffers, and the allocator's free lists, still fill slowly.
+NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 3.0), "restart CPU seconds": (1.25, 0.1),
          "restart MiB read": (1.25, 1.0)}
 # The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
 CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
@@ -82,13 +83,14 @@ class Ageing:
         login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
         counts = json.loads(self.get(node, "v3/synod/clock/countrecords", {}, json.loads(login)["token"]))["counts"]
         metrics = [line for line in self.get(node, "metrics").splitlines() if not line.startswith("#")]
-        resident_pages = int(self.process_file(node, "statm").read_text().split()[1])
+        # Without the pages of the binary, which the kernel drops and loads as it likes.
+        resident_pages, file_pages = map(int, self.process_file(node, "statm").read_text().split()[1:3])
         return {
             **{f"records of {it['group']}, kind {it['kind']}": int(it["count"]) for it in counts},
             "files and directories": sum(1 + len(files) for _, _, files in os.walk(self.cluster.directory / node)),
             "descriptors": len(os.listdir(self.process_file(node, "fd"))),
             "threads": len(os.listdir(self.process_file(node, "task"))),
-            "resident MiB": resident_pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
+            "resident MiB": (resident_pages - file_pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
             "metric series": len({CLOSED_LABELS.sub("", line.rsplit(" ", 1)[0]) for line in metrics}),
         }
 
