@@ -6,8 +6,9 @@ use crate::common::cluster::Cluster;
 use crate::common::command::json;
 use crate::common::process::SYNOD;
 use crate::common::teams::{Team, at};
-use crate::common::{address, until_some};
+use crate::common::until_some;
 use std::process::Command;
+use synod_testkit::address;
 
 const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/version-4.tar.gz");
 
