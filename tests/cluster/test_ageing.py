@@ -170,6 +170,7 @@ def test_nothing_grows(run: Run) -> None:
 
 @pytest.mark.consensus("paxos")
 @pytest.mark.parametrize("expiry", [pytest.param(it, marks=[pytest.mark.huge] * (it != "sagas")) for it in EXPIRIES])
+@pytest.mark.timeout(1800)
 def test_notices_missing_expiry(run: Run, expiry: str) -> None:
     """With one expiry switched off, its records are found to grow."""
     flag, figure = EXPIRIES[expiry]

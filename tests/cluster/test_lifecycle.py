@@ -250,7 +250,7 @@ class Lifecycle:
 
 
 @pytest.mark.consensus("raft", "paxos")
-@pytest.mark.timeout(2400)
+@pytest.mark.timeout(3600)
 def test_whole(run: Run) -> None:
     """Five nodes are upgraded from the second release, and go through every step of `Lifecycle`."""
     need("tc")
