@@ -40,8 +40,9 @@ class Run:
         directory = pathlib.Path(tempfile.mkdtemp(prefix="cluster-", dir=self.directory))
         with Cluster(directory, self.synod, self.consensus, list(flags), **options).supervised() as cluster:
             yield cluster
-        # After a failure, the logs stay.
-        shutil.rmtree(directory)
+        # Frees the space for the next cluster. The logs stay, since the test may yet fail.
+        for data in directory.glob("*/"):
+            shutil.rmtree(data, ignore_errors=True)
 
     @contextlib.contextmanager
     def cluster(self, *flags: str, has_bucket: bool = True, **options: Any) -> Iterator[Cluster]:
