@@ -7,6 +7,8 @@ import subprocess
 import time
 from collections.abc import Iterator
 
+import pytest
+
 from tests.console.browser import BUILD, Tab, browser, library
 from tests.files.clients import settings
 from tests.harness.checks import eventually, expect
@@ -238,13 +240,14 @@ def test_keyboard(run: Run) -> None:
 
 
 def leader(tab: Tab) -> str:
-    return tab.column("members")[tab.column("members", 3).index("leader")]
+    return tab.column("members")[tab.column("members", 4).index("leader")]
 
 
 def await_verdict(tab: Tab, pattern: str) -> None:
     tab.page.locator("#verdict", has_text=re.compile(pattern)).wait_for()
 
 
+@pytest.mark.alone
 def test_failures(run: Run) -> None:
     """An open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end."""
     with run.cluster() as cluster, browser(cluster) as tab:
