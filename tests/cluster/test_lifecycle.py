@@ -263,6 +263,7 @@ def test_whole(run: Run) -> None:
 
 
 @pytest.mark.smoke
+@pytest.mark.timeout(1800)
 def test_small(run: Run) -> None:
     """Three nodes of this binary lose their leader, a disk, a key space, and all disks."""
     with run.secure_nodes(size=3) as cluster:
