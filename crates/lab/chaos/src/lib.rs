@@ -13,7 +13,7 @@
 //! Of Synod's internals it knows only the handshake, from which the relay learns who dials.
 //!
 //! # Tests
-//! Beside the modules; `check/tests.rs` breaks every rule. `clients/tuning_chaos.py` runs real nodes,
+//! Beside the modules; `check/tests.rs` breaks every rule. `tests/lab/test_chaos.py` runs real nodes,
 //! and falsifies their responses.
 
 mod check;

@@ -1,4 +1,4 @@
-//! Moves amounts between accounts in several key spaces, for `clients/transactions.py`.
+//! Moves amounts between accounts in several key spaces, for `tests/transactions/`.
 //!
 //! Its argument is `HOST:PORT,...`. It reads one JSON request per line, and prints `{"outcome":...,"message":...}` for each:
 //! `committed`, `failed` (a condition did not hold), `refused` (certainly not done) or `unknown`.

@@ -10,7 +10,7 @@
 //! - [`machine_time`] is the only read of the wall clock. `clippy.toml` forbids others.
 //!
 //! # Tests
-//! `tracker/tests.rs` has the rules; `clients/lifecycle.py` sets the clocks of real nodes wrong.
+//! `tracker/tests.rs` has the rules; `tests/cluster/test_lifecycle.py` sets the clocks of real nodes wrong.
 
 mod cluster_clock;
 mod tracker;

@@ -1,4 +1,4 @@
-//! Durable jobs as programs use them, by gRPC. `clients/compute_jobs.py` has the command line, and
+//! Durable jobs as programs use them, by gRPC. `tests/compute/test_jobs.py` has the command line, and
 //! the loss of nodes.
 
 use crate::common::cluster::Cluster;

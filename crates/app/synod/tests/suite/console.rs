@@ -1,4 +1,4 @@
-//! The pages of the console of a real node, without a browser. `clients/console.py` has the checks that need one.
+//! The pages of the console of a real node, without a browser. `tests/console/` has the checks that need one.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

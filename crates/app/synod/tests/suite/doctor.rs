@@ -1,4 +1,4 @@
-//! `synod doctor` in a real cluster. `clients/tuning_doctor.py` produces each cause.
+//! `synod doctor` in a real cluster. `tests/lab/test_doctor.py` produces each cause.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

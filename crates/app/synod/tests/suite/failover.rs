@@ -1,4 +1,4 @@
-//! Nodes that stop, pause or are cut off hold neither leadership nor clients. `clients/failover.py` has real clients.
+//! Nodes that stop, pause or are cut off hold neither leadership nor clients. `tests/streams/test_failover.py` has real clients.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

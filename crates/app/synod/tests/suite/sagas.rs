@@ -1,4 +1,4 @@
-//! Sagas on real nodes. `clients/sagas.py` has dtm's clients, rights, broken services, and kills at every step.
+//! Sagas on real nodes. `tests/sagas/` has dtm's clients, rights, broken services, and kills at every step.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

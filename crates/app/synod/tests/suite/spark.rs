@@ -1,4 +1,4 @@
-//! What `synod spark` gives to Spark. A script stands in for spark-submit; `clients/spark.py` runs the real one.
+//! What `synod spark` gives to Spark. A script stands in for spark-submit; `tests/spark/` runs the real one.
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 

@@ -1,4 +1,4 @@
-//! Kafka's protocol on real nodes. `clients/streams.py` has Kafka's own clients and tools.
+//! Kafka's protocol on real nodes. `tests/streams/` has Kafka's own clients and tools.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

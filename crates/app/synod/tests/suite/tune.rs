@@ -1,4 +1,4 @@
-//! `synod tune` on real nodes. `clients/tuning_tune.py` checks its verdicts, which take minutes.
+//! `synod tune` on real nodes. `tests/lab/test_tune.py` checks its verdicts, which take minutes.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 

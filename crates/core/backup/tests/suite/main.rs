@@ -210,7 +210,7 @@ fn a_backup_of_the_first_release_with_backups_is_read_and_written_as_it_was() {
     assert_eq!(again.manifest().first().chunks, backup.manifest().first().chunks);
 }
 
-/// `tests/golden_with_streams/` was written by `synod backup create`. `clients/streams_cluster.py` restores it.
+/// `tests/golden_with_streams/` was written by `synod backup create`. `tests/streams/test_backups.py` restores it.
 #[test]
 fn the_first_backup_with_streams_is_read() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_streams");

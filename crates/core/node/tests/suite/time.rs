@@ -1,4 +1,4 @@
-//! The cluster time of real nodes. `synod-clock` tests wrong clocks, and `clients/lifecycle.py` sets some.
+//! The cluster time of real nodes. `synod-clock` tests wrong clocks, and `tests/cluster/test_lifecycle.py` sets some.
 
 use crate::common::{TestEnv, until, until_done, with_timeout};
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! Searches have a small fixed budget by default, so that the tests take minutes on a slow machine.
 //! With `SYNOD_SEARCH=whole`, `cargo test --release -p synod-sim` searches as far as each test
-//! says. `clients/run --all` does that, too.
+//! says. `tests/run --tier huge` does that, too.
 
 mod busy_groups;
 mod canary;

@@ -1,6 +1,6 @@
 //! Rewrites the plans for which DataFusion 55 or Ballista 55 would return wrong rows without an error.
 //!
-//! Each module names the defect that it avoids. The scenario `answers` of `clients/compute.py` has queries that show them.
+//! Each module names the defect that it avoids. `tests/compute/test_answers.py` has queries that show them.
 
 mod in_subquery;
 mod nested_loop;

@@ -24,7 +24,7 @@
 //!
 //! `tests/cluster.rs` runs three engines in one process, `tests/loss.rs` kills nodes and leaders,
 //! `tests/storage.rs` uses the files of a real node, and `tests/traps/` demonstrates unexpected behaviour of Ballista 55.
-//! `clients/compute.py` checks real clusters beside DuckDB and Hadoop.
+//! `tests/compute/` checks real clusters beside DuckDB and Hadoop.
 
 #![cfg(feature = "engine")]
 

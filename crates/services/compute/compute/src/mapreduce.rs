@@ -15,7 +15,7 @@
 //! # Tests
 //!
 //! Modules are tested beside their code. `tests/mapreduce/` runs jobs on three engines in one
-//! process, and `clients/compute_mapreduce.py` compares real nodes with Hadoop.
+//! process, and `tests/compute/test_mapreduce.py` compares real nodes with Hadoop.
 
 mod activity;
 mod archive;

@@ -9,7 +9,7 @@
 //! - Each guess about a file is printed as a notice that names the option that overrides it.
 //!
 //! # Tests
-//! `text/tests.rs` reads saved forms of a table, and random tables in random splits. `clients/compute_tables.py` compares real
+//! `text/tests.rs` reads saved forms of a table, and random tables in random splits. `tests/compute/test_tables.py` compares real
 //! nodes with DuckDB.
 
 mod call;

@@ -21,7 +21,7 @@
 //!
 //! # Tests
 //! Parsers are tested beside their code, signatures with values that botocore computed. `tests/suite/` sends raw HTTP to a
-//! real node, and `clients/` runs real clients.
+//! real node, and `tests/files/` runs real clients.
 
 mod ambiguity;
 mod authentication;

@@ -15,7 +15,7 @@
 //! - `synod-files-server` decides on rights and paths. Only this crate has Hadoop's exceptions.
 //!
 //! # Tests
-//! `webhdfs.rs` in the suite of `synod-s3-server` sends raw HTTP to both ports of a real node. `clients/hadoop.py` and `clients/spark.py`
+//! `webhdfs.rs` in the suite of `synod-s3-server` sends raw HTTP to both ports of a real node. `tests/hadoop/` and `tests/spark/`
 //! run the real programs, and compare responses with those of HDFS.
 
 mod authentication;

@@ -13,7 +13,7 @@
 //! - No response, log line or metric has a token or one of a transaction's headers.
 //!
 //! # Tests
-//! Parsers are tested beside their code. `sagas.rs` in the suite of the binary runs real nodes, and `clients/sagas.py` runs dtm's
+//! Parsers are tested beside their code. `sagas.rs` in the suite of the binary runs real nodes, and `tests/sagas/` runs dtm's
 //! clients, compares with dtm's server, and kills processes.
 
 mod allow_list;

@@ -9,7 +9,7 @@
 //! - "Unknown topic" and "offset out of range" are decided from a state that is at least as new as the request.
 //!
 //! # Tests
-//! `crates/app/synod/tests/suite/streams.rs` runs real nodes, and `clients/streams.py` real clients.
+//! `crates/app/synod/tests/suite/streams.rs` runs real nodes, and `tests/streams/` real clients.
 
 mod admin;
 mod append_queue;

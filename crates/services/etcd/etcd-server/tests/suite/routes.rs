@@ -212,7 +212,7 @@ const ROUTES: &[Route] = &[
     ("synod.sagas.v1.Sagas/Retry", &[("gid", "none")], Root),
     ("synod.sagas.v1.Sagas/Show", &[("gid", "none")], Login),
     ("synod.sagas.v1.Sagas/Stop", &[("gid", "none")], Root),
-    // Nor has it streams. `clients/streams_rights.py` covers the rights to topics and consumer groups.
+    // Nor has it streams. `tests/streams/test_rights.py` covers the rights to topics and consumer groups.
     ("synod.streams.v1.Streams/CreateTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DeleteTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DescribeConsumerGroup", &[("consumer_group", "none")], RootReads),

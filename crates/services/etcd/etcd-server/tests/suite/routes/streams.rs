@@ -38,7 +38,7 @@ const ABSENT: [&str; 7] = [
 ];
 
 /// The port requires only a login for it. The engine ends a query that loses a right to its files: see the scenario `rights` of
-/// `clients/compute.py`.
+/// `tests/compute/`.
 const QUERY: &str = "synod.compute.v1.Compute/Sql";
 
 /// HTTP/2's default. A client that does not read holds up the server after so many bytes.
