@@ -1,4 +1,4 @@
-"""The options, tiers and fixtures of the system tests. See README.md."""
+"""The tiers and fixtures of the system tests. See README.md."""
 
 import contextlib
 import fcntl
@@ -17,28 +17,16 @@ from tests.harness import cargo
 from tests.harness.checks import Missing, need
 from tests.harness.installs import locked
 from tests.harness.network import isolate
+from tests.harness.options import PROTOCOLS, SCALES
 from tests.harness.paths import INSTALLS
 from tests.harness.processes import adopt_orphans, end_of, kill_descendants, logs_below
 from tests.harness.run import Run
 
-# The factor for sizes and rounds in each tier. A tier includes the tests of those before it.
-SCALES = {"smoke": 0.1, "long": 0.1, "huge": 1.0}
-PROTOCOLS = ("raft", "paxos")
 # Timeouts are meant for the smaller tiers.
 HUGE_TIMEOUT_FACTOR = 10
 # A test that times out may wait for its threads while it unwinds. The timeout then fires again.
 TIMEOUT_AGAIN_SECONDS = 20
 DIRECTORY = pytest.StashKey[pathlib.Path]()
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    add = parser.getgroup("synod").addoption
-    add("--tier", choices=list(SCALES), default="long", help="which tests run, and at what size; default: long")
-    add("--synod", type=os.path.abspath, metavar="BINARY", help="test this binary, and build none")
-    add("--consensus", choices=(*PROTOCOLS, "both"), help="default: both in `huge`, otherwise one for each test")
-    add("--seed", type=int, default=1, help="chooses nodes, keys, orders and each test's protocol; default: 1")
-    add("--scale", type=float, help="factor for sizes and rounds; default: 1 in `huge`, otherwise 0.1")
-    add("--client", action="append", default=[], help="in tests with several clients at once, only this one")
 
 
 def pytest_configure() -> None:
