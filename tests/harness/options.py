@@ -20,3 +20,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--seed", type=int, default=1, help="chooses nodes, keys, orders and each test's protocol; default: 1")
     add("--scale", type=float, help="factor for sizes and rounds; default: 1 in `huge`, otherwise 0.1")
     add("--client", action="append", default=[], help="in tests with several clients at once, only this one")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    # Without a path, pytest would import every test below the working directory, also those of installed clients.
+    if config.args_source == pytest.Config.ArgsSource.INVOCATION_DIR:
+        config.args = [str(config.rootpath)]
