@@ -280,16 +280,6 @@ mod tests {
         Ok(frames)
     }
 
-    #[test]
-    fn a_small_frame_does_not_keep_the_read_buffer_alive() {
-        let frame = Frame { kind: FrameKind::Group, group: GroupId(1), body: "entry".into() };
-        let mut raw = Vec::new();
-        frame.encode_into(&mut raw);
-        let read = read_all(&raw.repeat(2), 2 * raw.len()).unwrap();
-        assert_eq!(read, [frame.clone(), frame]);
-        assert!(read.iter().all(|frame| frame.body.is_unique()));
-    }
-
     proptest! {
         #[test]
         fn frames_survive_a_round_trip_in_pieces_of_any_size(

@@ -246,12 +246,9 @@ mod tests {
     }
 
     #[test]
-    fn small_frames_that_are_held_share_their_memory() {
+    fn small_frames_that_are_held_keep_no_read_buffer_alive() {
         let held = hold(1_000, 300);
         assert_eq!(held.len(), 1_000);
-        let apart = |pair: &[Bytes]| pair[1].as_ptr().addr() != pair[0].as_ptr().addr() + 321;
-        let buffers = 1 + held.windows(2).filter(|pair| apart(pair)).count();
-        let least = (1_000 * 321) / (READ_BYTES - READ_SPACE_BYTES_MIN) + 1;
-        assert!(buffers <= least, "{buffers} buffers of 64 KiB are held");
+        assert!(held.iter().all(Bytes::is_unique));
     }
 }
