@@ -1,16 +1,19 @@
 """What a topic keeps, and where consumers begin."""
 
 import contextlib
+import os
+import shutil
 import time
 from typing import Any
 
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import DISK_BYTES
 from tests.harness.processes import clean_environment, output_of
 from tests.harness.run import Run
 from tests.streams.audit import expect_exactly, in_log_order, numbered
 from tests.streams.clients import CODECS, Target, consume, consumer, produce
 from tests.streams.installs import library
-from tests.streams.nodes import streams_cluster
+from tests.streams.nodes import streams_cluster, streams_nodes
 from tests.streams.test_cluster import findings
 from tests.streams.wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
 
@@ -195,3 +198,30 @@ def test_seek(run: Run) -> None:
             latest = only_result(client.list_offsets(question))
             expect((latest.offset, latest.timestamp) == (times.index(max(times)), max(times)),
                    f"{codec}: the largest timestamp is said to be {latest.timestamp}, at {latest.offset}")
+
+
+def test_drain_on_full_disk(run: Run) -> None:
+    """While a member refuses all new data, a new consumer group reads a topic, and its retention can be shortened."""
+    calls = library("confluent_kafka.admin")
+    with streams_nodes(run) as cluster:
+        cluster.start_on_small_disks()
+        brokers = cluster.brokers()
+        create_topic(brokers, "bulk")
+        with leader(brokers, "bulk") as connection:
+            eventually(lambda: expect(connection.produce("bulk", batch([b"old"]))[0] == 0, "nothing is written"))
+        directory = f"/proc/{cluster.processes['n3'].pid}/cwd/n3"
+        with open(f"{directory}/ballast", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(directory).free - DISK_BYTES // 10)
+        for member in cluster.members:
+            eventually(lambda: cluster.is_refused("put", "key", "value", at=member))
+        settings = {"bootstrap.servers": brokers, "group.id": "new", "auto.offset.reset": "earliest", "log_level": 0}
+        with contextlib.closing(library("confluent_kafka").Consumer(settings)) as reader:
+            reader.subscribe(["bulk"])
+            message = reader.poll(TIMEOUT_SECONDS)
+            expect(message is not None and message.value() == b"old", "the group reads nothing")
+            reader.commit(message, asynchronous=False)
+        client = admin(brokers)
+        entry = calls.ConfigEntry("retention.ms", "1", incremental_operation=calls.AlterConfigOpType.SET)
+        only_result(client.incremental_alter_configs([calls.ConfigResource("topic", "bulk",
+                                                                           incremental_configs=[entry])]))
+        eventually(lambda: expect(bounds(brokers, "bulk") == (1, 1), "the message is kept"))
