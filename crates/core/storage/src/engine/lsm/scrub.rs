@@ -93,7 +93,7 @@ impl Scrub {
                         diagnosis.of_file(invalid("its checksum does not match"), &reading.path);
                     }
                 }
-                // A merge may have deleted it. If not, the next survey misses it.
+                // A merge may have deleted it. Otherwise the next survey reports it.
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => diagnosis.of_file(error, &reading.path),
             }
@@ -129,4 +129,39 @@ fn look_at(path: &Path, known: Option<Known>) -> io::Result<(u64, SystemTime)> {
 
 fn invalid(why: &'static str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, why)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Engine, LsmEngine, LsmOptions, WriteBatch};
+    use std::fs;
+
+    /// Reads every file that is due, in steps that are smaller than a file. Returns how much it has read.
+    fn scrub(engine: &LsmEngine) -> u64 {
+        engine.survey_files();
+        std::iter::repeat_with(|| engine.scrub(1000)).take_while(|bytes| *bytes > 0).sum()
+    }
+
+    #[test]
+    fn files_are_read_once_in_steps_and_only_a_changed_one_is_damage() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || LsmEngine::open(directory.path(), &LsmOptions::default().with_blobs());
+        let (engine, mut batch) = (open().unwrap(), WriteBatch::default());
+        batch.put(bytes::Bytes::from("key"), bytes::Bytes::from(vec![7; 100_000]));
+        engine.write(batch).unwrap();
+        engine.flush().unwrap();
+        assert!(scrub(&engine) > 100_000);
+        assert_eq!(scrub(&engine), 0);
+        assert!(engine.damage().is_none());
+        drop(engine);
+
+        let blob = fs::read_dir(directory.path().join("blobs")).unwrap().next().unwrap().unwrap();
+        let mut bytes = fs::read(blob.path()).unwrap();
+        bytes[50_000] ^= 1;
+        fs::write(blob.path(), bytes).unwrap();
+        let engine = open().unwrap();
+        assert!(engine.damage().is_none());
+        scrub(&engine);
+        assert!(engine.damage().is_some());
+    }
 }
