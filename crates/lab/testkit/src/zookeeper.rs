@@ -1,4 +1,4 @@
-//! A client of ZooKeeper's protocol that sends what it is told.
+//! A low-level ZooKeeper client: the test chooses every request.
 
 use bytes::{Bytes, BytesMut};
 use std::io::{self, Read, Write};

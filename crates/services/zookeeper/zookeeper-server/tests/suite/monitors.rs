@@ -1,4 +1,4 @@
-//! What monitors are told. `tests/zookeeper/test_comparisons.py` compares every command with a real server.
+//! Responses to monitoring commands. `tests/zookeeper/test_comparisons.py` compares every command with a real server.
 
 use crate::servers::{self, Server};
 use std::io::{Read, Write};
