@@ -1,11 +1,10 @@
 //! The scheduler's side of polls: processes each numbered poll once, and repeats the answer if the
 //! poll is repeated.
 //!
-//! [`crate::poll`] explains why. An executor sends its next number only after it has received the
+//! `executor/poll.rs` explains why. An executor sends its next number only after it has received the
 //! previous answer, so storing one answer for each executor is enough.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpc;
 use ballista_core::serde::protobuf::{PollWorkParams, PollWorkResult};
@@ -13,27 +12,7 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use crate::leader_term::LeaderTerm;
-use crate::poll::{POLL_NUMBER_KEY, PollHandler};
-
-/// The last answer to each executor.
-#[derive(Default)]
-pub(crate) struct LastAnswers {
-    executors: Mutex<BTreeMap<String, Arc<LastAnswer>>>,
-}
-
-type LastAnswer = tokio::sync::Mutex<Option<(u64, PollWorkResult)>>;
-
-impl LastAnswers {
-    fn of(&self, executor: &str) -> Arc<LastAnswer> {
-        let mut executors = self.executors.lock().expect("no holder panics");
-        executors.entry(executor.to_owned()).or_default().clone()
-    }
-
-    /// Removes a lost executor, which will not poll again.
-    pub(crate) fn forget(&self, executor: &str) {
-        self.executors.lock().expect("no holder panics").remove(executor);
-    }
-}
+use crate::poll_only::{POLL_NUMBER_KEY, PollHandler};
 
 /// Passes polls to the scheduler while this node runs one.
 pub(crate) struct Assigner {

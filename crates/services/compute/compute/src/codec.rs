@@ -43,7 +43,7 @@ impl PhysicalExtensionCodec for SynodCodec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match bytes.strip_prefix(MAGIC) {
             Some([MAPREDUCE, own @ ..]) => mapreduce::codec::decode(own, inputs, context),
-            Some([SINGLE_TASK, own @ ..]) => SingleTaskExec::decode(own, context),
+            Some([SINGLE_TASK, own @ ..]) => SingleTaskExec::decode(own, context, self),
             Some([SQL, own @ ..]) => sql::operator::decode(own, inputs),
             Some([TABLES, own @ ..]) => TextScanExec::decode(own, inputs),
             _ => self.inner.try_decode(bytes, inputs, context, converter),

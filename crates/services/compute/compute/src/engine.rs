@@ -1,10 +1,9 @@
-//! The engine of one node: its configuration, its start and stop, and the interface for its host.
+//! The engine of one node: its start and stop, and the interface for its host.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::execution::TaskContext;
 use synod_access::{AccessControl, Context, Peers, Service};
 use synod_consensus::{GroupId, StoreId};
 use synod_files_server::Files;
@@ -12,10 +11,12 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{mpsc, watch};
 
 use crate::cleanup::TaskCleanup;
+use crate::codec::SynodCodec;
+use crate::config::EngineConfig;
 use crate::dial::Dialer;
 use crate::executor::Worker;
-use crate::gateway::{Gateway, Inner, Serves};
-use crate::jobs::{self, JobMetrics, Jobs};
+use crate::gateway::{Gateway, Serves};
+use crate::jobs::{self, Inner, JobMetrics, Jobs};
 use crate::leader_term::LeaderTerm;
 use crate::leadership::LeadershipWatcher;
 use crate::limits;
@@ -27,50 +28,6 @@ use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::wire::compute_server::ComputeServer;
 use crate::wire::jobs_server::JobsServer;
-
-/// The configuration of an engine.
-#[derive(Clone, Debug)]
-pub struct EngineConfig {
-    /// The name of the node, for errors.
-    pub name: String,
-    /// The directory for shuffle data and spilled operators. It must be used by the engine only,
-    /// which deletes its contents on start and on stop.
-    pub directory: PathBuf,
-    /// The memory that all operators together may use, in bytes.
-    pub memory_bytes: usize,
-    /// The disk space for shuffle data and spilled operators, in bytes.
-    pub disk_bytes: u64,
-    /// The number of partitions processed at once, and of the threads that process them.
-    pub task_threads: usize,
-    /// [`limits::SINGLE_TASK_BYTES_MAX`], except in tests.
-    pub single_task_bytes_max: u64,
-    /// Injects a fault: Ballista recovers jobs that lost an executor, instead of the engine
-    /// restarting them. Their answers are then wrong, as a test shows.
-    pub injected_fault_recover_jobs: bool,
-}
-
-impl EngineConfig {
-    /// The configuration of the engine that runs a task.
-    #[must_use]
-    pub fn of(context: &TaskContext) -> Option<Arc<Self>> {
-        context.session_config().get_extension()
-    }
-
-    /// Returns the defaults for an engine that keeps its files in `directory`: one task thread for
-    /// each CPU core, and those in [`limits`].
-    pub fn new(directory: PathBuf) -> Self {
-        let task_threads = std::thread::available_parallelism().map_or(1, usize::from);
-        Self {
-            name: "a node".to_owned(),
-            directory,
-            disk_bytes: limits::DISK_BYTES_DEFAULT,
-            memory_bytes: limits::MEMORY_BYTES_DEFAULT,
-            task_threads,
-            single_task_bytes_max: limits::SINGLE_TASK_BYTES_MAX,
-            injected_fault_recover_jobs: false,
-        }
-    }
-}
 
 /// What the engine uses of its node.
 #[derive(Clone)]
@@ -112,8 +69,10 @@ impl Engine {
         let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
         let storage =
             Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
-        let sessions = Sessions::new(&directories.spill, &config, sockets.overrides(), storage)
-            .map_err(io::Error::other)?;
+        let codec = Arc::new(SynodCodec::default());
+        let sessions =
+            Sessions::new(&directories.spill, &config, sockets.overrides(), codec, storage)
+                .map_err(io::Error::other)?;
         let (leader_term_sender, leader_term) = watch::channel(None);
         let gateway = Gateway {
             inner: Arc::new(Inner {

@@ -4,24 +4,22 @@
 //! next leader. After that it fails with `Unavailable`, because delivered rows cannot be revoked.
 //! A durable job is not restarted by this: its request only follows it again.
 
+mod jobs_service;
+mod request;
+
 use std::sync::Arc;
 use std::time::Instant;
 
-use synod_access::{Access, AccessControl};
+use synod_access::Access;
 use synod_auth::Need;
 use synod_consensus::StoreId;
-use synod_files_server::Files;
-use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tonic::{Code, Request, Response, Status};
 
-use crate::dial::Dialer;
-use crate::jobs::Jobs;
-use crate::leader_term::LeaderTerm;
-use crate::pool::Connections;
+use self::request::RequestHandler;
+use crate::jobs::Inner;
 use crate::presence::missing_engines;
 use crate::reply_stream::ReplyStream;
-use crate::request::RequestHandler;
 use crate::wire::caller::Kind;
 use crate::wire::compute_server::Compute;
 use crate::wire::{Caller, MapReduceReply, MapReduceRequest, SqlReply, SqlRequest};
@@ -44,18 +42,6 @@ pub(crate) enum Serves {
     Clients,
     /// Other gateways. Their requests name their callers, and are not forwarded again.
     Nodes,
-}
-
-pub(crate) struct Inner {
-    pub(crate) runtime: Handle,
-    pub(crate) dialer: Dialer,
-    pub(crate) leader: watch::Receiver<Option<StoreId>>,
-    pub(crate) leader_term: watch::Receiver<Option<Arc<LeaderTerm>>>,
-    /// Connections to executors, from which answers are fetched.
-    pub(crate) connections: Arc<Connections>,
-    pub(crate) access_control: AccessControl,
-    pub(crate) files: Option<Files>,
-    pub(crate) jobs: Jobs,
 }
 
 #[tonic::async_trait]

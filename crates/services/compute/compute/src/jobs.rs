@@ -11,8 +11,8 @@ mod follow;
 mod limits;
 mod record;
 mod registry;
+mod request;
 pub(crate) mod runner;
-mod service;
 mod store;
 mod submission;
 mod transient;
@@ -20,21 +20,39 @@ mod transient;
 use std::sync::Arc;
 
 use synod_access::{Access, AccessControl, Context};
-use synod_consensus::GroupId;
-use tokio::sync::mpsc;
+use synod_consensus::{GroupId, StoreId};
+use synod_files_server::Files;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
 use tonic::Status;
 
-use crate::gateway::Inner;
+use crate::dial::Dialer;
 use crate::leader_term::LeaderTerm;
+use crate::pool::Connections;
 use crate::wire::{Caller, Job};
+pub(crate) use calls::Call;
 use record::Record;
 pub use registry::JobMetrics;
 use registry::Registry;
+pub(crate) use request::StreamingRequest;
 use store::Store;
 pub(crate) use submission::JobRequest;
 
 /// Where the replies to a request go.
 pub(crate) type Replies<R> = mpsc::Sender<Result<R, Status>>;
+
+/// What requests and jobs share on one node.
+pub(crate) struct Inner {
+    pub(crate) runtime: Handle,
+    pub(crate) dialer: Dialer,
+    pub(crate) leader: watch::Receiver<Option<StoreId>>,
+    pub(crate) leader_term: watch::Receiver<Option<Arc<LeaderTerm>>>,
+    /// Connections to executors, from which answers are fetched.
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) access_control: AccessControl,
+    pub(crate) files: Option<Files>,
+    pub(crate) jobs: Jobs,
+}
 
 /// What a node knows of jobs.
 pub(crate) struct Jobs {
@@ -98,7 +116,7 @@ pub(crate) async fn answer<R: JobRequest>(
 }
 
 /// Sends a reply, and fails if the client is gone.
-async fn send<R>(replies: &Replies<R>, reply: R) -> Result<(), Status> {
+pub(crate) async fn send<R>(replies: &Replies<R>, reply: R) -> Result<(), Status> {
     let sent = replies.send(Ok(reply)).await;
     sent.map_err(|_| Status::cancelled("the client no longer reads the answer"))
 }

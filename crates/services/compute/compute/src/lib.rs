@@ -35,6 +35,7 @@ mod caller;
 mod cancel;
 mod cleanup;
 pub mod codec;
+mod config;
 mod connect;
 mod corrections;
 mod dial;
@@ -45,6 +46,7 @@ pub mod gateway;
 mod guard;
 mod job;
 pub mod jobs;
+mod last_answers;
 mod leader_term;
 mod leadership;
 pub mod limits;
@@ -56,7 +58,6 @@ mod poll_only;
 mod pool;
 mod presence;
 pub mod reply_stream;
-mod request;
 mod resources;
 mod results;
 mod scope;
@@ -70,4 +71,10 @@ mod tasks;
 mod wake;
 pub mod wire;
 
-pub use engine::{Engine, EngineConfig, NodeServices};
+pub use config::EngineConfig;
+pub use engine::{Engine, NodeServices};
+
+#[test]
+fn the_modules_import_each_other_in_no_cycle() {
+    synod_testkit::module_cycles::assert_none(env!("CARGO_MANIFEST_DIR"));
+}

@@ -5,7 +5,6 @@
 //! poll has a number and is retried until it is answered, and [`crate::assign`] answers a repeated
 //! number with the same answer.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,20 +16,8 @@ use tonic::{Request, Response, Status};
 
 use crate::dial::Dialer;
 use crate::limits;
+use crate::poll_only::{POLL_NUMBER_KEY, PollHandler};
 use crate::tasks::Tasks;
-
-/// The metadata key of a poll's number. It names the version of the plans: a leader refuses polls without its own key, so it
-/// gives tasks only to executors that can decode them.
-pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-2";
-
-/// Handles polls, the only requests of executors to a scheduler.
-pub(crate) trait PollHandler: Send + Sync + 'static {
-    /// Takes reports of ended tasks, and returns new tasks.
-    fn poll(
-        &self,
-        request: Request<PollWorkParams>,
-    ) -> impl Future<Output = Result<Response<PollWorkResult>, Status>> + Send;
-}
 
 /// The executor's side: sends polls to the current leader.
 pub(crate) struct Poller {

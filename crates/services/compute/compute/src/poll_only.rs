@@ -14,7 +14,18 @@ use ballista_core::serde::protobuf::{
 };
 use tonic::{Request, Response, Status};
 
-use crate::poll::PollHandler;
+/// The metadata key of a poll's number. It names the version of the plans: a leader refuses polls without its own key, so it
+/// gives tasks only to executors that can decode them.
+pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-2";
+
+/// Handles polls, the only requests of executors to a scheduler.
+pub(crate) trait PollHandler: Send + Sync + 'static {
+    /// Takes reports of ended tasks, and returns new tasks.
+    fn poll(
+        &self,
+        request: Request<PollWorkParams>,
+    ) -> impl Future<Output = Result<Response<PollWorkResult>, Status>> + Send;
+}
 
 /// Offers a [`PollHandler`] as Ballista's scheduler service.
 pub(crate) struct PollOnly<P>(pub(crate) P);

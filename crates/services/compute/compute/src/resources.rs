@@ -10,7 +10,7 @@ use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
 use tokio::sync::watch;
 
-use crate::engine::EngineConfig;
+use crate::config::EngineConfig;
 use crate::error::Error;
 use crate::job::is_connection_error;
 use crate::limits::{DISK_CHECK_INTERVAL, DISK_FREE_BYTES_MIN, SMALL_JOB_BYTES_MAX};

@@ -14,7 +14,6 @@ use crate::leader_term::LeaderTerm;
 use crate::limits::NOTICES_MAX;
 use crate::pool::Connections;
 use crate::storage::Storage;
-use crate::tables;
 
 /// One attempt of a request. Cheap to clone.
 #[derive(Clone)]
@@ -80,11 +79,8 @@ impl Scope {
         }
     }
 
-    /// Creates a session with these settings, in which the user's files are tables.
+    /// Creates a session with these settings. It has no tables.
     pub(crate) async fn session(&self, settings: &[(&str, &str)]) -> Result<SessionContext, Error> {
-        let session =
-            self.leader_term.sessions().session(self.leader_term.cores().await, settings)?;
-        tables::register(self, &session)?;
-        Ok(session)
+        Ok(self.leader_term.sessions().session(self.leader_term.cores().await, settings)?)
     }
 }

@@ -20,11 +20,11 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
+use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 
 use crate::bounded;
-use crate::codec::SynodCodec;
+use crate::config::EngineConfig;
 use crate::corrections;
-use crate::engine::EngineConfig;
 use crate::limits;
 use crate::memory_pool::SharedPool;
 use crate::storage::{Storage, VersionStore, store_url};
@@ -34,6 +34,7 @@ use crate::storage::{Storage, VersionStore, store_url};
 pub(crate) struct Sessions {
     config: SessionConfig,
     overrides: EndpointOverrideFn,
+    codec: Arc<dyn PhysicalExtensionCodec>,
     /// The runtime environment of the scheduler's own queries.
     runtime: Arc<RuntimeEnv>,
     recovers_jobs: bool,
@@ -45,6 +46,7 @@ impl Sessions {
         spill: &Path,
         engine: &EngineConfig,
         overrides: EndpointOverrideFn,
+        codec: Arc<dyn PhysicalExtensionCodec>,
         storage: Storage,
     ) -> Result<Self> {
         let disk = DiskManagerBuilder::default()
@@ -59,9 +61,11 @@ impl Sessions {
         runtime
             .register_object_store(store_url().as_ref(), Arc::new(VersionStore(storage.clone())));
         let config = configure(overrides.clone())
+            .with_ballista_physical_extension_codec(codec.clone())
             .with_extension(Arc::new(storage))
             .with_extension(Arc::new(engine.clone()));
-        Ok(Self { config, overrides, runtime, recovers_jobs: engine.injected_fault_recover_jobs })
+        let recovers_jobs = engine.injected_fault_recover_jobs;
+        Ok(Self { config, overrides, codec, runtime, recovers_jobs })
     }
 
     /// Returns whether jobs that lost an executor continue.
@@ -110,7 +114,7 @@ impl Sessions {
     /// Returns the codec for plans.
     pub(crate) fn codec(&self) -> BallistaCodec {
         let logical = Arc::new(BallistaLogicalExtensionCodec::default());
-        BallistaCodec::new(logical, Arc::new(SynodCodec::default()))
+        BallistaCodec::new(logical, self.codec.clone())
     }
 
     /// Returns the function that redirects Ballista's own connections.
@@ -148,7 +152,6 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         .with_round_robin_repartition(false)
         // The pool keeps a share for each merge, in place of this fixed amount.
         .with_sort_spill_reservation_bytes(0)
-        .with_ballista_physical_extension_codec(Arc::new(SynodCodec::default()))
         .with_ballista_override_create_grpc_client_endpoint(overrides)
         .set_str(BALLISTA_CLIENT_GRPC_MAX_MESSAGE_SIZE, &bytes)
 }

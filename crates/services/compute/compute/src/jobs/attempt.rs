@@ -8,8 +8,7 @@ use tonic::Status;
 
 use super::record::{Event, JobResult};
 use super::registry::Live;
-use super::{JobRequest, Replies, limits, send};
-use crate::gateway::Inner;
+use super::{Inner, JobRequest, Replies, limits, send};
 use crate::leader_term::LeaderTerm;
 use crate::limits::REPLIES_QUEUE;
 use crate::presence::missing_engines;

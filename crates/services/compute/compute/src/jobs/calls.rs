@@ -13,15 +13,13 @@ use tonic::Status;
 
 use super::follow::Follower;
 use super::record::shortened;
-use super::{Jobs, Replies, limits, send};
+use super::{Inner, Jobs, Replies, StreamingRequest, limits, send};
 use crate::error::Error;
-use crate::gateway::Inner;
-use crate::request::RequestHandler;
 use crate::wire::{Caller, Job, JobList};
 
 /// A call, with the id of its job.
 #[derive(Clone, Debug)]
-pub(super) enum Call {
+pub(crate) enum Call {
     List,
     Show(String),
     Cancel(String),
@@ -30,7 +28,7 @@ pub(super) enum Call {
 
 impl Call {
     /// Each reply of a call about one job has that job.
-    pub(super) async fn serve(
+    pub(crate) async fn serve(
         &self,
         inner: &Inner,
         caller: &Caller,

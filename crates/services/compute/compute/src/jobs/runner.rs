@@ -15,8 +15,7 @@ use tonic::{Code, Status};
 use super::record::{Event, Record, backoff};
 use super::registry::Live;
 use super::submission::Submission;
-use super::{JobRequest, attempt, limits};
-use crate::gateway::Inner;
+use super::{Inner, JobRequest, attempt, limits};
 use crate::leader_term::LeaderTerm;
 use crate::wire::job::State;
 

@@ -9,11 +9,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::future::pending;
+use std::future::{pending, ready};
 
 use bytes::Bytes;
 use prost::Message;
-use synod_access::{Access, ClusterClock, Failure};
+use synod_access::{Access, ClusterClock, Decision, Failure, FirstState, read_decide_commit};
 use synod_catalog::PutIfUnchanged;
 use synod_consensus::GroupId;
 use synod_mvcc::{Command, KeyRange, KeyValue, Range, Reply};
@@ -85,11 +85,10 @@ impl Store {
     /// Records a new job. Does nothing for a retry, and refuses another job with the same id.
     pub(super) async fn create(&self, new: &Record, request: &Submission) -> Result<(), Status> {
         let id = &new.job.id;
-        loop {
-            self.linearize().await?;
+        self.update(|| {
             let seen = self.meta.revision().map_err(unavailable)?;
             if let Some(record) = self.record(id)? {
-                return record.check_retry(new);
+                return record.check_retry(new).map(Decision::Done);
             }
             if self.pending()?.len() >= JOBS_MAX {
                 return Err(Status::resource_exhausted(format!(
@@ -102,10 +101,9 @@ impl Store {
                 .only_if_unchanged(KeyRange::prefix(REQUESTS), seen)
                 .and_put(key(RECORDS, id), new.encode_to_vec().into())
                 .and_put(key(REQUESTS, id), request.encode_to_vec().into());
-            if self.propose(change).await? {
-                return Ok(());
-            }
-        }
+            Ok(Decision::Propose(change, ()))
+        })
+        .await
     }
 
     pub(super) fn clock(&self) -> &ClusterClock {
@@ -114,13 +112,12 @@ impl Store {
 
     /// Applies an event to the newest record of a job, and returns the result.
     pub(super) async fn apply(&self, id: &str, event: &Event) -> Result<Record, Status> {
-        loop {
-            self.linearize().await?;
+        self.update(|| {
             let found = self.value(key(RECORDS, id))?.ok_or_else(|| not_found(id))?;
             let record: Record = decode(&found)?;
             let next = record.after(event, self.clock().now_ms());
             if next == record {
-                return Ok(next);
+                return Ok(Decision::Done(next));
             }
             let mut change = PutIfUnchanged::default()
                 .only_if_unchanged(KeyRange::single(found.key.clone()), found.mod_revision)
@@ -128,10 +125,9 @@ impl Store {
             if next.job.has_ended() {
                 change = change.and_delete(key(REQUESTS, id));
             }
-            if self.propose(change).await? {
-                return Ok(next);
-            }
-        }
+            Ok(Decision::Propose(change, next))
+        })
+        .await
     }
 
     /// Deletes expired records, and compacts the history of group 0, which would otherwise keep
@@ -154,6 +150,14 @@ impl Store {
             self.meta.propose(&compact).await.map_err(unavailable)?;
         }
         Ok(())
+    }
+
+    async fn update<T>(
+        &self,
+        decide: impl Fn() -> Result<Decision<PutIfUnchanged, T>, Status>,
+    ) -> Result<T, Status> {
+        let (decide, propose) = (|| ready(decide()), |change| self.propose(change));
+        read_decide_commit(FirstState::Confirmed, self.linearize(), decide, propose).await
     }
 
     /// Returns whether the change took effect.

@@ -6,9 +6,8 @@ use ring::digest::{SHA256, digest};
 use tonic::Status;
 
 use super::record::{JobResult, shortened};
-use super::{Replies, limits};
+use super::{Replies, StreamingRequest, limits};
 use crate::error::Error;
-use crate::request::RequestHandler;
 use crate::scope::Scope;
 use crate::storage::Storage;
 use crate::wire::job::Kind;
@@ -46,7 +45,7 @@ impl Submission {
 }
 
 /// A request that runs as a job.
-pub(crate) trait JobRequest: RequestHandler {
+pub(crate) trait JobRequest: StreamingRequest {
     /// Returns the job's id, kind and description, and whether it is durable.
     fn describe(&self) -> Job;
 

@@ -7,9 +7,8 @@ use tonic::Status;
 
 use super::record::{Event, Record};
 use super::registry::{Registration, apply};
-use super::{JobRequest, Replies, attempt, send};
+use super::{Inner, JobRequest, Replies, attempt, send};
 use crate::error::Error;
-use crate::gateway::Inner;
 use crate::leader_term::LeaderTerm;
 use crate::wire::job::State;
 

@@ -16,7 +16,7 @@ use super::pipe::Program;
 use super::rows::{Report, Row};
 use super::split::Split;
 use super::workspace::Workspace;
-use crate::engine::EngineConfig;
+use crate::config::EngineConfig;
 use crate::error::Error;
 use crate::storage::{InputFile, Storage};
 

@@ -26,6 +26,7 @@ use super::table_functions::TableFunctions;
 use crate::error::Error;
 use crate::limits::CLUSTER_VERSION;
 use crate::scope::Scope;
+use crate::tables;
 use crate::wire::{KeySpaceToken, SqlSession, TemporaryDefinition};
 
 /// The names of tables and views.
@@ -51,9 +52,11 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) async fn new(scope: &Scope, tokens: Vec<KeySpaceToken>) -> Result<Self, Error> {
+        let context = scope.session(&[]).await?;
+        tables::register(scope, &context)?;
         Ok(Self {
             scope: scope.clone(),
-            context: scope.session(&[]).await?,
+            context,
             temporary: BTreeMap::new(),
             created: BTreeMap::new(),
             has_stored: false,

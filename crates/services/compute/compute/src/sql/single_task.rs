@@ -18,11 +18,10 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
     SendableRecordBatchStream, execute_stream,
 };
-use datafusion_proto::physical_plan::AsExecutionPlan;
+use datafusion_proto::physical_plan::{AsExecutionPlan, PhysicalExtensionCodec};
 use datafusion_proto::protobuf::PhysicalPlanNode;
 use prost::Message;
 
-use crate::codec::SynodCodec;
 use crate::tables::name_files_in_errors;
 
 /// A leaf with one partition, so Ballista makes one task of it.
@@ -35,9 +34,11 @@ pub(crate) struct SingleTaskExec {
 
 impl SingleTaskExec {
     /// `None` if the plan cannot travel in one piece, because it is nested too deeply.
-    pub(super) fn of(plan: Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
-        let node =
-            PhysicalPlanNode::try_from_physical_plan(plan.clone(), &SynodCodec::default()).ok()?;
+    pub(super) fn of(
+        plan: Arc<dyn ExecutionPlan>,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> Option<Arc<dyn ExecutionPlan>> {
+        let node = PhysicalPlanNode::try_from_physical_plan(plan.clone(), codec).ok()?;
         let encoded = Bytes::from(node.encode_to_vec());
         PhysicalPlanNode::decode(&encoded[..]).ok()?;
         Some(Self::leaf(plan, encoded))
@@ -47,10 +48,14 @@ impl SingleTaskExec {
         Ok(self.encoded.to_vec())
     }
 
-    pub(crate) fn decode(bytes: &[u8], context: &TaskContext) -> Result<Arc<dyn ExecutionPlan>> {
+    pub(crate) fn decode(
+        bytes: &[u8],
+        context: &TaskContext,
+        codec: &dyn PhysicalExtensionCodec,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
         let node =
             PhysicalPlanNode::decode(bytes).map_err(|error| internal_datafusion_err!("{error}"))?;
-        let plan = node.try_into_physical_plan(context, &SynodCodec::default())?;
+        let plan = node.try_into_physical_plan(context, codec)?;
         Ok(Self::leaf(name_files_in_errors(plan)?, Bytes::copy_from_slice(bytes)))
     }
 

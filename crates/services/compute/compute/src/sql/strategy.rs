@@ -18,7 +18,7 @@ use super::off_engine_threads;
 use super::session::Session;
 use super::single_task::SingleTaskExec;
 use crate::answer_writer::Replies;
-use crate::engine::EngineConfig;
+use crate::config::EngineConfig;
 use crate::error::Error;
 use crate::job::SubmittedJob;
 use crate::resources::is_out_of_memory;
@@ -107,7 +107,9 @@ async fn cheapest(
         let mut state = state.clone();
         state.config_mut().options_mut().execution.target_partitions = engine.task_threads;
         let physical = state.query_planner().create_physical_plan(&optimized, &state).await;
-        if let Some(task) = SingleTaskExec::of(physical.map_err(Error::of_planning)?) {
+        let physical = physical.map_err(Error::of_planning)?;
+        let codec = session.scope.leader_term.sessions().codec();
+        if let Some(task) = SingleTaskExec::of(physical, codec.physical_extension_codec()) {
             return Ok(Some((state, SubmitPlan::Physical(task))));
         }
     }

@@ -7,12 +7,11 @@ use futures::{StreamExt, TryStreamExt};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use super::calls::Call;
-use super::{Replies, send};
-use crate::gateway::{Gateway, Inner};
+use super::Gateway;
+use super::request::{RequestHandler, status_or_unavailable};
+use crate::jobs::{Call, Inner, Replies, send};
 use crate::leader_term::LeaderTerm;
 use crate::reply_stream::ReplyStream;
-use crate::request::{RequestHandler, status_or_unavailable};
 use crate::wire::jobs_client::JobsClient;
 use crate::wire::{Caller, Job, JobList, JobName, ListJobsRequest, jobs_server};
 
@@ -49,17 +48,6 @@ fn only_job(mut reply: JobList) -> Job {
 }
 
 impl RequestHandler for Call {
-    type Reply = JobList;
-
-    fn name(&self) -> &'static str {
-        match self {
-            Self::List => "synod.compute.v1.Jobs/List",
-            Self::Show(_) => "synod.compute.v1.Jobs/Show",
-            Self::Cancel(_) => "synod.compute.v1.Jobs/Cancel",
-            Self::Wait(_) => "synod.compute.v1.Jobs/Wait",
-        }
-    }
-
     async fn answer(
         self,
         inner: &Inner,

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use tonic::transport::Channel;
 use tonic::{Request, Status, Streaming};
 
-use crate::gateway::Inner;
-use crate::jobs::{self, Replies};
+use crate::jobs::{self, Inner, Replies, StreamingRequest};
 use crate::leader_term::LeaderTerm;
 use crate::limits;
 use crate::wire::compute_client::ComputeClient;
@@ -15,14 +14,8 @@ use crate::wire::{
     sql_reply,
 };
 
-/// A request that the leader answers by a stream of replies.
-pub(crate) trait RequestHandler: Clone + Send + Sync + 'static {
-    /// One message of the reply stream.
-    type Reply: Send + 'static;
-
-    /// Returns the request's name in the audit log.
-    fn name(&self) -> &'static str;
-
+/// How the gateway has a request answered.
+pub(crate) trait RequestHandler: StreamingRequest {
     /// Adds to a request what must stay the same in all attempts.
     ///
     /// # Errors
@@ -54,12 +47,6 @@ pub(crate) trait RequestHandler: Clone + Send + Sync + 'static {
 }
 
 impl RequestHandler for SqlRequest {
-    type Reply = SqlReply;
-
-    fn name(&self) -> &'static str {
-        "synod.compute.v1.Compute/Sql"
-    }
-
     fn prepare(self) -> Result<Self, Status> {
         Ok(Self { id: id_or_new(self.id)?, ..self })
     }
@@ -94,12 +81,6 @@ impl RequestHandler for SqlRequest {
 }
 
 impl RequestHandler for MapReduceRequest {
-    type Reply = MapReduceReply;
-
-    fn name(&self) -> &'static str {
-        "synod.compute.v1.Compute/MapReduce"
-    }
-
     fn prepare(self) -> Result<Self, Status> {
         Ok(Self { id: id_or_new(self.id)?, ..self })
     }
