@@ -1,5 +1,12 @@
 //! This node's executor: Ballista's, extended to poll the current leader and to track its tasks.
 
+pub(crate) mod cancel;
+pub(crate) mod cleanup;
+mod guard;
+mod poll;
+pub(crate) mod resources;
+pub(crate) mod tasks;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -21,17 +28,17 @@ use synod_consensus::StoreId;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 
-use crate::cleanup::TaskCleanup;
-use crate::dial::Dialer;
+use self::cleanup::TaskCleanup;
+use self::poll::Poller;
+use self::resources::Resources;
+use self::tasks::{Tasks, Watched};
 use crate::limits;
-use crate::poll::Poller;
-use crate::poll_only::PollOnly;
-use crate::pool::Connections;
-use crate::resources::Resources;
+use crate::network::dial::Dialer;
+use crate::network::pool::Connections;
+use crate::network::sockets;
+use crate::scheduler::poll_only::PollOnly;
+use crate::scheduler::wake::WakeListener;
 use crate::session::Sessions;
-use crate::sockets;
-use crate::tasks::{Tasks, Watched};
-use crate::wake::WakeListener;
 
 /// The executor of this node, with everything it needs to run tasks.
 pub(crate) struct Worker {

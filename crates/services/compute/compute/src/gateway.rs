@@ -5,6 +5,7 @@
 //! A durable job is not restarted by this: its request only follows it again.
 
 mod jobs_service;
+pub mod reply_stream;
 mod request;
 
 use std::sync::Arc;
@@ -16,14 +17,15 @@ use synod_consensus::StoreId;
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Code, Request, Response, Status};
 
+use self::reply_stream::ReplyStream;
 use self::request::RequestHandler;
 use crate::jobs::Inner;
-use crate::presence::missing_engines;
-use crate::reply_stream::ReplyStream;
+use crate::limits;
+use crate::network::presence::missing_engines;
+use crate::scheduler::leadership;
 use crate::wire::caller::Kind;
 use crate::wire::compute_server::Compute;
 use crate::wire::{Caller, MapReduceReply, MapReduceRequest, SqlReply, SqlRequest};
-use crate::{leadership, limits};
 
 /// The metadata key by which a released leader recognizes a request that it must not forward again.
 const FORWARDED_KEY: &str = "synod-forwarded";

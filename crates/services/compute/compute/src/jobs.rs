@@ -26,9 +26,9 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tonic::Status;
 
-use crate::dial::Dialer;
-use crate::leader_term::LeaderTerm;
-use crate::pool::Connections;
+use crate::network::dial::Dialer;
+use crate::network::pool::Connections;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::wire::{Caller, Job};
 pub(crate) use calls::Call;
 use record::Record;

@@ -8,6 +8,21 @@
 //! Jobs read and write files through [`storage`], which checks the rights of their user. An attempt of a job lives in the
 //! scheduler that runs it, and is lost with it; the records of `jobs` in group 0 let the next leader run it again.
 //!
+//! # Layers
+//!
+//! A module uses only those above it, and those before it in its row.
+//!
+//! | modules | job |
+//! |---|---|
+//! | [`wire`], [`limits`], [`error`], `config`, `caller` | messages and settings |
+//! | `network`, [`storage`] | other engines, and files |
+//! | `session` | how DataFusion plans and runs |
+//! | `scheduler`, `scope` | Ballista's scheduler on the leader, and what one attempt of a request has of it |
+//! | `tables`, `executor` | reading files as tables, and running tasks on each node |
+//! | [`sql`], [`mapreduce`], [`codec`] | the two kinds of requests, and their operators |
+//! | [`jobs`] | records, attempts and cancellation |
+//! | [`gateway`], `server`, [`engine`] | requests of clients and nodes; start and stop |
+//!
 //! # Invariants
 //!
 //! - Every buffer, pool, queue and wait has a limit in [`limits`].
@@ -15,7 +30,7 @@
 //! - No other crate uses Ballista, or any part of DataFusion except its re-export of Arrow.
 //!
 //! # Boundaries
-//! - An answer is complete or an error. A job that lost a node is restarted, never recovered; `job.rs` gives the reason.
+//! - An answer is complete or an error. A job that lost a node is restarted, never recovered; `scheduler/job.rs` gives the reason.
 //! - A job reads one version of each file, and its output appears by one rename or not at all.
 //! - The leader checks the user's rights, and tasks act as their node. So sessions have none of DataFusion's own ways to
 //!   open a path.
@@ -28,47 +43,24 @@
 
 #![cfg(feature = "engine")]
 
-mod answer_writer;
-mod assign;
-mod bounded;
 mod caller;
-mod cancel;
-mod cleanup;
 pub mod codec;
 mod config;
-mod connect;
-mod corrections;
-mod dial;
 pub mod engine;
 pub mod error;
 mod executor;
 pub mod gateway;
-mod guard;
-mod job;
 pub mod jobs;
-mod last_answers;
-mod leader_term;
-mod leadership;
 pub mod limits;
 pub mod mapreduce;
-mod mapreduce_request;
-mod memory_pool;
-mod poll;
-mod poll_only;
-mod pool;
-mod presence;
-pub mod reply_stream;
-mod resources;
-mod results;
+mod network;
+mod scheduler;
 mod scope;
 mod server;
 mod session;
-mod sockets;
 pub mod sql;
 pub mod storage;
 mod tables;
-mod tasks;
-mod wake;
 pub mod wire;
 
 pub use config::EngineConfig;

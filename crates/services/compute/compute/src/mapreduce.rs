@@ -46,6 +46,7 @@ mod pipe;
 mod plan;
 mod process_group;
 mod reduce;
+pub(crate) mod request;
 mod rows;
 mod runs;
 mod sample;

@@ -10,9 +10,9 @@ use synod_files_server::Files;
 use tokio::sync::mpsc;
 
 use crate::error::Error;
-use crate::leader_term::LeaderTerm;
 use crate::limits::NOTICES_MAX;
-use crate::pool::Connections;
+use crate::network::pool::Connections;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::storage::Storage;
 
 /// One attempt of a request. Cheap to clone.

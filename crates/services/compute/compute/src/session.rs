@@ -1,5 +1,9 @@
 //! Configuration of how queries are planned and run, shared by the scheduler and all executors.
 
+mod bounded;
+mod corrections;
+mod memory_pool;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -22,11 +26,9 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 
-use crate::bounded;
+use self::memory_pool::SharedPool;
 use crate::config::EngineConfig;
-use crate::corrections;
 use crate::limits;
-use crate::memory_pool::SharedPool;
 use crate::storage::{Storage, VersionStore, store_url};
 
 /// Creates sessions, which share the engine's memory and disk limits. Cheap to clone.

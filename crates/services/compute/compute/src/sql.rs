@@ -6,6 +6,7 @@
 //! # Invariants
 //! A request that runs again with the same id has no further effect.
 
+mod answer_writer;
 mod chains;
 mod copy;
 mod define;
@@ -36,13 +37,13 @@ use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tonic::Status;
 
+use self::answer_writer::{AnswerWriter, Replies};
 pub use self::copy::{copied_rows, copy_answer, settle};
 use self::define::Place;
 pub use self::script::{Effect, complete_statements, copy_target, requests, split_last, writes};
 use self::script::{Parsed, parse};
 use self::session::Session;
 pub(crate) use self::single_task::SingleTaskExec;
-use crate::answer_writer::{AnswerWriter, Replies};
 use crate::error::Error;
 use crate::limits::{CLUSTER_VERSION, SQL_BYTES_MAX};
 use crate::scope::Scope;

@@ -8,10 +8,10 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::Gateway;
+use super::reply_stream::ReplyStream;
 use super::request::{RequestHandler, status_or_unavailable};
 use crate::jobs::{Call, Inner, Replies, send};
-use crate::leader_term::LeaderTerm;
-use crate::reply_stream::ReplyStream;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::wire::jobs_client::JobsClient;
 use crate::wire::{Caller, Job, JobList, JobName, ListJobsRequest, jobs_server};
 

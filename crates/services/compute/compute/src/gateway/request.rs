@@ -6,8 +6,8 @@ use tonic::transport::Channel;
 use tonic::{Request, Status, Streaming};
 
 use crate::jobs::{self, Inner, Replies, StreamingRequest};
-use crate::leader_term::LeaderTerm;
 use crate::limits;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::wire::compute_client::ComputeClient;
 use crate::wire::{
     Caller, MapReduceReply, MapReduceRequest, Progress, SqlReply, SqlRequest, map_reduce_reply,

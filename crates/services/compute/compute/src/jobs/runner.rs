@@ -16,7 +16,7 @@ use super::record::{Event, Record, backoff};
 use super::registry::Live;
 use super::submission::Submission;
 use super::{Inner, JobRequest, attempt, limits};
-use crate::leader_term::LeaderTerm;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::wire::job::State;
 
 /// Returns only when the node stops.

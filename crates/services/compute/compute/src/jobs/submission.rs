@@ -15,7 +15,7 @@ use crate::wire::{
     Job, MapReduceReply, MapReduceRequest, Progress, SqlReply, SqlRequest, map_reduce_reply,
     sql_reply,
 };
-use crate::{mapreduce, mapreduce_request, sql};
+use crate::{mapreduce, sql};
 
 /// A recorded request. It has one of the two.
 #[derive(Clone, PartialEq, Message)]
@@ -99,7 +99,7 @@ impl JobRequest for MapReduceRequest {
     }
 
     async fn run(self, scope: &Scope, replies: Replies<MapReduceReply>) -> Result<(), Status> {
-        mapreduce_request::run(scope, self, replies).await
+        mapreduce::request::run(scope, self, replies).await
     }
 
     async fn settle(&self, storage: &Storage) -> Result<Option<JobResult>, Error> {

@@ -9,7 +9,7 @@ use super::record::{Event, Record};
 use super::registry::{Registration, apply};
 use super::{Inner, JobRequest, Replies, attempt, send};
 use crate::error::Error;
-use crate::leader_term::LeaderTerm;
+use crate::scheduler::leader_term::LeaderTerm;
 use crate::wire::job::State;
 
 /// Answers a request, unless it is cancelled.

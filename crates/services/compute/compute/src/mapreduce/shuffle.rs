@@ -17,7 +17,7 @@ use futures::{StreamExt, TryStreamExt};
 use super::limits::BUFFERED_PIECE_BYTES_MAX;
 use super::rows::Row;
 use crate::error::Error;
-use crate::pool::Connections;
+use crate::network::pool::Connections;
 
 /// Rows with their salts.
 pub(super) type Rows = BoxStream<'static, Result<(u64, Row)>>;

@@ -27,13 +27,13 @@ pub use self::answer::{copied_rows, copy_answer, settle};
 use self::sink::Part;
 pub(super) use self::sink::Sink;
 use self::target::Target;
+use super::answer_writer::Replies;
 use super::operator::Operator;
 use super::script::parse;
 use super::session::Session;
-use crate::answer_writer::Replies;
 use crate::error::Error;
-use crate::job::SubmittedJob;
-use crate::results;
+use crate::scheduler::job::SubmittedJob;
+use crate::scheduler::results;
 use crate::storage::{Begun, Output, OutputKind, PARTS_MAX, Storage};
 
 /// Writes the output unless the job has, and returns one row with the number of its rows.

@@ -6,12 +6,12 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt;
 use tonic::Status;
 
+use super::answer_writer::{AnswerWriter, Replies};
 use super::session::Session;
 use super::strategy;
-use crate::answer_writer::{AnswerWriter, Replies};
 use crate::error::Error;
-use crate::job::ProgressSender;
-use crate::results;
+use crate::scheduler::job::ProgressSender;
+use crate::scheduler::results;
 use crate::wire::{Progress, SqlReply, sql_reply};
 
 pub(super) async fn run(

@@ -13,15 +13,15 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use tonic::Status;
 
+use super::answer_writer::Replies;
 use super::limits::TEXT_COST_FACTOR;
 use super::off_engine_threads;
 use super::session::Session;
 use super::single_task::SingleTaskExec;
-use crate::answer_writer::Replies;
 use crate::config::EngineConfig;
 use crate::error::Error;
-use crate::job::SubmittedJob;
-use crate::resources::is_out_of_memory;
+use crate::executor::resources::is_out_of_memory;
+use crate::scheduler::job::SubmittedJob;
 use crate::tables::{self, InputSize};
 
 const FALLBACK_NOTICE: &str = "the query has reached --compute-memory-bytes, and runs again in a slower way that spills to disk";

@@ -39,7 +39,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tonic::{Request, Response, Status};
 
 use crate::operators::TestCodec;
-use crate::poll::PollHandler;
+use crate::poll_only::PollHandler;
 use crate::poll_only::PollOnly;
 
 /// Longer than anything here takes.

@@ -9,24 +9,11 @@
 mod ballista;
 mod barrier;
 mod operators;
+#[allow(dead_code, reason = "Ballista's own polls have no numbers")]
+#[path = "../../src/scheduler/poll_only.rs"]
+mod poll_only;
 mod recovery;
 mod stale;
-/// What `poll_only.rs` expects of its crate.
-mod poll {
-    use std::future::Future;
-
-    use ballista_core::serde::protobuf::{PollWorkParams, PollWorkResult};
-    use tonic::{Request, Response, Status};
-
-    pub(crate) trait PollHandler: Send + Sync + 'static {
-        fn poll(
-            &self,
-            request: Request<PollWorkParams>,
-        ) -> impl Future<Output = Result<Response<PollWorkResult>, Status>> + Send;
-    }
-}
-#[path = "../../src/poll_only.rs"]
-mod poll_only;
 
 use ballista::{Ballista, Loss, State};
 use operators::{Failing, Kind, leaf, over_memory_source};

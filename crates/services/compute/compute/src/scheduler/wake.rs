@@ -14,9 +14,9 @@ use tokio::sync::{Notify, watch};
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};
 
-use crate::dial::Dialer;
-use crate::leader_term::LeaderTerm;
+use super::leader_term::LeaderTerm;
 use crate::limits;
+use crate::network::dial::Dialer;
 use crate::wire::wake_client::WakeClient;
 use crate::wire::wake_server::Wake;
 use crate::wire::{WaitReply, WaitRequest};

@@ -22,7 +22,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Semaphore, watch};
 use tonic::Request;
 
-use crate::last_answers::LastAnswers;
+use super::last_answers::LastAnswers;
 use crate::limits;
 use crate::session::Sessions;
 

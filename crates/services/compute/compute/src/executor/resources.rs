@@ -12,8 +12,8 @@ use tokio::sync::watch;
 
 use crate::config::EngineConfig;
 use crate::error::Error;
-use crate::job::is_connection_error;
 use crate::limits::{DISK_CHECK_INTERVAL, DISK_FREE_BYTES_MIN, SMALL_JOB_BYTES_MAX};
+use crate::scheduler::job::is_connection_error;
 
 const OUT_OF_MEMORY: &str = "the job needs more memory";
 

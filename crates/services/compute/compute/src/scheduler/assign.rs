@@ -11,8 +11,8 @@ use ballista_core::serde::protobuf::{PollWorkParams, PollWorkResult};
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
-use crate::leader_term::LeaderTerm;
-use crate::poll_only::{POLL_NUMBER_KEY, PollHandler};
+use super::leader_term::LeaderTerm;
+use super::poll_only::{POLL_NUMBER_KEY, PollHandler};
 
 /// Passes polls to the scheduler while this node runs one.
 pub(crate) struct Assigner {

@@ -4,7 +4,7 @@ use futures::future::join_all;
 use synod_access::Member;
 use synod_consensus::StoreId;
 
-use crate::dial::Dialer;
+use super::dial::Dialer;
 
 /// Returns the names of those `members` that can be reached and offer no engine, with advice. `None` if there is none.
 pub(crate) async fn missing_engines(dialer: &Dialer, members: Vec<Member>) -> Option<String> {

@@ -3,10 +3,10 @@
 use tokio::sync::mpsc;
 use tonic::Status;
 
+use super::{Job, needs_version_3};
 use crate::error::Error;
-use crate::job::ProgressSender;
 use crate::limits::CLUSTER_VERSION;
-use crate::mapreduce::{self, Job, needs_version_3};
+use crate::scheduler::job::ProgressSender;
 use crate::scope::Scope;
 use crate::wire::{MapReduceReply, MapReduceRequest, Progress, map_reduce_reply};
 
@@ -25,7 +25,7 @@ pub(crate) async fn run(
 ) -> Result<(), Status> {
     scope.access.require_root().await.map_err(Error::from)?;
     check_version(scope.cluster_version(), &request)?;
-    let done = mapreduce::run(scope, Job::check(request)?, &replies).await?;
+    let done = super::run(scope, Job::check(request)?, &replies).await?;
     let reply = MapReduceReply { reply: Some(map_reduce_reply::Reply::Done(done)) };
     let sent = replies.send(Ok(reply)).await;
     sent.map_err(|_| Status::cancelled("the client no longer reads the answer"))

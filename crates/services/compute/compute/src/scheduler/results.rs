@@ -7,8 +7,8 @@ use ballista_core::serde::protobuf::PartitionLocation;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use tonic::Status;
 
-use crate::leader_term::LeaderTerm;
-use crate::pool::Connections;
+use super::leader_term::LeaderTerm;
+use crate::network::pool::Connections;
 
 /// Opens one partition of an answer.
 ///

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tonic::transport::server::Connected;
 use tonic::transport::{Endpoint, Uri};
 
-use crate::connect;
+use super::connect;
 use crate::limits;
 
 /// A byte stream between two engines.

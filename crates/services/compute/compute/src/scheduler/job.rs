@@ -35,8 +35,8 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
 use tokio::time::MissedTickBehavior;
 use tonic::{Request, Status};
 
+use super::leader_term::LeaderTerm;
 use crate::error::Error;
-use crate::leader_term::LeaderTerm;
 use crate::limits;
 use crate::wire::Progress;
 

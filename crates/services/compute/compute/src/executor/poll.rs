@@ -2,7 +2,7 @@
 //!
 //! Ballista's poll loop reports the ends of tasks with a poll, and receives new tasks with its
 //! answer. If either message is lost, it is never repeated, and the job waits forever. Here each
-//! poll has a number and is retried until it is answered, and [`crate::assign`] answers a repeated
+//! poll has a number and is retried until it is answered, and [`crate::scheduler::assign`] answers a repeated
 //! number with the same answer.
 
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use synod_consensus::StoreId;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
-use crate::dial::Dialer;
+use super::tasks::Tasks;
 use crate::limits;
-use crate::poll_only::{POLL_NUMBER_KEY, PollHandler};
-use crate::tasks::Tasks;
+use crate::network::dial::Dialer;
+use crate::scheduler::poll_only::{POLL_NUMBER_KEY, PollHandler};
 
 /// The executor's side: sends polls to the current leader.
 pub(crate) struct Poller {

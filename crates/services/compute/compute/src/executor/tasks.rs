@@ -26,9 +26,9 @@ use datafusion::prelude::SessionConfig;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use crate::guard::{Permit, guard};
+use super::guard::{Permit, guard};
+use super::resources::Resources;
 use crate::limits;
-use crate::resources::Resources;
 
 /// Ballista's name of a task: job, stage and task.
 type Name = (String, usize, usize);

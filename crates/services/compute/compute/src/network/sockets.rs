@@ -20,7 +20,7 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::runtime::Handle;
 use tonic::transport::Endpoint;
 
-use crate::dial::Dialer;
+use super::dial::Dialer;
 use crate::limits;
 
 /// The port with which executors are registered. Nothing listens on it.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_consensus::StoreId;
 use tokio::sync::watch;
 
-use crate::leader_term::LeaderTerm;
+use super::leader_term::LeaderTerm;
 use crate::limits;
 use crate::session::Sessions;
 
