@@ -31,7 +31,7 @@ measure() {
 }
 
 cargo build --quiet --release -p synod
-cargo build --quiet --release -p synod-etcd-server --features measure --example handovers
+cargo build --quiet --release --features synod-etcd-server/measure --example handovers
 "${ETCD:-etcd}" --version | sed --quiet 1p
 for _ in $(seq "$ROUNDS"); do
     start_etcd && measure etcd

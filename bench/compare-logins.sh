@@ -40,7 +40,7 @@ measure() {
 }
 
 cargo build --quiet --release -p synod
-cargo build --quiet --release -p synod-etcd-server --features measure --example logins
+cargo build --quiet --release --features synod-etcd-server/measure --example logins
 "${ETCD:-etcd}" --version | sed --quiet 1p
 ulimit -n "$(ulimit -Hn)"
 for _ in $(seq "$ROUNDS"); do

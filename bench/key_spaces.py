@@ -95,7 +95,7 @@ def budget(run: Run, options: argparse.Namespace) -> None:
 def idle(run: Run, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
         clusters = []
-        for number, binary in enumerate((run.synod, release(SECOND_RELEASE))):
+        for number, binary in enumerate((run.synod, release(SECOND_RELEASE, is_optimized=True))):
             cluster = stack.enter_context(run.nodes(ports=(), user=None))
             # Both clusters run at once, so their nodes need different addresses.
             cluster.members = [f"n{10 * number + it}" for it in (1, 2, 3)]

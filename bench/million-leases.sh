@@ -30,7 +30,7 @@ pids() {
 }
 
 cargo build --quiet --release -p synod
-cargo build --quiet --release -p synod-etcd-server --features measure --example million_leases
+cargo build --quiet --release --features synod-etcd-server/measure --example million_leases
 for system in "${systems[@]}"; do
     echo "== $system, $(date -u +%H:%M), load $(cut -d' ' -f1 /proc/loadavg)"
     if [ "$system" = etcd ]; then start_etcd; else start_synod "$system"; fi

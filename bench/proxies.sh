@@ -75,7 +75,7 @@ measure_cost() {
 }
 
 cargo build --quiet --release -p synod
-cargo build --quiet --release -p synod-proxy --example http_load
+cargo build --quiet --release --example http_load
 
 measure_latency() {
     echo "60% of the capacity; then the same with one server that is ten times slower"

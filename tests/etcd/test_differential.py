@@ -17,7 +17,7 @@ ETCD_VERSION = "3.7.4"
 def test_requests(budget: Budget) -> None:
     """100,000 requests to the etcd on the path."""
     need("etcd")
-    budget.example("--package=synod-etcd-server", "--features=measure", "--example=differential",
+    budget.example("--features=synod-etcd-server/measure", "--example=differential",
                    arguments=["--requests", budget.of(100_000)])
 
 
@@ -25,5 +25,5 @@ def test_accounts(budget: Budget, directory: pathlib.Path) -> None:
     """Requests of users with limited rights."""
     with open(directory / "path", "w") as path:
         run_outside([ROOT / "bench" / "fetch-etcd.sh", ETCD_VERSION], cwd=ROOT, stdout=path)
-    budget.test("--package=synod-etcd-server", "--test=suite", "--", "accounts::",
-                SYNOD_ETCD=(directory / "path").read_text().strip(), SYNOD_SEARCH=budget.search())
+    budget.suite("etcd-server", "accounts::", SYNOD_ETCD=(directory / "path").read_text().strip(),
+                 SYNOD_SEARCH=budget.search())

@@ -2,42 +2,48 @@
 
 import dataclasses
 import functools
+import json
 import os
 import pathlib
 import subprocess
 import tempfile
 from collections.abc import Sequence
+from typing import Any
 
 from tests.harness.checks import Missing
 from tests.harness.installs import locked, run_outside
 from tests.harness.paths import INSTALLS, ROOT, TARGET
+from tests.harness.processes import output_of
 
 FIRST_RELEASE, SECOND_RELEASE = "910b49d", "61394d7"
-# With `--test`, the engine's tests reuse the binary's DataFusion.
-WITH_ENGINE = ("--package=synod-compute", "--package=synod", "--features=synod/compute")
+# The packages with code for the engine. `.ci/run` builds the same selection.
+WITH_ENGINE = ("--package=synod-compute", "--package=synod-compute-commands", "--package=synod-server",
+               "--package=synod", "--features=synod/compute")
 
 
 class Release(str):
     """The path of a released binary. It has no ports for files and Kafka, and no sagas."""
 
 
-def cargo(command: str, *arguments: str) -> None:
+def cargo(command: str, *arguments: str, **options: Any) -> None:
     """Runs a command that may download crates."""
-    run_outside(["cargo", command, "--locked", *arguments], cwd=ROOT)
+    run_outside(["cargo", command, "--locked", *arguments], cwd=ROOT, **options)
 
 
-def profile(is_release: bool) -> list[str]:
-    return ["--release"] if is_release else []
+def profile(is_release: bool, has_engine: bool = False) -> str:
+    return "release" if is_release else "unoptimized" if has_engine else "dev"
 
 
 @functools.cache
 def synod(is_release: bool = False, has_engine: bool = False) -> str:
     """Builds the binary. Returns a hard link to it, because a build with other features replaces the original."""
-    folder = "release" if is_release else "debug"
+    name = profile(is_release, has_engine)
+    folder = "debug" if name == "dev" else name
     link = INSTALLS / "binaries" / (folder + "-compute" * has_engine) / "synod"
     link.parent.mkdir(parents=True, exist_ok=True)
     with locked(INSTALLS / "cargo"):
-        cargo("build", *profile(is_release), *([*WITH_ENGINE, "--bin=synod", "--test=compute"] if has_engine else []))
+        # With `--test`, the engine's tests reuse the binary's DataFusion.
+        cargo("build", f"--profile={name}", "--bin=synod", *([*WITH_ENGINE, "--test=compute"] if has_engine else []))
         if not link.exists() or not link.samefile(TARGET / folder / "synod"):
             link.unlink(missing_ok=True)
             link.hardlink_to(TARGET / folder / "synod")
@@ -54,15 +60,20 @@ def example(name: str) -> pathlib.Path:
 def rust_programs(source: pathlib.Path, place: pathlib.Path, is_release: bool = False,
                   **variables: str) -> pathlib.Path:
     """Builds a package outside the workspace. Returns the directory of its programs."""
-    run_outside(["cargo", "build", "--locked", "--quiet", *profile(is_release), "--manifest-path",
+    run_outside(["cargo", "build", "--locked", "--quiet", f"--profile={profile(is_release)}", "--manifest-path",
                  source / "Cargo.toml"],
                 env={**os.environ, **variables, "CARGO_TARGET_DIR": str(place)})
     return place / ("release" if is_release else "debug")
 
 
-def release(commit: str) -> Release:
-    """Builds a release from this repository's history, unless the directory `SYNOD_RELEASES` has `synod-COMMIT`."""
-    binary = pathlib.Path(os.environ.get("SYNOD_RELEASES", INSTALLS / "releases")).resolve() / f"synod-{commit}"
+def release(commit: str, is_optimized: bool = False) -> Release:
+    """Builds a release from this repository's history, unless the directory `SYNOD_RELEASES` has `synod-COMMIT`.
+
+    Only measurements need the optimization, which takes most of the time.
+    """
+    own = INSTALLS / ("releases" if is_optimized else "unoptimized-releases")
+    binary = pathlib.Path(os.environ.get("SYNOD_RELEASES", own)).resolve() / f"synod-{commit}"
+    settings = () if is_optimized else ("opt-level=0", "debug=false", "codegen-units=16")
     with locked(INSTALLS / f"release-{commit}"):
         if not binary.exists():
             archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE)
@@ -72,7 +83,8 @@ def release(commit: str) -> Release:
             # Beside the binary, so that the rename stays on one file system.
             with tempfile.TemporaryDirectory(dir=binary.parent) as source:
                 subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-                run_outside(["cargo", "build", "--locked", "--release", "--package", "synod"], cwd=source,
+                run_outside(["cargo", "build", "--locked", "--release", "--package", "synod",
+                             *(f"--config=profile.release.{it}" for it in settings)], cwd=source,
                             env=dict(os.environ, CARGO_TARGET_DIR=f"{source}/target"))
                 pathlib.Path(source, "target/release/synod").rename(binary)
     return Release(binary)
@@ -100,14 +112,36 @@ class Budget:
         """The value of `SYNOD_SEARCH`."""
         return "whole" if self.is_full() else "small"
 
-    def test(self, *arguments: str, **variables: str) -> None:
+    def profile(self, has_engine: bool = False) -> str:
+        return f"--profile={profile(self.is_full(), has_engine)}"
+
+    @classmethod
+    def test(cls, *arguments: str, **variables: str) -> None:
         """Builds tests, and runs them in this thread's network. They fail if they cannot compare."""
-        words = ["--no-fail-fast", *profile(self.is_full()), *arguments]
+        words = ["--no-fail-fast", *arguments]
         cargo("test", "--no-run", *words)
-        self.offline("test", *words, **variables)
+        cls.offline("test", *words, **variables)
+
+    def suite(self, folder: str, *filters: str, **variables: str) -> None:
+        """Runs integration tests of the package in this folder, also ignored ones.
+
+        They are built with those of all packages, as by `cargo test`: `--package` would compile dependencies again with
+        fewer features.
+        """
+        with tempfile.TemporaryFile("w+") as messages:
+            cargo("test", "--no-run", "--test=suite", "--message-format=json-render-diagnostics", self.profile(),
+                  stdout=messages)
+            messages.seek(0)
+            (built,) = (it for it in map(json.loads, messages)
+                        if it.get("target", {}).get("name") == "suite"
+                        and it["manifest_path"].endswith(f"/{folder}/Cargo.toml"))
+        for name in filters:
+            assert ": test" in output_of([built["executable"], "--list", name]), f"{folder} has no test {name}"
+        subprocess.run([built["executable"], "--include-ignored", *filters], check=True,
+                       cwd=pathlib.Path(built["manifest_path"]).parent, env={**os.environ, **variables, "CI": "true"})
 
     def example(self, *selection: str, arguments: Sequence[str]) -> None:
-        words = [*profile(self.is_full()), *selection]
+        words = [self.profile(), *selection]
         cargo("build", *words)
         self.offline("run", *words, "--", *arguments)
 

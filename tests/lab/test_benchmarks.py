@@ -33,7 +33,7 @@ COMMANDS = {
     "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
     "streams": f"bench/streams.py {SHORT} --warm-up=5",
     "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
-    "walk": "cargo run --locked --release -p synod-files-rules --features=measure --example=walk DIRECTORY 10000",
+    "walk": "cargo run --locked --release --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
     "peers": "peers/run time 1",
 }
 

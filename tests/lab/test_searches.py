@@ -17,13 +17,13 @@ SEEDS = {"keys": 2000, "transactions": 200, "locks": 500, "users": 200, "zookeep
 
 def test_models() -> None:
     """Every state of the protocol models, and what breaks without each rule."""
-    Budget(scale=1).test("--package=synod-model")
+    Budget.test("--release", "--package=synod-model")
 
 
 @pytest.mark.huge
 def test_whole_searches(budget: Budget) -> None:
     """All integration tests with their large budgets. `cargo test` runs them with the small ones."""
-    budget.test("--test=suite", SYNOD_SEARCH="whole")
+    budget.test(budget.profile(), "--test=suite", SYNOD_SEARCH="whole")
 
 
 @pytest.mark.parametrize("kind", SEEDS)
@@ -36,10 +36,9 @@ def test_simulation(synod: str, scale: float, directory: pathlib.Path, kind: str
 def test_core(budget: Budget) -> None:
     """Random runs and exhaustive searches of the consensus core."""
     scope = {"SYNOD_SCOPE": "large", "SYNOD_STATES": "1000000"} if budget.is_full() else {}
-    budget.test("--package=synod-consensus", "--test=suite", "--", "random_runs::", "scope::",
-                SYNOD_SEEDS=budget.of(1000, least=200), **scope)
+    budget.suite("consensus", "random_runs::", "scope::", SYNOD_SEEDS=budget.of(1000, least=200), **scope)
 
 
 def test_peers() -> None:
     """The core beside other consensus libraries, and raft-rs in the simulator."""
-    Budget(scale=0).test("--manifest-path=peers/Cargo.toml", "--workspace")
+    Budget.test("--manifest-path=peers/Cargo.toml", "--workspace")

@@ -22,13 +22,13 @@ PAUSES, PAUSE_SECONDS = 3, 10
 SESSIONS = 10_000
 
 
-@pytest.mark.alone
+@pytest.mark.smoke
 @pytest.mark.timeout(1800)
 def test_differential(budget: Budget) -> None:
     """The tests of the protocol, and random requests, get the same responses from both."""
     with real_servers(1) as servers:
-        budget.test("--package=synod-zookeeper-server", "--test=suite", SYNOD_ZOOKEEPER=next(iter(servers)),
-                    SYNOD_ROUNDS=budget.of(400))
+        budget.suite("zookeeper-server", "facts::", "differential::", SYNOD_ZOOKEEPER=next(iter(servers)),
+                     SYNOD_ROUNDS=budget.of(400))
 
 
 def test_imports(run: Run) -> None:

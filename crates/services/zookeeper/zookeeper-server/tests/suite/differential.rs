@@ -19,11 +19,9 @@ const ROUNDS: u64 = 40;
 const REQUESTS: usize = 120;
 
 #[test]
+#[ignore = "needs a real ZooKeeper, which `tests/run tests/zookeeper -k differential` starts"]
 fn our_answers_are_those_of_zookeeper() {
-    let Some(real) = servers::real() else {
-        eprintln!("skipped: SYNOD_ZOOKEEPER names no server");
-        return;
-    };
+    let real = servers::real().expect("SYNOD_ZOOKEEPER names a server");
     let own = servers::start();
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let first = number("SYNOD_SEED").unwrap_or(0);
