@@ -1,4 +1,4 @@
-"""Calls an S3 library for `files_tools.py`: reads a call per line of JSON, and prints its result or error.
+"""Calls an S3 library for `clients.py`: reads a call per line of JSON, and prints its result or error.
 
     python libraries.py boto3|minio|pyarrow|obstore|s3fs|duckdb
 
