@@ -22,8 +22,9 @@ def test_requests(budget: Budget) -> None:
 
 
 def test_accounts(budget: Budget, directory: pathlib.Path) -> None:
-    """Requests of users with limited rights."""
+    """Requests of users with limited rights, signed tokens, and the record of `RangeStream`."""
     with open(directory / "path", "w") as path:
         run_outside([ROOT / "bench" / "fetch-etcd.sh", ETCD_VERSION], cwd=ROOT, stdout=path)
-    budget.test("--package=synod-etcd-server", "--test=suite", "--", "accounts::",
-                SYNOD_ETCD=(directory / "path").read_text().strip(), SYNOD_SEARCH=budget.search())
+    etcd = (directory / "path").read_text().strip()
+    budget.test("--package=synod-etcd-server", "--test=suite", "--", "accounts::", "tokens::", "range_stream::",
+                SYNOD_ETCD=etcd, ETCD_3_7=etcd, SYNOD_SEARCH=budget.search())
