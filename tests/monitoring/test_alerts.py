@@ -34,7 +34,7 @@ CAUSED: set[str] = set()
 # The exit code of a command line that `synod` does not understand.
 USAGE = 2
 # Keeps the leader while disks or links are slow.
-PATIENT = "--election-timeout=4000"
+SLOW_ELECTIONS = "--election-timeout=4000"
 
 
 def await_silence(prometheus: Prometheus, names: tuple[str, ...]) -> None:
@@ -136,7 +136,7 @@ def test_elections(run: Run) -> Steps:
 def test_slow_disks(run: Run) -> Steps:
     """strace delays every sync by 600 ms. A scrape that waited for one would time out."""
     need("strace")
-    with running(run, PATIENT) as cluster, puts(cluster), watching(cluster) as prometheus:
+    with running(run, SLOW_ELECTIONS) as cluster, puts(cluster), watching(cluster) as prometheus:
         yield cluster, prometheus
         attach = [f"--attach={process.pid}" for process in cluster.processes.values()]
         delay = ["strace", "--follow-forks", "--trace=fdatasync,fsync", "--inject=fdatasync,fsync:delay_exit=600ms"]
@@ -172,7 +172,7 @@ class LinkConnection(socketserver.BaseRequestHandler):
 @causes("SynodNetworkSlow")
 def test_slow_network(run: Run) -> Steps:
     """A relay delays the traffic to one node's peer port by 200 ms in each direction."""
-    with nodes(run, PATIENT) as cluster, Link(cluster.host("n3")) as link:
+    with nodes(run, SLOW_ELECTIONS) as cluster, Link(cluster.host("n3")) as link:
         threading.Thread(target=link.serve_forever, daemon=True).start()
         cluster.launch("n3", run.synod, "--listen-peer-urls=http://{}:{}".format(*link.target),
                        f"--initial-advertise-peer-urls={cluster.peer_url('n3')}")

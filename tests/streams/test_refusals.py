@@ -1,4 +1,4 @@
-"""Bad input, and nodes that have no room. `test_rights.py` has wrong passwords and missing rights."""
+"""Bad input, and nodes that have no space. `test_rights.py` has wrong passwords and missing rights."""
 
 import contextlib
 import gzip
@@ -208,10 +208,10 @@ def fill_and_free(run: Run, cluster: Cluster) -> None:
     client = admin(brokers)
     only_result(client.delete_topics(["full"]))
     with leader(brokers, "next") as connection:
-        eventually(lambda: expect(connection.produce("next", records)[0] == 0, "the room does not return"))
+        eventually(lambda: expect(connection.produce("next", records)[0] == 0, "the space does not return"))
 
 
-def test_no_room(run: Run) -> None:
+def test_no_space(run: Run) -> None:
     """A used quota and a disk that is nearly full refuse producers, and nobody else, until a topic is deleted."""
     with streams_cluster(run, f"--streams-quota-bytes={32 * MIB}") as cluster:
         fill_and_free(run, cluster)

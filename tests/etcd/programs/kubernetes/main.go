@@ -36,7 +36,7 @@ const (
 	workers = 4
 	updates = 5
 	// Ends a check whose result never comes.
-	patience = 2 * time.Minute
+	checkTimeout = 2 * time.Minute
 )
 
 var (
@@ -228,7 +228,7 @@ func set(client dynamic.ResourceInterface, object *unstructured.Unstructured, fi
 
 // again repeats what a lost leader or another's update has interrupted.
 func again(what string, attempt func() error) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(checkTimeout)
 	for err := attempt(); err != nil; err = attempt() {
 		if time.Now().After(deadline) {
 			log.Fatalf("%s: %v", what, err)
