@@ -22,8 +22,8 @@ def test_requests(budget: Budget) -> None:
 
 
 def test_accounts(budget: Budget, directory: pathlib.Path) -> None:
-    """Requests of users with limited rights."""
+    """Requests of users with limited rights, signed tokens, and the record of `RangeStream`."""
     with open(directory / "path", "w") as path:
         run_outside([ROOT / "bench" / "fetch-etcd.sh", ETCD_VERSION], cwd=ROOT, stdout=path)
-    budget.suite("etcd-server", "accounts::", SYNOD_ETCD=(directory / "path").read_text().strip(),
-                 SYNOD_SEARCH=budget.search())
+    budget.suite("etcd-server", "accounts::", "tokens::", "range_stream::", SYNOD_SEARCH=budget.search(),
+                 SYNOD_ETCD=(directory / "path").read_text().strip())
