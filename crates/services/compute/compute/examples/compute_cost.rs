@@ -1,7 +1,7 @@
 //! What computing costs: latencies of small queries on three engines in one process, against
 //! DataFusion alone on the same files; and the memory of an engine that has nothing to do.
 //!
-//! `cargo run --release -p synod-compute --example compute_cost [RUNS]`. All of it shares one
+//! `cargo run --release -p synod-compute --features engine --example compute_cost [RUNS]`. All of it shares one
 //! machine's cores, so throughput on three nodes says nothing; latency and overhead do.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]

@@ -39,7 +39,7 @@
 //!
 //! `tests/cluster.rs` runs three engines in one process, `tests/loss.rs` kills nodes and leaders,
 //! `tests/storage.rs` uses the files of a real node, and `tests/traps/` demonstrates unexpected behaviour of Ballista 55.
-//! `tests/compute/` checks real clusters beside DuckDB and Hadoop.
+//! The system tests in `tests/compute/` check real clusters beside DuckDB and Hadoop.
 
 #![cfg(feature = "engine")]
 

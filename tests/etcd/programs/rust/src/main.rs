@@ -18,7 +18,7 @@ const LONG_SECONDS: i64 = 60;
 const RETRIES_MAX: u64 = 5_000;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// An answer may be lost with the node that it would have come from.
-const REQUEST_PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What was done, and what was told.
 #[derive(Default)]
@@ -50,7 +50,7 @@ impl Work {
         what: impl Fn(Client) -> F,
     ) -> T {
         loop {
-            match tokio::time::timeout(REQUEST_PATIENCE, what(self.client.clone())).await {
+            match tokio::time::timeout(REQUEST_TIMEOUT, what(self.client.clone())).await {
                 Ok(Ok(done)) => return done,
                 failed => {
                     let retries = self.counts.retries.fetch_add(1, SeqCst);

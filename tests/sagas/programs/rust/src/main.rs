@@ -1,4 +1,4 @@
-//! Passes calls through the example's barrier. `sagas_barriers.py` describes input and output.
+//! Passes calls through the example's barrier. `test_barriers.py` describes input and output.
 
 #[path = "../../../../../docs/examples/sagas/barrier.rs"]
 mod barrier;

@@ -1,8 +1,7 @@
 //! Users, roles and rights are as in a real etcd: the same random administrators, users and requests get
 //! the same answers. `unlike_etcd.rs` has the intended differences.
 //!
-//! etcd 3.7.4 wrote the record. To write it again: `SYNOD_ETCD=PATH UPDATE_EXPECT=1 cargo test -p synod-etcd-server
-//! accounts::`.
+//! etcd 3.7.4 wrote the record. To write it again: `UPDATE_EXPECT=1 tests/run -k test_accounts`.
 
 use crate::common::accounts::session;
 use crate::common::server::Server;
@@ -19,8 +18,9 @@ const SESSIONS: u64 = 10;
 const STEPS: usize = 250;
 
 #[tokio::test]
+#[ignore = "needs etcd 3.7, which `tests/run -k test_accounts` builds"]
 async fn the_record_is_what_a_real_etcd_says() {
-    let Some(program) = std::env::var_os("SYNOD_ETCD") else { return };
+    let program = std::env::var_os("SYNOD_ETCD").expect("SYNOD_ETCD names a program");
     let mut said = String::new();
     for seed in 0..SESSIONS {
         let data = tempfile::tempdir().unwrap();
@@ -32,8 +32,9 @@ async fn the_record_is_what_a_real_etcd_says() {
 
 /// Further sessions, for which there is no record: `SYNOD_ETCD=PATH SYNOD_SEARCH=whole` has more of them.
 #[tokio::test]
+#[ignore = "needs etcd 3.7, which `tests/run -k test_accounts` builds"]
 async fn a_real_etcd_gives_the_same_answers() {
-    let Some(program) = std::env::var_os("SYNOD_ETCD") else { return };
+    let program = std::env::var_os("SYNOD_ETCD").expect("SYNOD_ETCD names a program");
     let program = &Path::new(&program);
     let sessions = budget(16, 200);
     for first in (SESSIONS..SESSIONS + sessions).step_by(8) {

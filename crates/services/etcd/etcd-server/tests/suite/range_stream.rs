@@ -1,7 +1,7 @@
 //! `RangeStream`: the chunks of etcd 3.7.4, and what happens to a stream whose client is slow.
 //!
-//! A real etcd wrote the record, `golden/range_stream.txt`. With its path in `ETCD_3_7`, the record
-//! itself is checked, too; `UPDATE_EXPECT=1` rewrites it.
+//! A real etcd wrote the record, `golden/range_stream.txt`. `tests/run -k test_accounts` checks the record
+//! itself; `UPDATE_EXPECT=1` rewrites it.
 
 use crate::common::clients::Clients;
 use crate::common::server::Server;
@@ -22,8 +22,9 @@ const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/range_st
 const SLOW_LIST: (usize, usize) = (64, 512 * 1024);
 
 #[tokio::test]
+#[ignore = "needs etcd 3.7, which `tests/run -k test_accounts` builds"]
 async fn the_record_is_what_a_real_etcd_says() {
-    let Some(program) = std::env::var_os("ETCD_3_7") else { return };
+    let program = std::env::var_os("SYNOD_ETCD").expect("SYNOD_ETCD names a program");
     let oracle = Oracle::start_program(Path::new(&program));
     let said = converse(Clients::connect(&oracle.endpoint).await).await;
     expect_file!["../golden/range_stream.txt"].assert_eq(&said);

@@ -55,8 +55,9 @@ async fn put(clients: &Clients, token: &str) -> Result<(), Status> {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd 3.7, which `tests/run -k test_accounts` builds"]
 async fn etcd_and_synod_accept_the_tokens_of_each_other() {
-    let Some(program) = std::env::var_os("SYNOD_ETCD") else { return };
+    let program = std::env::var_os("SYNOD_ETCD").expect("SYNOD_ETCD names a program");
     for (method, private, public) in [
         ("RS256", "rsa", "rsa.pub"),
         ("PS512", "rsa.pkcs8", "rsa.pub"),
