@@ -12,4 +12,4 @@ TESTS = ("cluster", "loss", "mapreduce", "stop", "storage", "traps", "compute")
 def test_engine(budget: Budget) -> None:
     """One cluster at a time, because each uses the whole machine."""
     budget.test(budget.profile(has_engine=True), *WITH_ENGINE, "--lib", *(f"--test={it}" for it in TESTS), "--",
-                "--test-threads=1")
+                "--test-threads=1", SYNOD_SEARCH=budget.search())

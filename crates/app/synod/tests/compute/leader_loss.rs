@@ -5,7 +5,7 @@
 use crate::common::announce;
 use crate::common::cluster::Cluster;
 use crate::data::{Sales, Text, counted};
-use crate::node_loss::{HEAVY_FILES, HEAVY_ROWS, heavy_count, heavy_query, in_the_middle};
+use crate::node_loss::{HEAVY_FILES, heavy_count, heavy_query, heavy_rows, in_the_middle};
 use crate::requests::{Ended, PendingRequest, ask_mapreduce, ask_sql, scheduler_of};
 use std::time::{Duration, Instant};
 use synod_compute::wire::Progress;
@@ -50,7 +50,7 @@ async fn kill_scheduler<T>(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_is_begun_again_by_the_node_that_took_it() {
     let mut cluster = Cluster::start("raft");
-    let sales = Sales::csv(cluster.directory.path().join("csv"), HEAVY_ROWS, HEAVY_FILES);
+    let sales = Sales::csv(cluster.directory.path().join("csv"), heavy_rows(), HEAVY_FILES);
     let query = heavy_query(&sales);
     let scheduler = scheduler(&cluster, &sales).await;
     let asked = &cluster.nodes[(scheduler + 1) % 3].endpoint();
@@ -82,7 +82,7 @@ async fn a_word_count_is_begun_again_and_counts_each_word_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_asked_the_killed_node_hears_of_it_and_can_ask_another() {
     let mut cluster = Cluster::start("raft");
-    let sales = Sales::csv(cluster.directory.path().join("csv"), HEAVY_ROWS, HEAVY_FILES);
+    let sales = Sales::csv(cluster.directory.path().join("csv"), heavy_rows(), HEAVY_FILES);
     let query = heavy_query(&sales);
     let scheduler = scheduler(&cluster, &sales).await;
     let mut job = ask_sql(&cluster.nodes[scheduler].endpoint(), &query).await;

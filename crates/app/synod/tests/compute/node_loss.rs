@@ -9,8 +9,10 @@ use std::time::Duration;
 use synod_compute::wire::{MapReduceRequest, Progress};
 
 /// Pairs of so many rows make a query that takes seconds, so that a report of its progress falls
-/// into its middle.
-pub const HEAVY_ROWS: i64 = 9600;
+/// into its middle. A release build needs `SYNOD_SEARCH=whole` for that.
+pub fn heavy_rows() -> i64 {
+    synod_testkit::budget(2400, 9600)
+}
 
 /// So that some tasks have ended, and others have not begun, when the kill comes.
 pub const HEAVY_FILES: usize = 24;
@@ -82,7 +84,7 @@ fn report<T>(what: &str, undisturbed: &Ended<T>, disturbed: &Ended<T>, at: &Prog
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_gives_the_same_rows_when_a_node_is_killed() {
     let mut cluster = Cluster::start("raft");
-    let sales = Sales::csv(cluster.directory.path().join("csv"), HEAVY_ROWS, HEAVY_FILES);
+    let sales = Sales::csv(cluster.directory.path().join("csv"), heavy_rows(), HEAVY_FILES);
     let query = heavy_query(&sales);
     kill_in_the_middle(&mut cluster, "query", |endpoint, _| {
         let query = query.clone();

@@ -18,8 +18,10 @@ use tonic::{Code, Status};
 const FILES: u64 = 24;
 
 /// Rows in each file. The query must last for many times `limits::PROGRESS_INTERVAL`, or no report
-/// falls into its middle.
-const ROWS: u64 = 400;
+/// falls into its middle. A release build needs `SYNOD_SEARCH=whole` for that.
+fn rows() -> u64 {
+    synod_testkit::budget(100, 400)
+}
 
 /// The maximum number of jobs that Ballista recovers until an answer is wrong. About one answer
 /// in five was right. Even if it were one in two, all would be right by chance in only one of
@@ -29,7 +31,7 @@ const RECOVERIES_MAX: usize = 30;
 /// A cluster with data for [`long_query`].
 fn cluster() -> Cluster {
     let cluster = Cluster::start(3);
-    data::sales_directory(&cluster.path("sales"), FILES, ROWS, 50);
+    data::sales_directory(&cluster.path("sales"), FILES, rows(), 50);
     cluster
 }
 
@@ -113,7 +115,7 @@ fn is_right_when_recovered() -> bool {
         injected_fault_recover_jobs: true,
         ..config
     });
-    data::sales_directory(&cluster.path("sales"), FILES, ROWS, 50);
+    data::sales_directory(&cluster.path("sales"), FILES, rows(), 50);
     let query = long_query(&cluster);
     let expected = cluster.expected(&query);
     let running = Running::start(&cluster, 2, query);
