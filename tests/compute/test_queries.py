@@ -24,6 +24,7 @@ DIRECTORY = f"s3://{BUCKET}/tpch/"
 UNAVAILABLE = 3
 
 
+@pytest.mark.smoke
 def test_dev(run: Run) -> None:
     """The first steps of docs/guides/compute.md, word for word, on `synod dev --nodes 3`."""
     log, steps = run.directory / "dev.log", re.findall(r"```sh\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]

@@ -5,6 +5,8 @@ import subprocess
 import threading
 from typing import Any
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import Cluster
 from tests.harness.run import Run
@@ -137,6 +139,7 @@ def benchmark(cluster: Cluster) -> None:
     eventually(lambda: piped(cluster, "consume", "synod-bench", "--to-end", code=1))
 
 
+@pytest.mark.smoke
 def test_commands(run: Run) -> None:
     """Synod's own commands work with kcat, in scripts, through failovers, and with TLS and users."""
     with streams_cluster(run) as cluster:

@@ -3,6 +3,8 @@
 import time
 from collections.abc import Callable
 
+import pytest
+
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import Cluster
 from tests.harness.run import Run
@@ -162,6 +164,7 @@ QUIRKS: tuple[Callable[[Cluster, str], None], ...] = (
 )
 
 
+@pytest.mark.smoke
 def test_quirks(run: Run) -> None:
     """Public bug reports about other servers of Kafka's protocol do not apply to Synod."""
     named = {it.__name__: it for it in QUIRKS}

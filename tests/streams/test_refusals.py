@@ -9,6 +9,8 @@ import socket
 import subprocess
 from typing import Any
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
 from tests.harness.cluster import KAFKA_PORT, Cluster
 from tests.harness.run import Run
@@ -103,6 +105,7 @@ def bad_frames(cluster: Cluster) -> None:
     expect(CLIENT_ID in log.read_text(), "the log has no client id")
 
 
+@pytest.mark.smoke
 def test_bad_input(run: Run) -> None:
     """Bad batches, topics and frames are refused with their reason, and change nothing. So is a port without TLS."""
     with streams_cluster(run) as cluster:

@@ -6,6 +6,8 @@ import shutil
 import time
 from typing import Any
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import DISK_BYTES
 from tests.harness.processes import clean_environment, output_of
@@ -76,6 +78,7 @@ def test_retention(run: Run) -> None:
             expect(connection.produce("forever", batch([b"next"])) == (0, 50), "an emptied partition begins anew")
 
 
+@pytest.mark.smoke
 def test_topic_settings(run: Run) -> None:
     """The settings of sizes and timestamps have their effect, and those of Kafka's files are accepted."""
     with streams_cluster(run) as cluster:
