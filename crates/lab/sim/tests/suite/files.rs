@@ -127,7 +127,7 @@ fn injected_count_of_a_copy_outside_the_row() {
 
 #[test]
 fn injected_leaving_without_confirmations() {
-    is_caught(FilesFault::LeaveUnconfirmed, Property::ChunkCopies, 3);
+    is_caught(FilesFault::LeaveUnconfirmed, Property::ChunkCopies, 5);
 }
 
 #[test]

@@ -56,12 +56,12 @@ fn a_group_that_is_founded_twice_is_caught() {
 
 #[test]
 fn a_store_that_forgets_which_groups_it_left_is_caught() {
-    is_caught(SetupFault::ForgetLeftGroups, 0);
+    is_caught(SetupFault::ForgetLeftGroups, 1);
 }
 
 #[test]
 fn a_store_that_leaves_a_group_which_counts_on_it_again_is_caught() {
-    is_caught(SetupFault::LeaveHastily, 802);
+    is_caught(SetupFault::LeaveHastily, 1060);
 }
 
 #[test]
@@ -81,5 +81,5 @@ fn two_moves_of_one_group_at_once_are_caught() {
 
 #[test]
 fn a_request_that_is_sent_to_a_second_host_after_an_unknown_outcome_is_caught() {
-    is_caught(SetupFault::RepeatRequests, 1);
+    is_caught(SetupFault::RepeatRequests, 3);
 }

@@ -38,12 +38,12 @@ fn caught_on_both(bug: ConsensusFault, likely: [u64; 2], budget: u64) {
 
 #[test]
 fn deciding_by_the_new_half_alone_is_caught() {
-    caught_on_both(ConsensusFault::IgnoreOutgoing, [0, 0], 200);
+    caught_on_both(ConsensusFault::IgnoreOutgoing, [11, 11], 200);
 }
 
 #[test]
 fn counting_learners_is_caught() {
-    caught_on_both(ConsensusFault::CountLearners, [0, 0], 60);
+    caught_on_both(ConsensusFault::CountLearners, [14, 3], 60);
 }
 
 #[test]
@@ -53,12 +53,12 @@ fn taking_half_of_the_stores_for_a_quorum_is_caught() {
 
 #[test]
 fn putting_a_membership_in_force_when_it_is_committed_is_caught() {
-    caught_on_both(ConsensusFault::MembershipInForceOnCommit, [0, 0], 200);
+    caught_on_both(ConsensusFault::MembershipInForceOnCommit, [11, 2], 200);
 }
 
 #[test]
 fn a_removed_leader_that_counts_itself_is_caught() {
-    caught_on_both(ConsensusFault::RemovedLeaderCountsItself, [0, 0], 200);
+    caught_on_both(ConsensusFault::RemovedLeaderCountsItself, [18, 18], 200);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn forgetting_the_membership_of_a_snapshot_is_caught() {
 
 #[test]
 fn a_joint_membership_that_only_who_began_it_leaves_is_caught() {
-    caught_on_both(ConsensusFault::OnlyBeginnerLeavesJoint, [0, 0], 200);
+    caught_on_both(ConsensusFault::OnlyBeginnerLeavesJoint, [20, 40], 200);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn leading_on_with_a_stalled_disk_is_caught() {
 
 #[test]
 fn confirming_a_read_by_an_earlier_round_is_caught() {
-    for (protocol, likely) in PROTOCOLS.into_iter().zip([37, 129]) {
+    for (protocol, likely) in PROTOCOLS.into_iter().zip([37, 192]) {
         let property = caught(ConsensusFault::EarlierRoundConfirms, protocol, likely, 300);
         assert_eq!(property, Property::Linearizability);
     }
@@ -97,14 +97,14 @@ fn reading_by_a_lease_before_the_own_first_entry_is_caught() {
         drift_assumed_per_million: 0,
         ..Scenario::draw_any(seed, Protocol::Raft)
     };
-    let property = hunt("a lease before the own first entry", scenario, 0, 200);
+    let property = hunt("a lease before the own first entry", scenario, 48, 200);
     assert_eq!(property, Property::Linearizability);
 }
 
 /// Clocks are wrong by up to 70%, but leases assume that they are exact.
 #[test]
 fn a_lease_that_clocks_do_not_warrant_is_noticed() {
-    for (protocol, likely) in PROTOCOLS.into_iter().zip([71, 362]) {
+    for (protocol, likely) in PROTOCOLS.into_iter().zip([152, 362]) {
         let scenario = |seed| Scenario {
             lease_drift_ppm: Some(0),
             drift_per_million: 700_000,

@@ -113,7 +113,7 @@ fn a_part_without_its_rights_is_caught() {
 
 #[test]
 fn reading_each_group_once_is_caught() {
-    assert_eq!(violated_by(TransactionFault::ReadOnce, 0), Property::StrictSerializability);
+    assert_eq!(violated_by(TransactionFault::ReadOnce, 8), Property::StrictSerializability);
 }
 
 #[test]
