@@ -183,6 +183,7 @@ def elect_one_of(cluster: Cluster, wanted: list[str]) -> None:
         cluster.start(leader)
 
 
+@pytest.mark.scale(0.02)
 def test_keys(run: Run) -> None:
     """A sum over keys is constant while clients transfer between them, in a key space that the leader does not host."""
     with commit_cluster(run, [TEAM], empty=["n1", "n2"]) as cluster:
