@@ -136,6 +136,5 @@ def test_long_entry(run: Run) -> None:
 @pytest.mark.timeout(1800)
 def test_large_trees(budget: Budget) -> None:
     """The tests in Rust of real nodes, with more znodes than `cargo test` gives them."""
-    budget.test("--package=synod", "--test=suite", "--", "zookeeper::", SYNOD_ZNODES=budget.of(10_000, least=2400),
-                SYNOD_MOVES=budget.of(1000), SYNOD_EPHEMERALS=budget.of(50_000, least=10_000),
-                SYNOD_QUEUE=budget.of(1_000_000))
+    budget.suite("synod", "zookeeper::", SYNOD_ZNODES=budget.of(10_000, least=2400), SYNOD_MOVES=budget.of(1000),
+                 SYNOD_EPHEMERALS=budget.of(50_000, least=10_000), SYNOD_QUEUE=budget.of(1_000_000))
