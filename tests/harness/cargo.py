@@ -137,8 +137,9 @@ class Budget:
                         and it["manifest_path"].endswith(f"/{folder}/Cargo.toml"))
         for name in filters:
             assert ": test" in output_of([built["executable"], "--list", name]), f"{folder} has no test {name}"
-        subprocess.run([built["executable"], "--include-ignored", *filters], check=True,
-                       cwd=pathlib.Path(built["manifest_path"]).parent, env={**os.environ, **variables, "CI": "true"})
+        home = os.path.dirname(built["manifest_path"])
+        subprocess.run([built["executable"], "--include-ignored", *filters], check=True, cwd=home,
+                       env={**os.environ, **variables, "CI": "true", "CARGO_MANIFEST_DIR": home})
 
     def example(self, *selection: str, arguments: Sequence[str]) -> None:
         words = [self.profile(), *selection]
