@@ -35,6 +35,11 @@ def pytest_configure() -> None:
     adopt_orphans()
 
 
+def pytest_unconfigure() -> None:
+    # An interrupted run kills its busy workers, and adopts their nodes.
+    kill_descendants()
+
+
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if "consensus" not in metafunc.fixturenames:
         return
