@@ -31,7 +31,7 @@ enum Knows {
 pub(crate) struct KeyFilter {
     layers: Vec<BloomFilter<Hasher>>,
     /// The number of keys that the last layer can still take.
-    room: usize,
+    space: usize,
     knows: Knows,
 }
 
@@ -43,7 +43,7 @@ impl KeyFilter {
 
     /// The filter of a key space whose keys are unknown.
     pub(crate) fn to_fill() -> Self {
-        Self { layers: Vec::new(), room: 0, knows: Knows::Some }
+        Self { layers: Vec::new(), space: 0, knows: Knows::Some }
     }
 
     /// Whether the key certainly does not exist.
@@ -60,18 +60,18 @@ impl KeyFilter {
         if self.knows == Knows::Nothing || self.has(key) {
             return;
         }
-        if self.room == 0 {
+        if self.space == 0 {
             let Some(&keys) = LAYER_KEYS.get(self.layers.len()) else {
                 *self = Self { knows: Knows::Nothing, ..Self::to_fill() };
                 return;
             };
             let layer = BloomFilter::with_num_bits(keys * BITS_PER_KEY).hasher(Hasher::default());
             self.layers.push(layer.expected_items(keys));
-            self.room = keys;
+            self.space = keys;
         }
         if let Some(last) = self.layers.last_mut() {
             last.insert(key);
-            self.room -= 1;
+            self.space -= 1;
         }
     }
 

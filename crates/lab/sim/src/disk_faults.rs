@@ -39,8 +39,8 @@ impl Sim {
     /// Leaves a disk almost without free space, until [`Event::MakeSpace`].
     pub(crate) fn fill_disk(&mut self, place: StoreIndex) {
         let store = &self.stores[place];
-        let room = self.operator.below(SPACE_BYTES_MAX);
-        store.disk.set_capacity_bytes(Some(store.disk.used_bytes() + room));
+        let space = self.operator.below(SPACE_BYTES_MAX);
+        store.disk.set_capacity_bytes(Some(store.disk.used_bytes() + space));
         let lasts = self.operator.between(300 * MILLISECOND, 2 * SECOND);
         self.counters.disk_faults += 1;
         self.schedule.add(self.now.plus(lasts), Event::MakeSpace(place));

@@ -51,8 +51,8 @@ impl Admission {
     pub fn admit(&mut self, now: Duration) -> bool {
         self.pass_time(now);
         let wanted = self.capacity.max(self.answered.into()) * WANTED_PERCENT / 100.0;
-        let has_room = f64::from(self.pending) < wanted.max(LIMIT_MIN);
-        let is_admitted = self.missed_at.is_none() || has_room;
+        let has_space = f64::from(self.pending) < wanted.max(LIMIT_MIN);
+        let is_admitted = self.missed_at.is_none() || has_space;
         self.pending += u32::from(is_admitted);
         is_admitted
     }

@@ -248,7 +248,7 @@ impl Balancer {
         // Errors count in the sum, so that no keys spill over to a server that only looks idle. They push no key off its own server.
         let pending: u64 = open.iter().map(|place| self.servers[*place].load(now) as u64).sum();
         let has = |place: &&usize, node: NodeId| self.servers[**place].server.id == node.0;
-        let has_room = |node: NodeId| {
+        let has_space = |node: NodeId| {
             let place = open.iter().find(|place| has(place, node));
             place.is_some_and(|place| {
                 let own = self.servers[*place].pending;
@@ -256,7 +256,7 @@ impl Balancer {
                 own < KEY_PENDING_MIN || u64::from(own) * weights * 100 < allowed
             })
         };
-        let found = self.places.choose(key, &has_room);
+        let found = self.places.choose(key, &has_space);
         let found = found.and_then(|node| open.iter().find(|place| has(place, node)));
         found.copied().unwrap_or(open[0])
     }

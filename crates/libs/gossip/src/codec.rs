@@ -9,7 +9,7 @@ use synod_codec::DecodeError;
 #[derive(Debug, Default)]
 pub(crate) struct PeerCodec;
 
-fn no_room(buf: &impl BufMut, bytes: usize) -> Result<(), DecodeError> {
+fn no_space(buf: &impl BufMut, bytes: usize) -> Result<(), DecodeError> {
     if buf.remaining_mut() < bytes { Err(DecodeError::Invalid("no room is left")) } else { Ok(()) }
 }
 
@@ -97,7 +97,7 @@ impl Codec<Peer> for PeerCodec {
         header: &Header<Peer>,
         mut buf: impl BufMut,
     ) -> Result<(), DecodeError> {
-        no_room(&buf, 3 * PEER_BYTES_MAX + 4)?;
+        no_space(&buf, 3 * PEER_BYTES_MAX + 4)?;
         put_peer(&mut buf, header.src);
         buf.put_u16_le(header.src_incarnation);
         put_peer(&mut buf, header.dst);
@@ -120,7 +120,7 @@ impl Codec<Peer> for PeerCodec {
         member: &Member<Peer>,
         mut buf: impl BufMut,
     ) -> Result<(), DecodeError> {
-        no_room(&buf, PEER_BYTES_MAX + 3)?;
+        no_space(&buf, PEER_BYTES_MAX + 3)?;
         put_peer(&mut buf, *member.id());
         buf.put_u16_le(member.incarnation());
         buf.put_u8(match member.state() {

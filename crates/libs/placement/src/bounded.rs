@@ -41,7 +41,7 @@ impl<S: Scheme> BoundedLoad<S> {
     }
 
     /// Whether a node may take the next key: its load stays below its share of all keys, times the factor, rounded up.
-    fn has_room(&self, node: NodeId) -> bool {
+    fn has_space(&self, node: NodeId) -> bool {
         let Some(load) = self.loads.get(&node) else { return false };
         let allowed = u128::from(self.total + 1) * u128::from(load.capacity);
         let allowed = allowed * u128::from(100 + self.excess_percent);
@@ -51,7 +51,7 @@ impl<S: Scheme> BoundedLoad<S> {
 
 impl<S: Scheme> Scheme for BoundedLoad<S> {
     fn choose(&self, key: u64, accepts: &dyn Fn(NodeId) -> bool) -> Option<NodeId> {
-        self.scheme.choose(key, &|node| self.has_room(node) && accepts(node))
+        self.scheme.choose(key, &|node| self.has_space(node) && accepts(node))
     }
 
     fn placed(&mut self, node: NodeId) {

@@ -48,7 +48,7 @@ impl Durable {
     }
 
     /// Returns whether a store may queue another write.
-    pub(super) fn has_room(&self, store: &Store) -> bool {
+    pub(super) fn has_space(&self, store: &Store) -> bool {
         usize::from(store.queued) < self.queue
     }
 

@@ -16,7 +16,7 @@ impl Durable {
     ) {
         let mut add = |step: Step, next: Option<State>| out.extend(next.map(|it| (step, it)));
         let number = store + 1;
-        if !self.has_room(&state.stores[store]) {
+        if !self.has_space(&state.stores[store]) {
             add(Step::Lead(number, term), self.lead(state, store, term));
         } else {
             add(Step::Campaign(number, term), self.campaign(state, store, term));

@@ -51,17 +51,17 @@ impl Shipment {
         if is_stored(path) {
             return Ok(Some(Source::Url(path.to_owned())));
         }
-        let (file, room) = (File::open(path)?, INLINE_BYTES_MAX - self.inline_bytes);
+        let (file, space) = (File::open(path)?, INLINE_BYTES_MAX - self.inline_bytes);
         let metadata = file.metadata()?;
         if metadata.is_dir() {
             return Err(io::Error::other("this is a directory: pack it, and use --archive"));
         }
-        if metadata.len() > room as u64 {
+        if metadata.len() > space as u64 {
             self.uploads.push(Upload { index: self.files.len(), path: path.to_owned(), file });
             return Ok(None);
         }
         let mut content = Vec::new();
-        if file.take(room as u64 + 1).read_to_end(&mut content)? > room {
+        if file.take(space as u64 + 1).read_to_end(&mut content)? > space {
             return Err(io::Error::other("so much cannot be sent from a pipe: write it to a file"));
         }
         self.inline_bytes += content.len();

@@ -135,8 +135,8 @@ fn encode_entries(entries: &[Entry], out: &mut Writer) {
 fn decode_entries(input: &mut Reader) -> Result<Vec<Entry>, DecodeError> {
     let count = input.varint()?;
     let first = decode_index(input)?.0;
-    let room = input.remaining() / ENTRY_BYTES_MIN;
-    if count > room as u64 {
+    let space = input.remaining() / ENTRY_BYTES_MIN;
+    if count > space as u64 {
         return Err(DecodeError::OverLimit("count of entries", count));
     }
     (first..first + count).map(|index| decode_entry(LogIndex(index), input)).collect()

@@ -28,8 +28,8 @@ fn fair(nodes: &[Node], slots: usize, copies: usize) -> BTreeMap<NodeId, f64> {
 }
 
 fn per_zone(zones: &BTreeMap<ZoneId, Vec<&Node>>, copies: usize) -> usize {
-    let room = |most: usize| zones.values().map(|nodes| nodes.len().min(most)).sum::<usize>();
-    (0..).find(|most| room(*most) >= copies).unwrap_or(copies)
+    let space = |most: usize| zones.values().map(|nodes| nodes.len().min(most)).sum::<usize>();
+    (0..).find(|most| space(*most) >= copies).unwrap_or(copies)
 }
 
 /// Divides `total` by capacity among claims with a maximum: pours until it is used up.

@@ -15,11 +15,11 @@ impl State {
     /// The state cannot be read.
     pub fn collect(&self, before_ms: u64) -> Result<Option<Command>, Error> {
         let due = keys::deleted(0, Blob([0; 16]))..keys::deleted(before_ms, Blob([0; 16]));
-        let (mut success, mut room) = (Vec::new(), ENTRY_KEYS_MAX);
+        let (mut success, mut space) = (Vec::new(), ENTRY_KEYS_MAX);
         for deleted in self.scan(due.into()) {
             let deleted = deleted?;
             let pieces = keys::pieces_of(blob_of(&deleted)?);
-            let page = self.page(pieces.clone(), room - 1)?;
+            let page = self.page(pieces.clone(), space - 1)?;
             if let Some(last) = page.keys.last() {
                 success.push(deletion((pieces.start..keys::next(&last.key)).into()));
             }
@@ -27,8 +27,8 @@ impl State {
                 break;
             }
             success.push(deletion(KeyRange::single(deleted.key)));
-            room -= page.keys.len() + 1;
-            if room < 2 {
+            space -= page.keys.len() + 1;
+            if space < 2 {
                 break;
             }
         }

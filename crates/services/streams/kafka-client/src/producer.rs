@@ -24,7 +24,7 @@ const BATCH_OVERHEAD_BYTES: usize = 512;
 #[derive(Clone)]
 pub struct Producer {
     batches: mpsc::UnboundedSender<Offered>,
-    room: Arc<Semaphore>,
+    space: Arc<Semaphore>,
 }
 
 /// A batch on its way to the task.
@@ -36,7 +36,7 @@ struct Offered {
 
 struct Waiter {
     outcome: oneshot::Sender<Result<i64, Error>>,
-    _room: OwnedSemaphorePermit,
+    _space: OwnedSemaphorePermit,
 }
 
 /// The pending outcome of a batch.
@@ -59,7 +59,7 @@ impl Producer {
     pub fn start(client: &Client, topic: &str, codec: Codec) -> Self {
         let (batches, offered) = mpsc::unbounded_channel();
         tokio::spawn(task::run(client.clone(), topic.to_owned(), codec, offered));
-        Self { batches, room: Arc::new(Semaphore::new(BUFFER_BYTES as usize)) }
+        Self { batches, space: Arc::new(Semaphore::new(BUFFER_BYTES as usize)) }
     }
 
     /// Whether a batch has failed, so that all later ones fail.
@@ -72,8 +72,8 @@ impl Producer {
     pub async fn send(&self, partition: i32, batch: BatchBuilder) -> Receipt {
         let cost = u32::try_from(batch.bytes() + BATCH_OVERHEAD_BYTES).unwrap_or(u32::MAX);
         let (outcome, receipt) = oneshot::channel();
-        if let Ok(room) = self.room.clone().acquire_many_owned(cost.min(BUFFER_BYTES)).await {
-            let waiter = Waiter { outcome, _room: room };
+        if let Ok(space) = self.space.clone().acquire_many_owned(cost.min(BUFFER_BYTES)).await {
+            let waiter = Waiter { outcome, _space: space };
             // If the task has ended, the receipt says so.
             drop(self.batches.send(Offered { partition, batch, waiter }));
         }

@@ -175,13 +175,13 @@ impl Attempt {
         if !(partition.start..=partition.end).contains(&wanted.offset) {
             return Ok(failed(wanted, ErrorCode::OFFSET_OUT_OF_RANGE));
         }
-        let room = wanted.bytes_max.min(self.bytes_max.saturating_sub(*bytes));
-        let may_read = wanted.offset < partition.end && (*bytes == 0 || room > 0);
+        let space = wanted.bytes_max.min(self.bytes_max.saturating_sub(*bytes));
+        let may_read = wanted.offset < partition.end && (*bytes == 0 || space > 0);
         let mut batches =
-            if may_read { state.batches(id, wanted.offset, room)? } else { Vec::new() };
+            if may_read { state.batches(id, wanted.offset, space)? } else { Vec::new() };
         let mut length = batches.iter().map(|stored| stored.batch.bytes().len()).sum();
         // Only the first batch of a response may exceed the limits: without it the consumer would never advance.
-        if *bytes > 0 && length > room {
+        if *bytes > 0 && length > space {
             (batches, length) = (Vec::new(), 0);
         }
         if !self.reads_zstd && batches.iter().any(|stored| stored.batch.is_zstd()) {

@@ -153,12 +153,12 @@ async fn read_frames(
     (peer, bytes_max): (SocketAddr, usize),
 ) {
     let mut input = BufReader::with_capacity(READ_BYTES, input);
-    let room = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
+    let space = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
     let mut frame = first;
     loop {
         // An empty frame takes room, too.
         let bytes = u32::try_from(frame.len()).unwrap_or(u32::MAX).clamp(1, READ_AHEAD_BYTES);
-        let Ok(permit) = Arc::clone(&room).acquire_many_owned(bytes).await else { return };
+        let Ok(permit) = Arc::clone(&space).acquire_many_owned(bytes).await else { return };
         if frames.send((frame, permit)).is_err() {
             return;
         }

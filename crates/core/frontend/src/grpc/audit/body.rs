@@ -28,8 +28,8 @@ impl FirstMessage {
 
     fn add(&self, data: &[u8]) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = MESSAGE_BYTES_MAX.saturating_sub(kept.len());
-        kept.extend_from_slice(&data[..data.len().min(room)]);
+        let space = MESSAGE_BYTES_MAX.saturating_sub(kept.len());
+        kept.extend_from_slice(&data[..data.len().min(space)]);
     }
 }
 

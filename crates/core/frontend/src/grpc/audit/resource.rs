@@ -87,8 +87,8 @@ fn add_value(text: &mut String, name: &str, value: &Value) {
             if !text.is_empty() {
                 text.push(' ');
             }
-            let room = TEXT_BYTES_MAX.saturating_sub(text.len());
-            let shown = |bytes: &[u8]| bytes[..bytes.len().min(room)].escape_ascii().to_string();
+            let space = TEXT_BYTES_MAX.saturating_sub(text.len());
+            let shown = |bytes: &[u8]| bytes[..bytes.len().min(space)].escape_ascii().to_string();
             let written = match value {
                 Value::Bytes(bytes) => write!(text, "{name}={}", shown(bytes)),
                 Value::String(string) => {

@@ -118,10 +118,10 @@ impl State {
 
     pub(super) fn write(&mut self, id: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let completion = self.operation()?;
-        let room = self.space_for(id, offset, bytes.len());
+        let space = self.space_for(id, offset, bytes.len());
         let start = to_usize(offset)?;
-        self.file(id).write(start, &bytes[..room]);
-        if room < bytes.len() {
+        self.file(id).write(start, &bytes[..space]);
+        if space < bytes.len() {
             return Err(io::ErrorKind::StorageFull.into());
         }
         completion.outcome(())
@@ -132,7 +132,7 @@ impl State {
         let Some(capacity) = self.capacity_bytes else { return wanted };
         let own = self.files.get(&id).map_or(0, |file| file.visible.len() as u64);
         let end_max = capacity.saturating_sub(self.used_bytes()).saturating_add(own);
-        usize::try_from(end_max.saturating_sub(offset)).map_or(wanted, |room| room.min(wanted))
+        usize::try_from(end_max.saturating_sub(offset)).map_or(wanted, |space| space.min(wanted))
     }
 
     pub(super) fn used_bytes(&self) -> u64 {

@@ -80,7 +80,7 @@ struct Page<'a> {
     text: MetricsText,
     ranks: &'a Ranks<'a>,
     /// For each rank, how many series fit, and how many there are.
-    room: [usize; 3],
+    space: [usize; 3],
     wanted: [usize; 3],
     family: &'static str,
 }
@@ -95,7 +95,7 @@ impl Page<'_> {
         let ranks = labels.iter().filter_map(|label| self.ranks.get(label).copied());
         let rank = ranks.max().unwrap_or(Rank::Active) as usize;
         self.wanted[rank] += 1;
-        if self.wanted[rank] <= self.room[rank] {
+        if self.wanted[rank] <= self.space[rank] {
             self.text.sample(self.family, labels, value);
         }
     }
@@ -124,9 +124,9 @@ impl Survey {
     }
 
     /// Within a rank, the series that dashboards and alerts need most come first.
-    fn page<'a>(&self, ranks: &'a Ranks<'a>, room: [usize; 3]) -> Page<'a> {
+    fn page<'a>(&self, ranks: &'a Ranks<'a>, space: [usize; 3]) -> Page<'a> {
         let mut page =
-            Page { text: MetricsText::default(), ranks, room, wanted: [0; 3], family: "" };
+            Page { text: MetricsText::default(), ranks, space, wanted: [0; 3], family: "" };
         self.write_totals(&mut page);
         let (ends, details) = OF_PARTITIONS.split_at(1);
         self.write_partitions(&mut page, ends);
@@ -135,11 +135,11 @@ impl Survey {
         page
     }
 
-    fn text_of_at_most(&self, mut room: usize) -> String {
+    fn text_of_at_most(&self, mut space: usize) -> String {
         let ranks = self.ranks();
         let shares = self.page(&ranks, [0; 3]).wanted.map(|wanted| {
-            let share = wanted.min(room);
-            room -= share;
+            let share = wanted.min(space);
+            space -= share;
             share
         });
         let mut page = self.page(&ranks, shares);

@@ -158,8 +158,8 @@ impl Run {
         let disk = &self.machine.disk;
         match step {
             Step::Append(id) => self.model.append(&mut store, *id)?,
-            Step::AppendWithSpace(id, room) => {
-                disk.set_capacity_bytes(Some(disk.used_bytes() + room));
+            Step::AppendWithSpace(id, space) => {
+                disk.set_capacity_bytes(Some(disk.used_bytes() + space));
                 let appended = self.model.append(&mut store, *id);
                 disk.set_capacity_bytes(None);
                 appended?;

@@ -197,8 +197,8 @@ impl<S: ReadFile> Source<S> {
         while self.text.len() < wanted && !self.is_at_end && !self.is_malformed {
             let piece = self.bytes.try_next().await?;
             let (is_last, piece) = (piece.is_none(), piece.unwrap_or_default());
-            let room = self.decoder.max_utf8_buffer_length_without_replacement(piece.len());
-            self.text.reserve(room.expect("a piece is far smaller than the address space"));
+            let space = self.decoder.max_utf8_buffer_length_without_replacement(piece.len());
+            self.text.reserve(space.expect("a piece is far smaller than the address space"));
             let (result, _) =
                 self.decoder.decode_to_string_without_replacement(&piece, &mut self.text, is_last);
             self.is_malformed = result != DecoderResult::InputEmpty;
