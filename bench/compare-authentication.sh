@@ -37,7 +37,7 @@ require_users() {
     "${etcdctl[@]}" auth enable
 }
 
-cargo build --quiet --release -p synod
+build_synod
 "${ETCD:-etcd}" --version | sed --quiet 1p
 export ETCDCTL_API=3
 for system in "${SYSTEMS[@]}"; do
@@ -51,7 +51,7 @@ for system in "${SYSTEMS[@]}"; do
     for workload in puts reads; do
         printf '\n== %s, %s of 64 clients: without users, and with them\n' "$system" "$workload"
         # Exit code 1 means invalid runs, which the output says.
-        "$TARGET/synod" bench compare "$open" "$users" --user bench:bench --workload "$workload" --clients 64 \
+        "$SYNOD" bench compare "$open" "$users" --user bench:bench --workload "$workload" --clients 64 \
             --seconds 2 --blocks "$BLOCKS" || [ $? = 1 ]
     done
     stop_all

@@ -24,14 +24,14 @@ measure() {
     endpoints="$(endpoints)"
     for contenders in 2 64; do
         printf '%-12s ' "$name"
-        "$TARGET/examples/handovers" "$endpoints" "$contenders" "$SECONDS_EACH"
+        "$handovers" "$endpoints" "$contenders" "$SECONDS_EACH"
     done
     stop_all
     rm -rf "${DIRECTORY:?}"/*
 }
 
-cargo build --quiet --release -p synod
-cargo build --quiet --release --features synod-etcd-server/measure --example handovers
+build_synod
+handovers="$(build_example handovers)"
 "${ETCD:-etcd}" --version | sed --quiet 1p
 for _ in $(seq "$ROUNDS"); do
     start_etcd && measure etcd

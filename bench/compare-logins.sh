@@ -27,20 +27,20 @@ measure() {
     shift
     "$@"
     endpoints="$(endpoints)"
-    "$TARGET/examples/logins" "$endpoints" prepare
+    "$logins" "$endpoints" prepare
     stop_all
     "$@"
     endpoints="$(endpoints)"
     printf '%-12s ' "$name"
-    "$TARGET/examples/logins" "$endpoints" "$CONNECTIONS"
+    "$logins" "$endpoints" "$CONNECTIONS"
     # It would go on to verify passwords for minutes before it stops.
     if [ "$name" = etcd ]; then kill -KILL "${running[@]}"; fi
     stop_all
     rm -rf "${DIRECTORY:?}"/*
 }
 
-cargo build --quiet --release -p synod
-cargo build --quiet --release --features synod-etcd-server/measure --example logins
+build_synod
+logins="$(build_example logins)"
 "${ETCD:-etcd}" --version | sed --quiet 1p
 ulimit -n "$(ulimit -Hn)"
 for _ in $(seq "$ROUNDS"); do

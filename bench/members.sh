@@ -4,6 +4,7 @@
 #   TARGET      the directory of the `synod` binary
 #   PORT        the first client port; the others are PORT + 2 and PORT + 4
 #   SYNOD       optional: a ready `synod` binary, instead of the one that `build_synod` builds in TARGET
+#   PROFILE     optional: `test` builds the load generators quickly, to try a script
 #   ETCD        optional: another etcd binary than the installed one
 #   MEMBER      optional: an array with a command that starts the members, such as `taskset -c 0`
 
@@ -20,6 +21,13 @@ build_synod() {
     if [ -n "${SYNOD:-}" ]; then return; fi
     cargo build --quiet --release -p synod
     SYNOD="$TARGET/synod"
+}
+
+# Builds an example of `synod-etcd-server`, and prints its path.
+build_example() {
+    local profile=${PROFILE:-release}
+    cargo build --quiet --profile "$profile" --features synod-etcd-server/measure --example "$1" || return
+    echo "$(dirname "$TARGET")/${profile/test/debug}/examples/$1"
 }
 
 await() {

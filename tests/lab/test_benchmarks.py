@@ -3,6 +3,7 @@
 They download and build what they compare with, so they run in the machine's network.
 """
 
+import os
 import tempfile
 
 import pytest
@@ -13,7 +14,7 @@ from tests.harness.paths import ROOT, TARGET
 
 pytestmark = pytest.mark.alone
 
-# DIRECTORY is on a real disk. ENGINE is the binary with the feature `compute`.
+# DIRECTORY is on a real disk. ENGINE is the binary with the feature `compute`. PROFILE is cargo's.
 SHORT = "--rounds=1 --seconds=1 --directory=DIRECTORY"
 COMMANDS = {
     "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY",
@@ -33,17 +34,19 @@ COMMANDS = {
     "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
     "streams": f"bench/streams.py {SHORT} --warm-up=5",
     "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
-    "walk": "cargo run --locked --release --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
+    "walk": "cargo run --locked --profile=PROFILE --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
     "peers": "peers/run time 1",
 }
 
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_runs(scale: float, name: str) -> None:
-    """Only the full size waits for a release build of the engine."""
-    line = COMMANDS[name]
+    """Only the full size waits for release builds of the engine and of the load generators."""
+    line, profile = COMMANDS[name], "release" if scale >= 1 else "test"
     engine = cargo.synod(is_release=scale >= 1, has_engine=True) if "ENGINE" in line else ""
     # The scripts expect the build without the engine in `release/`.
-    cargo.cargo("build", "--release")
+    cargo.cargo("build", "--release", "--bin=synod")
     with tempfile.TemporaryDirectory(dir=TARGET) as directory:
-        run_outside([it.replace("DIRECTORY", directory).replace("ENGINE", engine) for it in line.split()], cwd=ROOT)
+        words = (it.replace("PROFILE", profile).replace("ENGINE", engine) for it in line.split())
+        run_outside([it.replace("DIRECTORY", directory) for it in words], cwd=ROOT,
+                    env={**os.environ, "PROFILE": profile})
