@@ -117,10 +117,18 @@ async function lead_once(candidate) {
   }
 }
 
+/** A lease whose grant has failed fails for ever, so each attempt takes a new one. */
+function granted_lease(seconds, on_loss) {
+  return until_done(async () => {
+    const lease = client.lease(seconds);
+    await lease.grant();
+    return lease.on('lost', on_loss);
+  });
+}
+
 async function lease_ends_with_its_key() {
   const key = `${name}/brief`;
-  const lease = client.lease(60);
-  lease.on('lost', () => {});
+  const lease = await granted_lease(60, () => {});
   await until_done(() => lease.put(key).value('here'));
   await until_done(() => lease.revoke());
   assert.equal(await until_done(() => client.get(key).string()), null, 'a key outlived its lease');
@@ -128,9 +136,8 @@ async function lease_ends_with_its_key() {
 
 // --- all of it ---
 const watcher = await watch_puts();
-const session = client.lease(LEASE_SECONDS);
 let lost = false;
-session.on('lost', () => { lost = true; });
+const session = await granted_lease(LEASE_SECONDS, () => { lost = true; });
 await until_done(() => session.put(`${name}/session`).value('alive'));
 
 for (let round = 0; !asked_to_end; round += 1) {
