@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
-from tests.harness.cluster import METRICS_PORT, Cluster
+from tests.harness.cluster import METRICS_PORT, ZOOKEEPER_PORT, Cluster
 from tests.harness.paths import ROOT
 from tests.harness.processes import free_ports, started
 from tests.harness.run import Run
@@ -96,5 +96,12 @@ def nodes(run: Run, *flags: str) -> contextlib.AbstractContextManager[Cluster]:
     return run.nodes(*flags, ports=MONITORED_PORTS)
 
 
-def running(run: Run, *flags: str, has_tls: bool = False) -> contextlib.AbstractContextManager[Cluster]:
-    return run.cluster(*flags, ports=MONITORED_PORTS, has_tls=has_tls)
+@contextlib.contextmanager
+def running(run: Run, *flags: str, has_tls: bool = False) -> Iterator[Cluster]:
+    """ZooKeeper's port has no TLS, because `synod bench` speaks none there."""
+    with run.nodes(*flags, ports=MONITORED_PORTS, has_tls=has_tls) as cluster:
+        for name in cluster.members:
+            cluster.own_flags[name] = [f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}"]
+        cluster.start(*cluster.members)
+        cluster.await_files()
+        yield cluster
