@@ -141,11 +141,13 @@ const session = await granted_lease(LEASE_SECONDS, () => { lost = true; });
 await until_done(() => session.put(`${name}/session`).value('alive'));
 
 for (let round = 0; !asked_to_end; round += 1) {
-  await Promise.all([
-    put_some(), increment(), lease_ends_with_its_key(),
-    increment_under_lock(), increment_under_lock(),
-    lead_once('a').then(() => lead_once('b')),
-  ]);
+  const lead_in_turn = () => lead_once('a').then(() => lead_once('b'));
+  const parts = [put_some, increment, lease_ends_with_its_key, increment_under_lock, increment_under_lock, lead_in_turn];
+  await Promise.all(parts.map(async (part) => {
+    const slow = setTimeout(() => say({ note: `${part.name} takes long` }), 4000 * LEASE_SECONDS);
+    await part();
+    clearTimeout(slow);
+  }));
   say({ round });
 }
 
@@ -155,6 +157,7 @@ const locked = Number(await until_done(() => client.get(`${name}/locked`).string
 assert.equal(locked, locked_increments, 'updates were lost under the lock');
 const counted = (await until_done(() => client.get(`${name}/counter`).string())).split(' ')[0];
 assert.equal(Number(counted), increments, 'increments were lost or done twice');
+say({ note: `${told.size} of ${puts} puts are told so far` });
 while (told.size < puts) await pause(20);
 for (let i = 0; i < puts; i += 1) assert(told.has(`${name}/put/${i}`), `put ${i} was never told`);
 say({ done: true, puts, increments, locked_increments, terms, told: told.size, retries });
