@@ -190,9 +190,14 @@ pub struct StartFlags {
     #[arg(long, value_name = "BYTES")]
     pub(crate) streams_reserve_bytes: Option<u64>,
 
-    /// Least share of the time, in percent, for large values, uploads, flushes and merges while
-    /// other key spaces have small writes. More makes them faster, and small writes slower; 100
-    /// never lets them wait
+    /// Time within which 99% of small writes should be synced on this node. While they take longer,
+    /// large values, uploads, messages, flushes and merges are slowed down; 0 always slows them down
+    /// beside small writes
+    #[arg(long, default_value = "25ms", value_parser = parse_duration, value_name = "DURATION")]
+    pub(crate) write_latency_target: Duration,
+
+    /// Least share of the time, in percent, that this work keeps while small writes miss
+    /// --write-latency-target; 100 never lets it wait
     #[arg(long, default_value_t = SHARE_PERCENT_MIN_DEFAULT, value_name = "PERCENT")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
     pub(crate) bulk_share_min: u8,

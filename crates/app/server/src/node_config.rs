@@ -57,7 +57,7 @@ pub(crate) fn node_config(
         relay_policy: plan.relay_policy,
         quota_bytes: plan.quota_bytes,
         streams: plan.stream_limits,
-        bulk_share_percent_min: plan.bulk_share_percent_min,
+        pacing: plan.pacing,
         tuning: plan.tuning,
         auto_compaction: plan.auto_compaction,
         journal: plan.journal.clone(),

@@ -20,6 +20,7 @@ use synod_consensus::Protocol;
 use synod_etcd_server::Limits;
 use synod_mvcc::Retention;
 use synod_node::{PlaceSettings, Tuning};
+use synod_pacer::PacerOptions;
 
 /// The checked settings of a node.
 #[derive(Clone, Debug)]
@@ -69,7 +70,7 @@ pub struct Plan {
     pub(crate) consensus: Option<Protocol>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) stream_limits: synod_node::StreamLimits,
-    pub(crate) bulk_share_percent_min: u8,
+    pub(crate) pacing: PacerOptions,
     pub(crate) tuning: Tuning,
     pub(crate) timing: Timing,
     /// How much history is kept; `None`: all.
@@ -203,7 +204,10 @@ impl Plan {
                 quota_bytes: Some(flags.streams_quota_bytes).filter(|bytes| *bytes > 0),
                 reserve_bytes: flags.streams_reserve_bytes,
             },
-            bulk_share_percent_min: flags.bulk_share_min,
+            pacing: PacerOptions {
+                share_percent_min: flags.bulk_share_min,
+                latency_target: flags.write_latency_target,
+            },
             tuning: flags.tuning.tuning(),
             timing,
             auto_compaction,

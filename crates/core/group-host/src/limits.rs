@@ -40,9 +40,6 @@ pub const LOG_APPEND_BYTES: usize = 4 << 20;
 /// some hundredths of a second.
 pub const LOG_TURN_BYTES: usize = LOG_APPEND_BYTES;
 
-/// The same for large entries while other groups have small writes: about a millisecond, or one write.
-pub const LOG_PACED_TURN_BYTES: usize = 256 << 10;
-
 /// After a step of reclaiming, the log serves writes for this many times as long, so that few of them meet a step.
 pub const RECLAIM_PAUSE_FACTOR: u32 = 7;
 

@@ -9,7 +9,7 @@
 
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{LOG_APPEND_BYTES, LOG_PACED_TURN_BYTES, LOG_TURN_BYTES, RECLAIM_PAUSE_FACTOR};
+use crate::limits::{LOG_APPEND_BYTES, LOG_TURN_BYTES, RECLAIM_PAUSE_FACTOR};
 use crate::peer_sender::PeerSender;
 use crate::queue::{Queue, TakeResult};
 use crate::stop_signal::StopSignal;
@@ -165,13 +165,12 @@ impl LogThread {
         }
         if let Some(&group) = bulk.iter().find(|group| **group > *last_bulk).or(bulk.first()) {
             *last_bulk = group;
-            let bytes_max =
-                if self.pacer.paces(group) { LOG_PACED_TURN_BYTES } else { LOG_TURN_BYTES };
+            let bytes_max = self.pacer.piece_bytes(group, LOG_TURN_BYTES);
             let (tasks, begun) = (turns.take(group, bytes_max), Instant::now());
-            let bytes = tasks.iter().filter(|it| it.is_bulk()).map(LogTask::bytes).sum();
+            let has_bulk = tasks.iter().any(LogTask::is_bulk);
             self.work(tasks, unsynced)?;
-            if bytes > 0 {
-                self.pacer.wrote_bulk(group, bytes, begun.elapsed());
+            if has_bulk {
+                self.pacer.wrote_bulk(group, begun.elapsed());
             }
         }
         if unsynced.reclaim_at.is_some_and(|due| due <= Instant::now()) {

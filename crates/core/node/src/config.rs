@@ -12,6 +12,7 @@ use synod_catalog::{PlaceSettings, Service};
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
 use synod_group_host::Tuning;
 use synod_mvcc::{KeySpaceOptions, Retention};
+use synod_pacer::PacerOptions;
 use synod_transport::PeerTls;
 
 /// The configuration of a node. Listening sockets are passed separately.
@@ -74,8 +75,8 @@ pub struct NodeConfig {
     pub quota_bytes: Option<u64>,
     /// When appends to topics are refused. Messages do not count for `quota_bytes`.
     pub streams: StreamLimits,
-    /// The least share of the time that bulk work gets beside small writes, in percent: see [`synod_pacer`].
-    pub bulk_share_percent_min: u8,
+    /// When bulk work is slowed down for small writes, and how far.
+    pub pacing: PacerOptions,
     /// Settings that affect only speed, memory and disk space. Compression needs cluster version 3 at the start.
     pub tuning: Tuning,
     /// How much history of the clients' groups is kept; `None` keeps all until a client compacts it.
@@ -142,7 +143,7 @@ impl NodeConfig {
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
             streams: StreamLimits::default(),
-            bulk_share_percent_min: synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT,
+            pacing: PacerOptions::default(),
             tuning: Tuning::default(),
             auto_compaction: None,
             release: env!("CARGO_PKG_VERSION").to_owned(),

@@ -84,7 +84,7 @@ fn open_engines(
     compression: Compression,
 ) -> Result<Arc<Engines>, StartErrorCause> {
     let options = LsmOptions::new(config.tuning.cache_bytes, config.engine_open_files);
-    let pacer = Pacer::new(config.bulk_share_percent_min);
+    let pacer = Pacer::new(config.pacing);
     let engines = Engines::open(&config.data_directory, options.compressed(compression), pacer);
     engines.map(Arc::new).map_err(StartErrorCause::Engine)
 }

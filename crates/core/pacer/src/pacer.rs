@@ -1,16 +1,31 @@
 //! The schedule with a clock, shared by a node's threads.
 
-use crate::limits::{BULK_BYTES, SHARE_PERCENT_MIN_DEFAULT, WAIT_MAX};
+use crate::limits::{
+    BULK_BYTES, LATENCY_TARGET_DEFAULT, PRESENT_FOR, SHARE_PERCENT_MIN_DEFAULT, WAIT_MAX,
+};
 use crate::schedule::Schedule;
-use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_consensus::GroupId;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-/// The requests of a group that wait for their turn hold this lock, in the order of their arrival.
-type Line = tokio::sync::Mutex<()>;
+/// The operator's settings.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PacerOptions {
+    /// The least share of the time for bulk work, from 1 to 100. With 100, nothing waits.
+    pub share_percent_min: u8,
+    /// See [`LATENCY_TARGET_DEFAULT`]. With zero, every small write is late.
+    pub latency_target: Duration,
+}
+
+impl Default for PacerOptions {
+    fn default() -> Self {
+        Self {
+            share_percent_min: SHARE_PERCENT_MIN_DEFAULT,
+            latency_target: LATENCY_TARGET_DEFAULT,
+        }
+    }
+}
 
 /// Paces the bulk work of one node. Clones share it.
 #[derive(Clone, Debug)]
@@ -19,7 +34,6 @@ pub struct Pacer(Arc<Mutex<State>>);
 #[derive(Debug)]
 struct State {
     schedule: Schedule,
-    lines: BTreeMap<GroupId, Weak<Line>>,
     waited: Duration,
     /// Whether threads must not pause.
     is_urgent: bool,
@@ -27,22 +41,17 @@ struct State {
 
 impl Default for Pacer {
     fn default() -> Self {
-        Self::new(SHARE_PERCENT_MIN_DEFAULT)
+        Self::new(PacerOptions::default())
     }
 }
 
 impl Pacer {
-    /// A pacer that leaves bulk work at least this share of the time, from 1 to 100. With 100, nothing waits.
+    /// A pacer under which nothing waits yet.
     #[must_use]
-    pub fn new(share_percent_min: u8) -> Self {
-        let share_min = f64::from(share_percent_min.clamp(1, 100)) / 100.0;
-        let schedule = Schedule::new(share_min, RandomState::new().hash_one(()));
-        Self(Arc::new(Mutex::new(State {
-            schedule,
-            lines: BTreeMap::new(),
-            waited: Duration::ZERO,
-            is_urgent: false,
-        })))
+    pub fn new(options: PacerOptions) -> Self {
+        let share_min = f64::from(options.share_percent_min.clamp(1, 100)) / 100.0;
+        let schedule = Schedule::new(share_min, options.latency_target);
+        Self(Arc::new(Mutex::new(State { schedule, waited: Duration::ZERO, is_urgent: false })))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -57,7 +66,7 @@ impl Pacer {
     /// The share of the time that bulk work gets while it is paced, up to 1.
     #[must_use]
     pub fn share(&self) -> f64 {
-        self.lock().schedule.share()
+        self.lock().schedule.share(Instant::now())
     }
 
     /// For how long requests and threads have waited so far, all together.
@@ -69,7 +78,14 @@ impl Pacer {
     /// Whether the bulk work of a group is paced now.
     #[must_use]
     pub fn paces(&self, group: GroupId) -> bool {
-        self.lock().schedule.paced_until(group, Instant::now()).is_some()
+        self.lock().schedule.share_of(group, Instant::now()) < 1.0
+    }
+
+    /// How many bytes a group should write at a time, of the `bytes_max` that it writes at full speed. A small write may have to
+    /// wait for one such piece.
+    #[must_use]
+    pub fn piece_bytes(&self, group: GroupId, bytes_max: usize) -> usize {
+        (bytes_max as f64 * self.lock().schedule.share_of(group, Instant::now())) as usize
     }
 
     /// Reports small writes of these groups, the slowest of which `took` so long from the queue to the end of the sync.
@@ -78,8 +94,8 @@ impl Pacer {
     }
 
     /// Reports that the disk `took` so long to write and sync bulk data of a group.
-    pub fn wrote_bulk(&self, group: GroupId, bytes: usize, took: Duration) {
-        self.lock().schedule.wrote_bulk(group, bytes, took, Instant::now());
+    pub fn wrote_bulk(&self, group: GroupId, took: Duration) {
+        self.lock().schedule.wrote_bulk(group, took, Instant::now());
     }
 
     /// Suspends the pauses of all threads, or resumes them: for when writes would otherwise have to wait for their work.
@@ -89,28 +105,17 @@ impl Pacer {
 
     /// Waits until a group may write so many bytes, at most for a second.
     pub async fn turn(&self, group: GroupId, bytes: usize) {
-        if bytes < BULK_BYTES || !self.paces(group) {
-            return;
-        }
-        let (line, begun) = (self.line(group), Instant::now());
-        let admit = || self.lock().schedule.admit(group, bytes, Instant::now());
-        let admitted = async {
-            let _first = line.lock().await;
-            while let Err(due) = admit() {
-                sleep(due.saturating_duration_since(Instant::now())).await;
+        let begun = Instant::now();
+        let mut now = begun;
+        while bytes >= BULK_BYTES && now < begun + WAIT_MAX {
+            let delay = self.lock().schedule.delay(group, now);
+            if delay.is_zero() {
+                break;
             }
-        };
-        // After that it goes on all the same.
-        let _ = timeout(WAIT_MAX, admitted).await;
-        self.lock().waited += begun.elapsed();
-    }
-
-    fn line(&self, group: GroupId) -> Arc<Line> {
-        let lines = &mut self.lock().lines;
-        lines.retain(|_, line| line.strong_count() > 0);
-        let line = lines.get(&group).and_then(Weak::upgrade).unwrap_or_default();
-        lines.insert(group, Arc::downgrade(&line));
-        line
+            sleep(delay.min(PRESENT_FOR).min(begun + WAIT_MAX - now)).await;
+            now = Instant::now();
+        }
+        self.lock().waited += now - begun;
     }
 
     /// Blocks the thread for the pause that follows `work` of a group, or until the small writes end.
@@ -118,9 +123,8 @@ impl Pacer {
         let begun = Instant::now();
         let end = begun + self.lock().schedule.pause_after(group, work, begun);
         let mut now = begun;
-        while now < end && !self.lock().is_urgent {
-            let Some(paced_until) = self.lock().schedule.paced_until(group, now) else { break };
-            std::thread::sleep(end.min(paced_until) - now);
+        while now < end && !self.lock().is_urgent && self.paces(group) {
+            std::thread::sleep((end - now).min(PRESENT_FOR));
             now = Instant::now();
         }
         self.lock().waited += now - begun;
@@ -135,15 +139,15 @@ mod tests {
     const BULK: GroupId = GroupId(16);
 
     #[test]
-    fn a_thread_pauses_beside_small_writes_unless_its_work_is_urgent() {
+    fn a_thread_pauses_beside_late_writes_unless_its_work_is_urgent() {
         let pacer = Pacer::default();
         let work = || {
-            pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
             pacer.pause_after(BULK, Duration::from_millis(1));
+            pacer.wrote_small(&[GroupId::DEFAULT], WAIT_MAX);
             pacer.waited()
         };
         pacer.set_urgent(true);
-        assert_eq!(work(), Duration::ZERO);
+        assert!((0..100).all(|_| work().is_zero()));
         pacer.set_urgent(false);
         // A stalled test may miss the time for which a small write counts.
         assert!((0..100).any(|_| !work().is_zero()));
@@ -155,8 +159,8 @@ mod tests {
         let (pacer, is_over) = (Pacer::default(), AtomicBool::new(false));
         let load = async {
             while !is_over.load(Ordering::Relaxed) {
-                pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
-                pacer.wrote_bulk(BULK, BULK_BYTES, WAIT_MAX);
+                pacer.wrote_bulk(BULK, WAIT_MAX);
+                pacer.wrote_small(&[GroupId::DEFAULT], WAIT_MAX);
                 tokio::task::yield_now().await;
             }
         };

@@ -28,7 +28,7 @@ const TUNED: [(&str, &[&str]); 6] = [
 
 /// The flags that all clusters of a search get unchanged. They decide how soon a cluster fails over
 /// and what it keeps or accepts, which a benchmark cannot weigh.
-const FIXED: [&str; 8] = [
+const FIXED: [&str; 9] = [
     "auto-compaction-mode",
     "auto-compaction-retention",
     "bulk-share-min",
@@ -37,6 +37,7 @@ const FIXED: [&str; 8] = [
     "max-request-bytes",
     "max-txn-ops",
     "quota-backend-bytes",
+    "write-latency-target",
 ];
 
 /// The most values of one setting. Each needs several runs of its own.

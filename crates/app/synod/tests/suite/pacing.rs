@@ -1,4 +1,4 @@
-//! Bulk work of a real node waits for the small writes of other groups, unless the operator turns that off.
+//! Bulk work of a real node waits while the small writes of other groups are late, unless the operator turns that off.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
@@ -12,6 +12,9 @@ use tokio::task::JoinHandle;
 /// Large enough to be paced, and too small to cause a flush, which would wait as well.
 const BULK_BYTES: usize = 100 << 10;
 
+/// Several chunks, of which the later ones wait for the first.
+const UPLOAD_BYTES: usize = 8 << 20;
+
 const SHARE: &str = "synod_bulk_share_ratio";
 const WAITED: &str = "synod_bulk_wait_seconds_total";
 
@@ -22,10 +25,13 @@ struct Busy {
 }
 
 impl Busy {
-    async fn start(share_percent: u8) -> Self {
+    async fn start(share_percent: u8, latency_target: &str) -> Self {
         let mut cluster = Cluster::plan("raft", &["n1"]);
-        let flags =
-            [format!("--bulk-share-min={share_percent}"), "--files-reserve-bytes=1048576".into()];
+        let flags = [
+            format!("--bulk-share-min={share_percent}"),
+            format!("--write-latency-target={latency_target}"),
+            "--files-reserve-bytes=1048576".into(),
+        ];
         cluster.launch_with(0, &[&cluster.arguments(0)[..], &flags].concat());
         cluster.nodes[0].process().wait_for("ready ");
         let mut clients = cluster.clients(0).await;
@@ -43,7 +49,7 @@ impl Busy {
 
     fn upload(&self) {
         let path = self.cluster.directory.path().join("upload");
-        std::fs::write(&path, vec![7; BULK_BYTES]).unwrap();
+        std::fs::write(&path, vec![7; UPLOAD_BYTES]).unwrap();
         let put = ["files", "put", path.to_str().unwrap(), "box/object", "--create-bucket"];
         json(&at(&self.cluster, 0, &put));
     }
@@ -56,7 +62,7 @@ impl Busy {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_value_of_another_key_space_waits() {
-    let node = Busy::start(40).await;
+    let node = Busy::start(5, "0").await;
     let mut team = node.team().await;
     assert!(node.metric(WAITED) <= 0.0);
     within_timeout("a large value that waits", async {
@@ -65,12 +71,12 @@ async fn a_large_value_of_another_key_space_waits() {
         }
     })
     .await;
-    assert!((0.4..1.0).contains(&node.metric(SHARE)));
+    assert!((0.05..1.0).contains(&node.metric(SHARE)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_waits() {
-    let node = Busy::start(5).await;
+    let node = Busy::start(5, "0").await;
     assert!(node.metric(WAITED) <= 0.0);
     until_some("an upload that waits", || {
         node.upload();
@@ -80,7 +86,15 @@ async fn an_upload_waits() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_waits_with_the_whole_share() {
-    let node = Busy::start(100).await;
+    assert_nothing_waits(Busy::start(100, "0").await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_waits_while_small_writes_meet_their_target() {
+    assert_nothing_waits(Busy::start(5, "1h").await).await;
+}
+
+async fn assert_nothing_waits(node: Busy) {
     let mut team = node.team().await;
     for _ in 0..5 {
         team.put("large", &"v".repeat(BULK_BYTES)).await;

@@ -201,7 +201,7 @@ fn a_full_disk_is_told_as_such() {
 
 /// A write of another group with one large entry. Its response has the number of the group and the index.
 fn large(group: u64, index: u64) -> LogTask {
-    let payload = vec![7; LOG_PACED_TURN_BYTES].into();
+    let payload = vec![7; 4 * BULK_BYTES].into();
     let entry = Entry { payload, ..entries(index..=index).remove(0) };
     let (group, session) = (GroupId(group), 10 * group + index);
     let write = LogWrite {

@@ -59,17 +59,16 @@ impl Memory {
         }
     }
 
-    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. Those of an upload that `is_paced` are
-    /// small, because a small write may have to wait for one.
+    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. They are small if the
+    /// pacer asks for small pieces.
     pub(crate) async fn begin_upload(
         &self,
         size: u64,
-        is_paced: bool,
+        piece_bytes: usize,
     ) -> Result<(usize, Share), Error> {
         let chunk_bytes = match self.filling.used() >> 20 {
-            _ if is_paced => CHUNK_BYTES_MAX / 16,
-            0..16 => CHUNK_BYTES_MAX,
-            16..48 => CHUNK_BYTES_MAX / 4,
+            0..16 if piece_bytes >= CHUNK_BYTES_MAX => CHUNK_BYTES_MAX,
+            0..48 if piece_bytes >= CHUNK_BYTES_MAX / 4 => CHUNK_BYTES_MAX / 4,
             _ => CHUNK_BYTES_MAX / 16,
         };
         let buffer_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(chunk_bytes);
@@ -99,7 +98,7 @@ mod tests {
     async fn hundreds_of_stalled_uploads_leave_space_for_another() {
         let memory = Memory::new();
         let mut begin =
-            || tokio::task::unconstrained(memory.begin_upload(u64::MAX, false)).now_or_never();
+            || tokio::task::unconstrained(memory.begin_upload(u64::MAX, usize::MAX)).now_or_never();
         let stalled: Vec<_> = std::iter::from_fn(&mut begin).map(Result::unwrap).collect();
         assert_eq!((stalled[0].0, stalled.len()), (CHUNK_BYTES_MAX, 292));
         drop(stalled);

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_access::Access;
 use synod_auth::Need;
-use synod_chunk_store::{Blocks, Buffer};
+use synod_chunk_store::{Blocks, Buffer, CHUNK_BYTES_MAX};
 use synod_files_rules::{
     Algorithm, Blob, Content, Digests, Hasher, Name, Object, Piece, PieceId, PutOptions, Refusal,
 };
@@ -141,8 +141,9 @@ impl<T> Put<T> {
             None
         } else {
             let slot = choose_slot(shared).await?;
-            let is_paced = shared.options.pacer.paces(shared.cluster.group()?);
-            let (chunk_bytes, buffer) = shared.memory.begin_upload(body.size, is_paced).await?;
+            let piece_bytes =
+                shared.options.pacer.piece_bytes(shared.cluster.group()?, CHUNK_BYTES_MAX);
+            let (chunk_bytes, buffer) = shared.memory.begin_upload(body.size, piece_bytes).await?;
             Some((ChunkSender::begin(shared, common.id, slot, chunk_bytes).await?, buffer))
         };
         let hasher = Some(Hasher::new(body.algorithms));

@@ -97,8 +97,8 @@ mod tests {
         let mut pace = pacing.of_flush();
         let mut pauses = || {
             (0..100).any(|_| {
-                pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_millis(1));
                 pace(1 << 20);
+                pacer.wrote_small(&[GroupId::DEFAULT], Duration::from_secs(1));
                 !pacer.waited().is_zero()
             })
         };

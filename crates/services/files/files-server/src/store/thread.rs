@@ -122,7 +122,7 @@ impl Thread {
         }
         let bytes = std::mem::take(&mut self.unsynced_bytes);
         if let Some(group) = self.common.group.get().filter(|_| bytes >= BULK_BYTES) {
-            self.common.pacer.wrote_bulk(*group, bytes, self.begun.elapsed());
+            self.common.pacer.wrote_bulk(*group, self.begun.elapsed());
         }
         for stored in self.unsynced.drain(..) {
             // Its sender may have given up.
