@@ -10,10 +10,10 @@ import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from bench.s3.client import KEY_ID, REGION, SECRET, Client, Refused
-from tests.harness.cluster import S3_PORT, Cluster
+from tests.harness.cluster import KAFKA_PORT, S3_PORT, Cluster
 
 NODES = 3
 START_SECONDS = 120
@@ -52,6 +52,7 @@ class Servers:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.endpoints: list[str] = []
         self.etcd_endpoints: list[str] = []
+        self.brokers: list[str] = []
         self.ports: set[int] = set()
 
     def port(self) -> int:
@@ -137,9 +138,11 @@ def running(start: Start, parent: pathlib.Path) -> Iterator[Servers]:
         shutil.rmtree(cluster.directory)
 
 
-def start_synod(program: str, consensus: str, cluster: Servers) -> None:
+def start_synod(program: str, consensus: str, cluster: Servers, flags: Sequence[str] = ()) -> None:
     nodes = Cluster(cluster.directory, program, consensus,
-                    [f"--files-reserve-bytes={RESERVE_BYTES}", "--files-keep-deleted=0s"], NODES)
+                    [f"--files-reserve-bytes={RESERVE_BYTES}", "--files-keep-deleted=0s", *flags], NODES,
+                    ports=("s3", "kafka"))
+    cluster.brokers = nodes.addresses(KAFKA_PORT)
     cluster.endpoints, cluster.etcd_endpoints = nodes.addresses(S3_PORT), nodes.addresses()
     for name in nodes.members:
         nodes.launch(name, program)
