@@ -15,8 +15,10 @@ use synod_balance::Policy;
 use synod_cli::duration::parse_duration;
 use synod_cli::exit::EXIT_CODES;
 use synod_cli::logging::LogLevel;
+use synod_cli::size::parse_size;
 use synod_consensus::Protocol;
 use synod_etcd_server::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
+use synod_memory::BUDGET_BYTES_MIN;
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
 use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
 
@@ -202,6 +204,11 @@ pub struct StartFlags {
     #[arg(value_parser = clap::value_parser!(u8).range(1..=100))]
     pub(crate) bulk_share_min: u8,
 
+    /// Memory that this node may use, such as 1GiB. It sizes the queues, the caches, and the pools for
+    /// clients [default: three quarters of the cgroup's limit, and at most half of the machine]
+    #[arg(long, value_parser = parse_memory, value_name = "BYTES")]
+    pub(crate) memory_bytes: Option<u64>,
+
     #[command(flatten)]
     pub(crate) tuning: TuningFlags,
 
@@ -259,6 +266,13 @@ pub struct StartFlags {
     /// nevertheless
     #[arg(skip)]
     pub(crate) objections: Vec<String>,
+}
+
+fn parse_memory(text: &str) -> Result<u64, String> {
+    match parse_size(text)? {
+        bytes @ BUDGET_BYTES_MIN.. => Ok(bytes),
+        _ => Err(format!("a node needs at least {}MiB", BUDGET_BYTES_MIN >> 20)),
+    }
 }
 
 /// Parses a quota. Negative numbers set none, as in etcd.

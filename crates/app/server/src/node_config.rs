@@ -31,6 +31,15 @@ pub(crate) fn node_config(
     }
     let mut defaults =
         NodeConfig::new(&plan.name, &plan.data_directory, &declarations(&plan.services));
+    let caches = &mut defaults.key_space;
+    for bytes in [
+        &mut defaults.log_memory_bytes,
+        &mut caches.recent_events_bytes_max,
+        &mut caches.value_cache_bytes_max,
+        &mut caches.znode_cache_bytes_max,
+    ] {
+        *bytes = plan.memory.scaled(*bytes);
+    }
     if plan.test_cluster {
         defaults.founding_kind = ClusterKind::Test;
         (defaults.trailing_bytes, defaults.log_memory_bytes) =
@@ -58,6 +67,7 @@ pub(crate) fn node_config(
         quota_bytes: plan.quota_bytes,
         streams: plan.stream_limits,
         pacing: plan.pacing,
+        memory: plan.memory,
         tuning: plan.tuning,
         auto_compaction: plan.auto_compaction,
         journal: plan.journal.clone(),

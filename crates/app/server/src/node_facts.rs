@@ -39,6 +39,7 @@ fn settings(plan: &Plan, tls: &PortTls) -> Vec<(&'static str, String)> {
         ("quota-backend-bytes", plan.quota_bytes.unwrap_or(0).to_string()),
         ("bulk-share-min", plan.pacing.share_percent_min.to_string()),
         ("write-latency-target", format!("{:?}", plan.pacing.latency_target)),
+        ("memory-bytes", plan.memory.bytes().to_string()),
         ("cache-bytes", plan.tuning.cache_bytes.to_string()),
         ("compression", format!("{:?}", plan.tuning.compression).to_lowercase()),
         ("apply-threads", plan.tuning.apply_threads.to_string()),

@@ -18,6 +18,7 @@ use synod_balance::Policy;
 use synod_cli::url::{HostPort, Scheme};
 use synod_consensus::Protocol;
 use synod_etcd_server::Limits;
+use synod_memory::Budget;
 use synod_mvcc::Retention;
 use synod_node::{PlaceSettings, Tuning};
 use synod_pacer::PacerOptions;
@@ -71,6 +72,8 @@ pub struct Plan {
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) stream_limits: synod_node::StreamLimits,
     pub(crate) pacing: PacerOptions,
+    /// What is left of `--memory-bytes` beside SQL and MapReduce.
+    pub(crate) memory: Budget,
     pub(crate) tuning: Tuning,
     pub(crate) timing: Timing,
     /// How much history is kept; `None`: all.
@@ -169,6 +172,8 @@ impl Plan {
             compacts: auto_compaction.is_some(),
         };
         let protocols = served(offers(&node)?, flags.insecure, &tls)?;
+        let (compute, memory) =
+            flags.compute.within(flags.memory_bytes.map_or_else(Budget::of_machine, Budget::of));
         Ok(Self {
             data_directory,
             tls,
@@ -181,7 +186,7 @@ impl Plan {
             advertise_kafka: advertised_kafka(&flags.protocols.advertise_kafka_urls)?,
             files: flags.files.clone(),
             sagas: flags.sagas.clone(),
-            compute: flags.compute.clone(),
+            compute,
             listen_key_spaces,
             key_space_host: flags.keyspace_host.clone(),
             place: PlaceSettings { zone: flags.zone.clone(), capacity: flags.capacity },
@@ -208,7 +213,8 @@ impl Plan {
                 share_percent_min: flags.bulk_share_min,
                 latency_target: flags.write_latency_target,
             },
-            tuning: flags.tuning.tuning(),
+            memory,
+            tuning: flags.tuning.tuning(memory),
             timing,
             auto_compaction,
             limits: limits(&flags, timing),

@@ -2,9 +2,11 @@
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum, value_parser};
+use synod_memory::Budget;
 use synod_node::Tuning;
 use synod_node::limits::{
     BATCH_BYTES_DEFAULT, BATCH_BYTES_MAX, FLUSH_BYTES_DEFAULT, FLUSH_BYTES_MAX,
+    WRITE_BUFFER_BYTES_DEFAULT,
 };
 use synod_storage::{CACHE_BYTES_DEFAULT, Compression};
 
@@ -26,10 +28,11 @@ enum CompressionFlag {
 /// Flags that `synod tune` searches.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct TuningFlags {
-    /// Size of the cache for the data on disk, in bytes; all key spaces share it
-    #[arg(long, default_value_t = CACHE_BYTES_DEFAULT, value_name = "BYTES")]
+    /// Size of the cache for the data on disk, in bytes; all key spaces share it [default: 64 MiB,
+    /// or less with --memory-bytes below 2 GiB]
+    #[arg(long, value_name = "BYTES")]
     #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=CACHE_BYTES_MAX))]
-    cache_bytes: u64,
+    cache_bytes: Option<u64>,
 
     /// Compression of keys and values on disk, for data that is written from now on. lz4 needs
     /// cluster version 3
@@ -48,23 +51,26 @@ pub(crate) struct TuningFlags {
     batch_bytes: usize,
 
     /// Size of a key space's applied writes in memory at which they are flushed, in bytes, up to 96
-    /// MiB. They are durable in the log before that
-    #[arg(long, default_value_t = FLUSH_BYTES_DEFAULT, value_name = "BYTES")]
+    /// MiB. They are durable in the log before that [default: 32 MiB, or less with --memory-bytes below
+    /// 2 GiB]
+    #[arg(long, value_name = "BYTES")]
     #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=FLUSH_BYTES_MAX))]
-    flush_bytes: u64,
+    flush_bytes: Option<u64>,
 }
 
 impl TuningFlags {
-    pub(crate) fn tuning(&self) -> Tuning {
+    pub(crate) fn tuning(&self, memory: Budget) -> Tuning {
+        let scaled = |full: u64| memory.scaled(full as usize) as u64;
         Tuning {
-            cache_bytes: self.cache_bytes,
+            cache_bytes: self.cache_bytes.unwrap_or(scaled(CACHE_BYTES_DEFAULT)),
             compression: match self.compression {
                 CompressionFlag::None => Compression::None,
                 CompressionFlag::Lz4 => Compression::Lz4,
             },
             apply_threads: self.apply_threads.unwrap_or(Tuning::default().apply_threads),
             batch_bytes: self.batch_bytes,
-            flush_bytes: self.flush_bytes,
+            flush_bytes: self.flush_bytes.unwrap_or(scaled(FLUSH_BYTES_DEFAULT)),
+            write_buffer_bytes: memory.scaled(WRITE_BUFFER_BYTES_DEFAULT),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::{Availability, MemberProblems, SharedJudge};
 use synod_clock::ClusterClock;
+use synod_memory::Memory;
 
 /// How a cluster began. It never changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -28,4 +29,6 @@ pub struct Environment {
     pub availability: Availability,
     /// Says whether members are complete, and may be removed.
     pub judge: SharedJudge,
+    /// The memory for the requests and responses of clients.
+    pub memory: Memory,
 }

@@ -6,6 +6,7 @@ use crate::peer::Peer;
 use crate::shutdown::ShutdownSignal;
 use synod_access::{Access, AccessControl, Context, Credentials};
 use synod_consensus::GroupId;
+use synod_memory::Memory;
 use tonic::codegen::http::{Extensions, HeaderMap};
 
 /// A node's side towards the clients of one key space. Clones share logins and counters.
@@ -17,6 +18,8 @@ pub struct Frontend {
     pub context: Context,
     /// The counters of `/metrics`.
     pub metrics: Metrics,
+    /// The memory for requests and responses.
+    pub memory: Memory,
     /// The web pages that may send requests.
     pub origins: Origins,
     /// Tells the ports to stop.
@@ -31,6 +34,7 @@ impl Frontend {
     pub fn new(access_control: AccessControl, closing: ShutdownSignal) -> Self {
         let context = Context::new(GroupId::DEFAULT);
         Self {
+            memory: access_control.as_node(context.clone()).environment().memory.clone(),
             access_control,
             context,
             metrics: Metrics::default(),

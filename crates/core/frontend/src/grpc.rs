@@ -22,7 +22,7 @@ mod oversize;
 pub use audit::{CallMessage, GrpcCall, address_of};
 pub(crate) use definitions::method_at;
 pub use definitions::pool;
-pub use errors::{panicked, status};
+pub use errors::{out_of_memory, panicked, status};
 pub use fast_path::{FastPath, UnaryCalls};
 pub use message::framed;
 

@@ -14,6 +14,7 @@ mod http2;
 mod keepalive;
 pub(crate) mod panics;
 mod transfers;
+pub(crate) mod window;
 
 pub use transfers::serve_transfers;
 
@@ -28,6 +29,7 @@ use futures::future::BoxFuture;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
+use synod_memory::Pool;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
@@ -43,6 +45,8 @@ pub struct Handlers {
     pub fast_path: Option<Arc<FastPath>>,
     /// Answers all other requests.
     pub services: Services,
+    /// The memory for their responses.
+    pub responses: Pool,
 }
 
 /// Serves until `closing`. Then the port is closed, and open requests have [`DRAIN_TIMEOUT`](crate::limits::DRAIN_TIMEOUT) to end.
@@ -69,7 +73,7 @@ async fn serve_connection(
     handlers: Handlers,
     closing: ShutdownSignal,
 ) -> io::Result<()> {
-    let mut connection = Connection::from(accepted);
+    let mut connection = Connection::from(accepted).sending_from(handlers.responses.clone());
     let is_http2 = tokio::select! {
         biased;
         detected = timeout(FIRST_BYTES_TIMEOUT, connection.detect_http2()) => detected,

@@ -53,9 +53,10 @@ impl Pages {
     pub fn serve(mut self, port: ClientPort) -> BoxFuture<'static, ()> {
         self.frontend.extensions.insert(ForMonitors);
         let closing = self.frontend.closing.clone();
+        let responses = self.frontend.memory.etcd_responses.clone();
         let nothing = Services::new(service_fn(async |_| Ok(not_found())));
         let services = self.before(no_services(), nothing);
-        http::serve(port, Handlers { fast_path: None, services }, closing)
+        http::serve(port, Handlers { fast_path: None, services, responses }, closing)
     }
 
     /// Adds the pages to gRPC services, and to the `others` that answer HTTP requests for any other path.

@@ -21,7 +21,7 @@ pub(crate) fn of(status: StatusCode, kind: HeaderValue, body: impl Into<Bytes>) 
 
 /// A JSON text.
 #[must_use]
-pub fn json(status: StatusCode, body: String) -> Response<Body> {
+pub fn json(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
     of(status, JSON, body)
 }
 

@@ -19,9 +19,9 @@ use crate::clock::Clock;
 use crate::core_group::CoreGroup;
 use crate::departure::Departure;
 use crate::inbox::{Inbox, InboxBatch};
-use crate::limits::{APPLY_GROUP_BYTES_MAX, APPLY_QUEUE_BYTES_MAX};
 use crate::recording::Recording;
 use crate::trace_point;
+use crate::tuning::Tuning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_consensus::{Body, GroupId, Instant};
@@ -39,8 +39,8 @@ pub(crate) struct Core {
     /// how many groups there are.
     active: BTreeSet<GroupId>,
     proposals: ProposalTurns,
-    /// The size of the batches in which commands are proposed and entries are applied.
-    batch_bytes: usize,
+    /// Has the sizes of batches, and of the queue of committed entries.
+    tuning: Tuning,
     router: EffectRouter,
     effects: GroupEffects,
 }
@@ -58,12 +58,12 @@ impl Core {
         inbox: Arc<Inbox>,
         groups: BTreeMap<GroupId, CoreGroup>,
         router: EffectRouter,
-        batch_bytes: usize,
+        tuning: Tuning,
     ) -> Self {
         let active = groups.keys().copied().collect();
         let (waiting, effects) = (BTreeMap::new(), GroupEffects::default());
         let proposals = ProposalTurns::default();
-        Self { clock, inbox, groups, waiting, active, proposals, batch_bytes, router, effects }
+        Self { clock, inbox, groups, waiting, active, proposals, tuning, router, effects }
     }
 
     /// Runs until the inbox reports a stop.
@@ -129,7 +129,7 @@ impl Core {
             let input = Input::Receive { from: message.from, message: message.message };
             self.handle(message.group, input);
         }
-        for (group, proposals) in self.proposals.take(batch.proposals, self.batch_bytes) {
+        for (group, proposals) in self.proposals.take(batch.proposals, self.tuning.batch_bytes) {
             trace_point::record("core takes proposals");
             note_taken(&self.router.requests, proposals.iter().map(|it| it.request));
             self.handle(group, Input::Propose(proposals));
@@ -166,7 +166,7 @@ impl Core {
         let Some(mut group) = self.groups.remove(&id) else { return };
         self.active.remove(&id);
         self.waiting.remove(&id);
-        group.route(id, &mut self.effects, &self.router, self.batch_bytes);
+        group.route(id, &mut self.effects, &self.router, self.tuning);
         group.end_recording();
         group.recording.take().into_iter().for_each(Recording::end);
         self.router.leave(id, group.recorded.group(), removed, left);
@@ -192,10 +192,10 @@ impl Core {
     }
 
     fn route_active(&mut self) {
-        let Self { groups, waiting, active, batch_bytes, router, effects, .. } = self;
+        let Self { groups, waiting, active, tuning, router, effects, .. } = self;
         active.retain(|id| {
             let group = groups.get_mut(id).expect("only hosted groups are active");
-            let progress = group.route(*id, effects, router, *batch_bytes);
+            let progress = group.route(*id, effects, router, *tuning);
             group.record();
             let replica = group.recorded.group();
             let next = Waiting { until: replica.next_timeout(), awaited: replica.awaited() };
@@ -220,20 +220,18 @@ impl CoreGroup {
         id: GroupId,
         effects: &mut GroupEffects,
         router: &EffectRouter,
-        batch_bytes: usize,
+        tuning: Tuning,
     ) -> Progress {
         let progress = loop {
             self.recorded.take_effects(effects);
             effects.writes.iter().for_each(|write| self.times.queued(write));
             self.published = self.published.filter(|_| effects.writes.is_empty());
             router.route(id, effects);
-            let own = self.shared.bytes_to_apply();
-            let is_crowded = own > 0 && router.apply.bytes() >= APPLY_QUEUE_BYTES_MAX;
-            if own >= APPLY_GROUP_BYTES_MAX || is_crowded {
+            if !tuning.may_take_committed(self.shared.bytes_to_apply(), router.apply.bytes()) {
                 self.note_blocked();
                 break Progress::Blocked;
             }
-            let committed = self.recorded.take_committed(batch_bytes);
+            let committed = self.recorded.take_committed(tuning.batch_bytes);
             if committed.is_empty() {
                 break Progress::Done;
             }

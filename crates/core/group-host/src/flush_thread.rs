@@ -10,9 +10,7 @@
 use crate::engines::{Engines, groups_of};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{
-    ENGINE_MEMORY_BYTES_URGENT, FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_FACTOR, LARGE_FLUSH_BYTES,
-};
+use crate::limits::{FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_FACTOR, LARGE_FLUSH_BYTES};
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
 use std::cmp::Reverse;
@@ -71,6 +69,8 @@ pub(crate) struct FlushThread {
     pub(crate) stop_signal: StopSignal,
     pub(crate) interval: Duration,
     pub(crate) thresholds: FlushThresholds,
+    /// See [`Tuning::engine_bytes_urgent`](crate::Tuning::engine_bytes_urgent).
+    pub(crate) urgent_bytes: u64,
 }
 
 /// The sizes in memory at which engines are flushed, in bytes.
@@ -115,9 +115,7 @@ impl FlushThread {
             for (_, flush) in running.extract_if(.., has_ended) {
                 flush.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             }
-            self.engines
-                .pacer()
-                .set_urgent(self.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_URGENT);
+            self.engines.pacer().set_urgent(self.engines.unflushed_bytes() > self.urgent_bytes);
             let mut engines: Vec<_> = self.engines.all();
             let flushed = |group: &_| flushed_rights.get(group).copied().unwrap_or(0);
             engines.retain(|(_, engine)| engine.unflushed_bytes() > 0);

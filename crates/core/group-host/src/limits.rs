@@ -16,14 +16,6 @@ pub const INBOX_MESSAGES_MAX: usize = 32 << 10;
 /// The maximum size of peers' messages that wait for the core: two peers' windows of appends.
 pub const INBOX_BYTES_MAX: usize = 128 << 20;
 
-/// While more than this many bytes wait for the log, clients' large commands are refused. The leader's
-/// window (64 MiB) and a batch of proposals (64 MiB) fit.
-pub const LOG_QUEUE_BULK_BYTES_MAX: usize = 192 << 20;
-
-/// The same for small commands. They pass the large ones of other groups, which must not take their room: the windows of
-/// several leaders fit between the two limits.
-pub const LOG_QUEUE_BYTES_MAX: usize = 2 * LOG_QUEUE_BULK_BYTES_MAX;
-
 /// The core takes about this many bytes of a group's commands at a time. It sends each to all followers, which takes some milliseconds
 /// for a MiB, and heartbeats wait meanwhile. Entries are applied in batches of the same size: readers see a batch as a whole, and clients
 /// are answered after it.
@@ -42,13 +34,6 @@ pub const LOG_TURN_BYTES: usize = LOG_APPEND_BYTES;
 
 /// After a step of reclaiming, the log serves writes for this many times as long, so that few of them meet a step.
 pub const RECLAIM_PAUSE_FACTOR: u32 = 7;
-
-/// Committed entries of a group are taken for applying while fewer than this many bytes of it wait. What is
-/// not taken stays in the group, which bounds it.
-pub const APPLY_GROUP_BYTES_MAX: usize = 32 << 20;
-
-/// While this many bytes wait for being applied, other groups take only one batch at a time.
-pub const APPLY_QUEUE_BYTES_MAX: usize = 4 * APPLY_GROUP_BYTES_MAX;
 
 /// By default, the apply threads are at most as many as the cores, and this many more. So many groups can each apply a long entry
 /// without delaying another one. With many more, the core and the log thread would get too little CPU time.
@@ -69,8 +54,8 @@ pub const BACKGROUND_STEPS: usize = 512;
 /// flushed at once, no quorum would be fast.
 pub const FLUSH_BYTES_DEFAULT: u64 = 32 << 20;
 
-/// The largest threshold that can be set: flushes must begin before they are [urgent](ENGINE_MEMORY_BYTES_URGENT).
-pub const FLUSH_BYTES_MAX: u64 = ENGINE_MEMORY_BYTES_URGENT / FLUSH_TOTAL_FACTOR;
+/// The largest threshold that can be set: flushes must begin before they are urgent, at three quarters of the write buffer.
+pub const FLUSH_BYTES_MAX: u64 = WRITE_BUFFER_BYTES_DEFAULT as u64 / 4 * 3 / FLUSH_TOTAL_FACTOR;
 
 /// The engine is also flushed after this time, which limits what a restart applies again.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
@@ -84,12 +69,8 @@ pub const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// While all engines together hold this many times the threshold of one, the largest ones are flushed, whatever their size.
 pub const FLUSH_TOTAL_FACTOR: u64 = 2;
 
-/// Groups whose engines hold much in memory stop applying while all engines together hold more than this, so a
-/// slow flush slows writes down instead of filling the memory. Heartbeats continue.
-pub const ENGINE_MEMORY_BYTES_MAX: u64 = 256 << 20;
-
-/// From here on flushes and merges are not paced, so that they make room before groups stop.
-pub const ENGINE_MEMORY_BYTES_URGENT: u64 = ENGINE_MEMORY_BYTES_MAX / 4 * 3;
+/// The full size of [`Tuning::write_buffer_bytes`](crate::Tuning::write_buffer_bytes): eight flushes.
+pub const WRITE_BUFFER_BYTES_DEFAULT: usize = 256 << 20;
 
 /// How long applying waits before it looks again whether a flush has made room: short beside a flush.
 pub const FULL_ENGINE_DELAY: Duration = Duration::from_millis(5);
@@ -121,6 +102,9 @@ pub const READER_REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Records of an unused generation that are removed in one batch: some milliseconds of writing.
 pub const DROP_RECORDS: usize = 4096;
+
+/// The removal flushes its engine once that holds this many bytes in memory, which the least memory budget allows.
+pub const REMOVAL_BYTES_MAX: u64 = 32 << 20;
 
 /// How many generations before and after the one in use are dropped at a start. A crash usually
 /// leaves one old and one incomplete generation; more need several crashes in a row.

@@ -8,10 +8,8 @@
 use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
-use crate::limits::{
-    DROP_RECORDS, ENGINE_MEMORY_BYTES_MAX, GENERATIONS_SWEPT, SNAPSHOT_CHUNK_BYTES,
-    SNAPSHOT_SESSIONS_MAX,
-};
+use crate::limits::REMOVAL_BYTES_MAX;
+use crate::limits::{DROP_RECORDS, GENERATIONS_SWEPT, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_SESSIONS_MAX};
 use crate::queue::{Queue, TakeResult};
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
@@ -58,6 +56,8 @@ pub(crate) struct SnapshotThread {
     pub(crate) status: Arc<SharedStatus>,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) stop_signal: StopSignal,
+    /// See [`Tuning::engine_bytes_max`](crate::Tuning::engine_bytes_max).
+    pub(crate) engine_bytes_max: u64,
     /// The newest complete generation of each group: in use, or about to be.
     pub(crate) newest: BTreeMap<GroupId, Generation>,
     /// The groups that the node has left, with the generation that it used last.
@@ -264,8 +264,9 @@ impl Work {
         chunk: Bytes,
     ) -> Result<(), StateError> {
         let spare_bytes = self.thread.engines.space().map_or(u64::MAX, |space| space.spare_bytes());
+        let bytes_max = self.thread.engine_bytes_max;
         let Some(receiving) = self.session(group, from, session) else { return Ok(()) };
-        keep_memory_bounded(&*receiving.engine)?;
+        keep_memory_bounded(&*receiving.engine, bytes_max)?;
         if spare_bytes < receiving.engine.unflushed_bytes() + chunk.len() as u64 {
             // The group gives the session up when it gets no answer, and begins again.
             warn!(%group, "the disk has no room for a snapshot; make room, or enlarge the disk");
@@ -327,12 +328,13 @@ fn remove(
     generation: Generation,
 ) -> Result<(), StateError> {
     let states = KeySpaceStore::new(Arc::clone(engine), group);
-    states.remove(generation, DROP_RECORDS, &mut || keep_memory_bounded(&**engine))
+    states
+        .remove(generation, DROP_RECORDS, &mut || keep_memory_bounded(&**engine, REMOVAL_BYTES_MAX))
 }
 
 /// Flushes an engine if it holds too much in memory: nothing else slows a snapshot down.
-fn keep_memory_bounded(engine: &dyn Engine) -> Result<(), EngineError> {
-    if engine.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX {
+fn keep_memory_bounded(engine: &dyn Engine, bytes_max: u64) -> Result<(), EngineError> {
+    if engine.unflushed_bytes() > bytes_max {
         engine.flush()?;
     }
     Ok(())

@@ -160,13 +160,7 @@ fn core(shared: &HostShared, groups: BTreeMap<GroupId, CoreGroup>, sender: PeerS
         snapshots: Arc::clone(&shared.snapshots),
         requests: Arc::clone(&shared.requests),
     };
-    Core::new(
-        shared.clock,
-        Arc::clone(&shared.inbox),
-        groups,
-        router,
-        shared.config.tuning.batch_bytes,
-    )
+    Core::new(shared.clock, Arc::clone(&shared.inbox), groups, router, shared.config.tuning)
 }
 
 fn log_thread(shared: &HostShared, log: Log, sender: PeerSender) -> LogThread {
@@ -210,6 +204,7 @@ fn snapshot_thread(
         status: Arc::clone(&shared.status),
         inbox: Arc::clone(&shared.inbox),
         stop_signal: shared.stop_signal.clone(),
+        engine_bytes_max: shared.config.tuning.engine_bytes_max(),
         newest,
         left,
     }
@@ -225,5 +220,6 @@ fn flush_thread(host: &Host, engines: &Arc<Engines>) -> FlushThread {
         stop_signal: shared.stop_signal.clone(),
         interval: shared.config.flush_interval,
         thresholds: FlushThresholds::of(shared.config.store, shared.config.tuning.flush_bytes),
+        urgent_bytes: shared.config.tuning.engine_bytes_urgent(),
     }
 }

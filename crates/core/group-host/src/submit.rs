@@ -3,7 +3,6 @@
 
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
-use crate::limits::{LOG_QUEUE_BULK_BYTES_MAX, LOG_QUEUE_BYTES_MAX};
 use crate::pending::Pending;
 use crate::requests::{Waiter, proposal_result, read_only_result};
 use crate::shared_status::SharedGroup;
@@ -59,8 +58,7 @@ impl HostHandle {
         }
         let payload = command.encode_checked(check_to_state(context, &hosted));
         let is_large = payload.len() >= BULK_BYTES;
-        let queue_bytes_max = if is_large { LOG_QUEUE_BULK_BYTES_MAX } else { LOG_QUEUE_BYTES_MAX };
-        if self.shared.log.bytes() > queue_bytes_max {
+        if self.shared.log.bytes() > self.shared.config.tuning.log_queue_bytes_max(is_large) {
             return Err(Failure::Refused(Refused::TooManyRequests));
         }
         Ok((payload, permit))

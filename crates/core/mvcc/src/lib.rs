@@ -115,7 +115,7 @@ pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
     Sequencer, SequencerError, SequencerStanding, Standing, Waiter, standing,
 };
-pub use read::{EventAndPrevious, ReadError, Reader, StateHash};
+pub use read::{EventAndPrevious, Keep, ReadError, ReadMeter, Reader, StateHash};
 pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{

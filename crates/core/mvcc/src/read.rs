@@ -5,6 +5,7 @@ mod compare;
 mod events;
 mod hash;
 mod live;
+mod meter;
 mod past;
 mod select;
 mod txn;
@@ -15,6 +16,7 @@ pub use events::EventAndPrevious;
 pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
 pub use hash::StateHash;
 pub(crate) use live::{newest_at, written_at};
+pub use meter::{Keep, ReadMeter};
 pub(crate) use select::{Selection, select};
 pub(crate) use txn::check_ranges;
 
@@ -72,6 +74,7 @@ pub struct Reader {
     inner: Arc<Inner>,
     /// The keys that it shows; `None` for all.
     shown: Option<Arc<KeySet>>,
+    meter: Option<Arc<dyn ReadMeter>>,
 }
 
 /// What the writer keeps in memory for its readers.
@@ -108,7 +111,7 @@ impl Reader {
         looks_for_intents: bool,
     ) -> Self {
         let inner = Inner { view, layout, state, remembered, looks_for_intents };
-        Self { inner: Arc::new(inner), shown: None }
+        Self { inner: Arc::new(inner), shown: None, meter: None }
     }
 
     pub(crate) fn recent_partitions(&self) -> &RecentChanges {
@@ -119,6 +122,12 @@ impl Reader {
     #[must_use]
     pub fn showing(self, keys: Arc<KeySet>) -> Self {
         Self { shown: Some(keys), ..self }
+    }
+
+    /// The same state, but ranges and transactions keep only the keys that `meter` allows.
+    #[must_use]
+    pub fn metered(&self, meter: Arc<dyn ReadMeter>) -> Self {
+        Self { meter: Some(meter), ..self.clone() }
     }
 
     /// Whether every key of `range` may be read.
@@ -236,7 +245,7 @@ impl Reader {
             && range.range.end == RangeEnd::Single
             && let Some(known) = self.cached(&range.range.start)?
         {
-            return Ok(select(known.into_iter().collect(), range));
+            return Ok(self.newest().of_one(known, range));
         }
         self.newest().read(range, at)
     }
@@ -251,7 +260,8 @@ impl Reader {
 
     fn newest(&self) -> Selection<'_> {
         let counts = &*self.inner.remembered.counts;
-        Selection { view: self.view(), layout: self.layout(), newest: self.revision(), counts }
+        let (view, layout, meter) = (self.view(), self.layout(), self.meter.as_deref());
+        Selection { view, layout, newest: self.revision(), counts, meter }
     }
 
     pub(crate) fn view(&self) -> &dyn View {

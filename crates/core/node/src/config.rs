@@ -11,6 +11,7 @@ use synod_balance::Policy;
 use synod_catalog::{PlaceSettings, Service};
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
 use synod_group_host::Tuning;
+use synod_memory::Budget;
 use synod_mvcc::{KeySpaceOptions, Retention};
 use synod_pacer::PacerOptions;
 use synod_transport::PeerTls;
@@ -77,6 +78,8 @@ pub struct NodeConfig {
     pub streams: StreamLimits,
     /// When bulk work is slowed down for small writes, and how far.
     pub pacing: PacerOptions,
+    /// Sizes the pools for the requests and responses of clients.
+    pub memory: Budget,
     /// Settings that affect only speed, memory and disk space. Compression needs cluster version 3 at the start.
     pub tuning: Tuning,
     /// How much history of the clients' groups is kept; `None` keeps all until a client compacts it.
@@ -144,6 +147,7 @@ impl NodeConfig {
             quota_bytes: None,
             streams: StreamLimits::default(),
             pacing: PacerOptions::default(),
+            memory: Budget::default(),
             tuning: Tuning::default(),
             auto_compaction: None,
             release: env!("CARGO_PKG_VERSION").to_owned(),

@@ -32,6 +32,7 @@ use std::sync::Arc;
 use synod_access::{ClusterClock, Environment};
 use synod_consensus::Protocol;
 use synod_group_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
+use synod_memory::Memory;
 use synod_transport::Transport;
 use tokio::sync::watch;
 
@@ -149,6 +150,7 @@ fn run(
         environment: Environment {
             kind: bootstrap.kind,
             clock: ClusterClock::unconfirmed(),
+            memory: Memory::new(config.memory),
             ..Environment::default()
         },
         bootstrap,

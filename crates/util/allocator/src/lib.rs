@@ -13,18 +13,30 @@ pub const ALLOCATOR: Allocator = mimalloc::MiMalloc;
 /// processor time on getting it again.
 const PURGE_DELAY_MS: std::ffi::c_long = 1000;
 
+/// The same within a small memory budget, of which a second of freed memory would take most.
+const SHORT_PURGE_DELAY_MS: std::ffi::c_long = 10;
+
 /// `mi_option_purge_delay` in `mimalloc.h` of version 2; the bindings lack the name.
 const PURGE_DELAY: mi_option_t = 15;
 
 /// Keeps freed memory for a second. The variable `MIMALLOC_PURGE_DELAY` has precedence. To be called
 /// when the process starts.
 pub fn keep_freed_memory() {
+    set_purge_delay(PURGE_DELAY_MS);
+}
+
+/// Undoes [`keep_freed_memory`]. To be called before the process starts threads.
+pub fn return_freed_memory() {
+    set_purge_delay(SHORT_PURGE_DELAY_MS);
+}
+
+fn set_purge_delay(delay_ms: std::ffi::c_long) {
     // SAFETY: the function takes any number, ignores unknown options, and reads and writes nothing
     // but the table of options. No other thread of this process changes that table.
     #[allow(unsafe_code, reason = "the allocator's settings have no other interface")]
     unsafe {
         // Reading an option first applies its variable.
         mi_option_get(PURGE_DELAY);
-        mi_option_set_default(PURGE_DELAY, PURGE_DELAY_MS);
+        mi_option_set_default(PURGE_DELAY, delay_ms);
     }
 }

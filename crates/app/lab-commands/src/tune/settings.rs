@@ -152,6 +152,8 @@ fn start_command() -> Command {
 fn default_of(name: &str) -> String {
     match name {
         CONSENSUS => Protocol::default().to_string(),
+        "cache-bytes" => Tuning::default().cache_bytes.to_string(),
+        "flush-bytes" => Tuning::default().flush_bytes.to_string(),
         APPLY_THREADS => Tuning::default().apply_threads.to_string(),
         _ => {
             let command = start_command();

@@ -31,6 +31,13 @@ pub(super) fn unsendable(found: u64, limit: u64) -> Status {
     status(Code::ResourceExhausted, &text, false)
 }
 
+/// Other requests have the memory that this one needs. Clients retry reads after this code.
+#[must_use]
+pub fn out_of_memory() -> Status {
+    let text = "synod: other requests use this member's memory for clients; try again, or raise --memory-bytes";
+    status(Code::Unavailable, text, true)
+}
+
 /// The client's deadline is over. Only a client whose clock is slow receives this.
 pub(super) fn deadline_exceeded() -> Status {
     status(Code::DeadlineExceeded, "context deadline exceeded", false)

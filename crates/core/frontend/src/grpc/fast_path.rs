@@ -30,7 +30,7 @@ pub trait UnaryCalls: Send + Sync + 'static {
     /// Whether the call at this path is one of them.
     fn has(&self, path: &str) -> bool;
 
-    /// Answers the message of such a call with one that is [`framed`](super::framed).
+    /// Answers the message of such a call with one that is [`framed`](super::framed). A large one must carry its reservation.
     ///
     /// # Errors
     /// The call is refused before it begins.
@@ -75,7 +75,8 @@ impl FastPath {
         let answer = {
             // What awaits it holds a reference: each layer would otherwise store all of it twice, and move it.
             let answer = pin!(async {
-                let message = receive(&mut body, self.message_bytes_max);
+                let mut memory = self.frontend.memory.etcd_requests.charge(0);
+                let message = receive(&mut body, self.message_bytes_max, &mut memory);
                 let message = within(Some(BODY_TIMEOUT), message).await?;
                 metrics.count_received(FRAME_HEADER_BYTES + message.len());
                 let audited = GrpcCall::new(uri.clone(), peer.address, message.clone());
@@ -93,6 +94,6 @@ impl FastPath {
         running.end(code);
         metrics.count_sent(answer.as_ref().map_or(0, Bytes::len));
         // An error means that the client is gone.
-        let _ = answer::send(&mut respond, answer);
+        let _ = answer::send(&mut respond, answer, &self.frontend.memory.etcd_responses).await;
     }
 }

@@ -1,9 +1,10 @@
 //! The frame of a gRPC message: a compression flag, the length in four bytes, and the message.
 
-use super::errors::{oversized, unsendable};
+use super::errors::{out_of_memory, oversized, unsendable};
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::RecvStream;
 use prost::Message;
+use synod_memory::Reservation;
 use tonic::Status;
 
 /// The size of the flag and the length.
@@ -15,7 +16,14 @@ const ANSWER_BYTES_MAX: usize = i32::MAX as usize - FRAME_HEADER_BYTES;
 
 /// Receives the message of a unary call, of at most `bytes_max`. Most arrive in one piece, which is
 /// not copied.
-pub(super) async fn receive(body: &mut RecvStream, bytes_max: usize) -> Result<Bytes, Status> {
+///
+/// A message without memory is refused at once. If it waited, it would fill the window of its connection, which lease renewals
+/// share.
+pub(super) async fn receive(
+    body: &mut RecvStream,
+    bytes_max: usize,
+    memory: &mut Reservation,
+) -> Result<Bytes, Status> {
     let mut first = Bytes::new();
     let mut rest = BytesMut::new();
     while let Some(piece) = body.data().await {
@@ -32,7 +40,12 @@ pub(super) async fn receive(body: &mut RecvStream, bytes_max: usize) -> Result<B
             rest.extend_from_slice(&std::mem::take(&mut first));
             rest.extend_from_slice(&piece);
         }
-        check(if rest.is_empty() { &first } else { &rest }, bytes_max)?;
+        let begun: &[u8] = if rest.is_empty() { &first } else { &rest };
+        check(begun, bytes_max)?;
+        // The message and the command that is encoded from it exist at the same time.
+        if !memory.try_resize(2 * length(begun).unwrap_or(0)) {
+            return Err(out_of_memory());
+        }
     }
     let framed = if rest.is_empty() { first } else { rest.freeze() };
     match length(&framed) {

@@ -2,6 +2,7 @@
 
 use super::Services;
 use super::panics::{Panicked, contain, response_to_panic};
+use super::window::{send_within_window, wait_for_capacity};
 use crate::grpc::answer::unless_cancelled;
 use crate::grpc::deadline::{time_limit, within};
 use crate::grpc::is_grpc;
@@ -12,14 +13,16 @@ use http_body::{Body as HttpBody, Frame};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
+use synod_memory::{FREE_BYTES_MAX, Pool};
 use tonic::body::Body;
 use tonic::codegen::http::header::CONTENT_LENGTH;
-use tonic::codegen::http::{HeaderValue, Method, Request, Response};
+use tonic::codegen::http::{Extensions, HeaderValue, Method, Request, Response};
 use tower::Service;
 
 /// Answers one request, unless its client cancels it first.
 pub(super) async fn handle(
     mut services: Services,
+    responses: Pool,
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
 ) {
@@ -40,11 +43,12 @@ pub(super) async fn handle(
     {
         head.headers.entry(CONTENT_LENGTH).or_insert_with(|| HeaderValue::from(length));
     }
+    let reserved = std::mem::take(&mut head.extensions);
     let ends = only_head || body.is_end_stream();
     // An error means that the client is gone. Dropping the body stops its source.
     if let Ok(mut stream) = respond.send_response(Response::from_parts(head, ()), ends)
         && !ends
-        && let Err(Panicked) = contain(&path, send(body, &mut stream)).await
+        && let Err(Panicked) = contain(&path, send(body, reserved, &mut stream, &responses)).await
     {
         // gRPC clients report it as `Internal`.
         stream.send_reset(Reason::INTERNAL_ERROR);
@@ -88,8 +92,13 @@ impl HttpBody for RequestBody {
 
 /// Sends a body as fast as the client reads it. A frame waits until the window has room for its
 /// beginning, and no other is made meanwhile. A stream without data reserves no room, which others
-/// would lack.
-async fn send(body: Body, stream: &mut SendStream<Bytes>) -> Result<(), h2::Error> {
+/// would lack. `reserved` has the memory that the service has reserved for making the first frame.
+async fn send(
+    body: Body,
+    mut reserved: Extensions,
+    stream: &mut SendStream<Bytes>,
+    responses: &Pool,
+) -> Result<(), h2::Error> {
     let mut body = pin!(body);
     loop {
         let frame = poll_fn(|context| match body.as_mut().poll_frame(context) {
@@ -102,10 +111,15 @@ async fn send(body: Body, stream: &mut SendStream<Bytes>) -> Result<(), h2::Erro
             return Ok(());
         };
         match frame.into_data() {
+            Ok(data) if data.len() > FREE_BYTES_MAX => {
+                let data = responses.charge(data.len()).attach(data);
+                reserved.clear();
+                send_within_window(stream, data, responses).await?;
+            }
             Ok(data) => {
                 let ends = body.is_end_stream();
                 if !data.is_empty() {
-                    poll_fn(|context| wait_for_capacity(stream, context)).await?;
+                    poll_fn(|context| wait_for_capacity(stream, 1, context)).await?;
                 }
                 stream.send_data(data, ends)?;
                 if ends {
@@ -119,19 +133,4 @@ async fn send(body: Body, stream: &mut SendStream<Bytes>) -> Result<(), h2::Erro
             }
         }
     }
-}
-
-/// Waits until the client's window has room for at least one byte.
-fn wait_for_capacity(
-    stream: &mut SendStream<Bytes>,
-    context: &mut Context<'_>,
-) -> Poll<Result<(), h2::Error>> {
-    stream.reserve_capacity(1);
-    while stream.capacity() == 0 {
-        match ready!(stream.poll_capacity(context)) {
-            Some(granted) => granted.map(drop)?,
-            None => return Poll::Ready(Err(Reason::CANCEL.into())),
-        }
-    }
-    Poll::Ready(Ok(()))
 }

@@ -5,9 +5,11 @@ use crate::accept::Accepted;
 use crate::limits::WRITE_BUFFER_BYTES_MAX;
 use crate::peer::Peer;
 use bytes::{Buf, BytesMut};
+use futures::future::BoxFuture;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use synod_memory::Pool;
 use synod_tls::Stream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 
@@ -33,6 +35,10 @@ pub(super) struct Connection {
     liveness: Activity,
     /// Whether the last write had to wait for the client.
     is_blocked: bool,
+    /// The memory that the responses to this client take.
+    responses: Option<Pool>,
+    /// Ends the connection while a write waits: see [`Pool::stalled`].
+    stall: Option<BoxFuture<'static, ()>>,
     /// The write buffer.
     write_buffer: BytesMut,
     /// The size of the write buffer when the other tasks last ran, in bytes.
@@ -52,6 +58,8 @@ impl From<Accepted> for Connection {
             activity: Activity::default(),
             liveness: Activity::default(),
             is_blocked: false,
+            responses: None,
+            stall: None,
             write_buffer: BytesMut::new(),
             buffered_bytes_before: 0,
             others_added: false,
@@ -61,6 +69,11 @@ impl From<Accepted> for Connection {
 }
 
 impl Connection {
+    /// The same, but it fails if its client stops reading while others lack memory of this pool.
+    pub(super) fn sending_from(self, responses: Pool) -> Self {
+        Self { responses: Some(responses), ..self }
+    }
+
     /// Who is at the other end.
     pub(super) fn peer(&self) -> Peer {
         self.peer.clone()
@@ -115,6 +128,17 @@ impl Connection {
             if std::mem::replace(&mut self.is_blocked, written.is_pending()) && written.is_ready() {
                 self.liveness.note();
             }
+            if let Some(pool) = self.responses.as_ref().filter(|_| written.is_pending()) {
+                let pool = pool.clone();
+                let stall =
+                    self.stall.get_or_insert_with(|| Box::pin(async move { pool.stalled().await }));
+                ready!(stall.as_mut().poll(context));
+                self.stall = None;
+                return Poll::Ready(Err(io::Error::other(
+                    "the client does not read, and others lack memory",
+                )));
+            }
+            self.stall = None;
             match ready!(written)? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 sent => self.write_buffer.advance(sent),

@@ -35,7 +35,7 @@ pub(super) async fn serve(
         pin!(until_unresponsive(pings, activity, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT));
     let mut closed = pin!(closing.signal());
     let mut is_closing = false;
-    let Handlers { fast_path, services } = handlers;
+    let Handlers { fast_path, services, responses } = handlers;
     // The calls that this task answers. Open streams limit their number.
     let mut calls = FuturesUnordered::new();
     let start = move |mut request: Request<RecvStream>, respond, calls: &FuturesUnordered<_>| {
@@ -45,7 +45,12 @@ pub(super) async fn serve(
             }
             None => {
                 request.extensions_mut().insert(peer.clone());
-                drop(tokio::spawn(body::handle(services.clone(), request, respond)));
+                drop(tokio::spawn(body::handle(
+                    services.clone(),
+                    responses.clone(),
+                    request,
+                    respond,
+                )));
             }
         }
     };

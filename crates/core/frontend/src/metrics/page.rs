@@ -3,6 +3,7 @@
 use super::calls::{self, CODE_NAMES};
 use super::{Metrics, peers, read};
 use synod_access::{Access, KeySpace, NodeMetrics, StageDurations};
+use synod_memory::{Memory, Pool};
 use synod_metrics::{Text, process};
 
 /// The member whose state the page reports.
@@ -28,6 +29,7 @@ pub(crate) fn write(metrics: &Metrics, member: Member<'_>, key_spaces: &[KeySpac
     write_alarms(&mut text, member.node);
     write_transactions(&mut text, &counters);
     write_key_spaces(&mut text, key_spaces);
+    write_memory(&mut text, &member.node.environment().memory);
     write_port(&mut text, metrics);
     write_calls(&mut text, metrics);
     metrics.shared.node.write(&mut text, |key_space| metrics.covers(key_space));
@@ -174,6 +176,24 @@ fn write_key_spaces(text: &mut Text, key_spaces: &[KeySpace]) {
     gauge("synod_keyspace_size_bytes", "Size of one replica of the key space.", |it| it.used_bytes);
     let help = "Quota of the key space; 0 if that of the members counts.";
     gauge("synod_keyspace_quota_bytes", help, |it| it.quota_bytes.unwrap_or(0));
+}
+
+fn write_memory(text: &mut Text, memory: &Memory) {
+    let help = "Memory that sizes this member's queues, caches and pools, in bytes.";
+    text.single("synod_memory_budget_bytes", "gauge", help, memory.budget.bytes());
+    let mut gauge = |name, help, value: fn(&Pool) -> usize| {
+        text.family(name, "gauge", help);
+        for (label, pool) in memory.pools() {
+            text.sample(name, &[("pool", label)], value(pool) as u64);
+        }
+    };
+    gauge(
+        "synod_memory_pool_limit_bytes",
+        "Size of a pool of memory for clients.",
+        Pool::limit_bytes,
+    );
+    gauge("synod_memory_pool_used_bytes", "Bytes of the pool that are reserved.", Pool::used_bytes);
+    gauge("synod_memory_pool_waiting", "Requests that wait for the pool.", Pool::waiting);
 }
 
 fn write_port(text: &mut Text, metrics: &Metrics) {

@@ -4,9 +4,7 @@ use super::keeper::{CommandResult, SharedKeeper};
 use super::pool::Next;
 use super::{ApplyTask, ApplyThreads, RemovedHistory};
 use crate::departure::Leftover;
-use crate::limits::{
-    BACKGROUND_STEPS, ENGINE_MEMORY_BYTES_MAX, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL,
-};
+use crate::limits::{BACKGROUND_STEPS, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL};
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
 use crate::trace_point;
@@ -168,7 +166,7 @@ impl StateMachine {
             return false;
         }
         // A damaged engine may never flush again.
-        let is_full = threads.engines.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX
+        let is_full = threads.engines.unflushed_bytes() > threads.tuning.engine_bytes_max()
             && self.engine.damage().is_none();
         self.bytes_with_space = if is_full { 0 } else { own };
         is_full

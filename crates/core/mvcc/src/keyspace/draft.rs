@@ -207,7 +207,7 @@ impl<'a> Draft<'a> {
     /// The state before the entry, to read ranges from.
     fn stored(&mut self) -> Selection<'_> {
         let (layout, newest, counts) = (self.layout, self.before.revision, self.counts);
-        Selection { view: self.view(), layout, newest, counts }
+        Selection { view: self.view(), layout, newest, counts, meter: None }
     }
 
     /// Writes a key whose current value is `previous`.

@@ -2,6 +2,7 @@
 
 use super::compare::GoesOn;
 use super::live::{LiveKeys, LiveRecord, newest_at};
+use super::meter::{ReadMeter, keep};
 use super::past::LaterChanges;
 use crate::key_counts::KeyCounts;
 use crate::layout::Layout;
@@ -20,18 +21,36 @@ pub(crate) struct Selection<'a> {
     pub(crate) newest: Revision,
     /// The number of keys at that revision.
     pub(crate) counts: &'a KeyCounts,
+    pub(crate) meter: Option<&'a dyn ReadMeter>,
 }
 
 impl Selection<'_> {
     /// Reads a range at a revision that can be read.
     pub(crate) fn read(&self, range: &Range, at: Revision) -> Result<RangeReply, Fatal> {
         if range.range.end == RangeEnd::Single {
-            return Ok(select(self.single(&range.range, at)?, range));
+            return Ok(
+                self.of_one(newest_at(self.view, self.layout, &range.range.start, at)?, range)
+            );
         }
-        if range.needs_everything() {
-            return Ok(select(self.all(&range.range, at)?, range));
+        if !range.needs_everything() {
+            return self.first(range, at);
         }
-        self.first(range, at)
+        let mut keys = Vec::new();
+        for found in self.live(&range.range, at) {
+            if !keep(self.meter, needed(found?.key_value()?, range), &mut keys) {
+                break;
+            }
+        }
+        Ok(select(keys, range))
+    }
+
+    /// The reply for a range of one key.
+    pub(crate) fn of_one(&self, found: Option<KeyValue>, range: &Range) -> RangeReply {
+        let mut keys = Vec::with_capacity(found.iter().len());
+        if let Some(kv) = found {
+            keep(self.meter, needed(kv, range), &mut keys);
+        }
+        select(keys, range)
     }
 
     /// Reads a range of one key, as a list.
@@ -87,7 +106,8 @@ impl Selection<'_> {
     /// Reads the first keys, up to the limit, and counts the rest: blocks whose number of keys is
     /// known at once, others key by key.
     fn first(&self, range: &Range, at: Revision) -> Result<RangeReply, Fatal> {
-        let mut page = Page { range, keys: Vec::new(), count: 0 };
+        let mut page =
+            Page { range, meter: self.meter, keys: Vec::new(), count: 0, is_stopped: false };
         let mut live = LiveKeys::new(self.view, self.layout, &range.range, at);
         let Some(mut later) = LaterChanges::read(self, &range.range, at)? else {
             page.read(&mut live, &range.range, None)?;
@@ -144,14 +164,19 @@ impl Selection<'_> {
 /// The first keys of a range, and the number of all.
 struct Page<'a> {
     range: &'a Range,
+    meter: Option<&'a dyn ReadMeter>,
     keys: Vec<KeyValue>,
     count: u64,
+    /// Whether the meter wants no more keys.
+    is_stopped: bool,
 }
 
 impl Page<'_> {
     /// Whether further keys only have to be counted.
     fn is_full(&self) -> bool {
-        self.range.count_only || (self.range.limit != 0 && self.count >= self.range.limit)
+        self.is_stopped
+            || self.range.count_only
+            || (self.range.limit != 0 && self.count >= self.range.limit)
     }
 
     /// Adds the keys of a part. If their number is known, reads no more of them than the page takes.
@@ -171,7 +196,8 @@ impl Page<'_> {
             let Some(found) = live.next() else { break };
             let found = found?;
             if !self.is_full() {
-                self.keys.push(found.key_value()?);
+                let kv = needed(found.key_value()?, self.range);
+                self.is_stopped = !keep(self.meter, kv, &mut self.keys);
             }
             self.count += 1;
         }
@@ -202,6 +228,16 @@ pub(crate) fn select(mut keys: Vec<KeyValue>, range: &Range) -> RangeReply {
     }
     strip_values(&mut keys, range);
     RangeReply { keys, more, count }
+}
+
+/// Drops a value as soon as it is read, unless the reply has it or is sorted by it.
+fn needed(kv: KeyValue, range: &Range) -> KeyValue {
+    let is_needed = !range.count_only && (!range.keys_only || range.sort_by == SortBy::Value);
+    if is_needed {
+        return kv;
+    }
+    // The key may share its allocation with the value.
+    KeyValue { key: Bytes::copy_from_slice(&kv.key), value: Bytes::new(), ..kv }
 }
 
 fn strip_values(keys: &mut [KeyValue], range: &Range) {

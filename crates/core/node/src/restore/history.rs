@@ -1,7 +1,7 @@
 //! Builds a key space from the history of another one, such as that of an etcd.
 
 use super::{FirstMember, GENERATION, RestoreError, RestoredCluster};
-use crate::limits::ENGINE_MEMORY_BYTES_MAX;
+use crate::limits::WRITE_BUFFER_BYTES_DEFAULT;
 use bytes::Bytes;
 use std::error::Error;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ where
 
 fn limit_memory(engine: &dyn Engine) -> Result<(), RestoreError> {
     match engine.unflushed_bytes() {
-        0..=ENGINE_MEMORY_BYTES_MAX => Ok(()),
+        bytes if bytes <= WRITE_BUFFER_BYTES_DEFAULT as u64 => Ok(()),
         _ => engine.flush().map_err(RestoreError::engine),
     }
 }

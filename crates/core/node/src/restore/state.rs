@@ -2,7 +2,7 @@
 
 use super::history::apply;
 use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, RestoredService};
-use crate::limits::{ENGINE_MEMORY_BYTES_MAX, SNAPSHOT_CHUNK_BYTES};
+use crate::limits::{SNAPSHOT_CHUNK_BYTES, WRITE_BUFFER_BYTES_DEFAULT};
 use bytes::Bytes;
 use std::error::Error;
 use std::sync::Arc;
@@ -125,7 +125,7 @@ pub(crate) fn import_state<E: Error + Send + Sync + 'static>(
         if chunk.last || bytes >= SNAPSHOT_CHUNK_BYTES {
             importer.add(std::mem::replace(&mut chunk, empty(key)))?;
             bytes = 0;
-            if engine.unflushed_bytes() > ENGINE_MEMORY_BYTES_MAX {
+            if engine.unflushed_bytes() > WRITE_BUFFER_BYTES_DEFAULT as u64 {
                 engine.flush().map_err(RestoreError::engine)?;
             }
         }

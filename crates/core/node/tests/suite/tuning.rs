@@ -20,6 +20,7 @@ const LEAST: Tuning = Tuning {
     apply_threads: 1,
     batch_bytes: 1,
     flush_bytes: 64 << 10,
+    write_buffer_bytes: 32 << 20,
 };
 
 /// The content of all tables.

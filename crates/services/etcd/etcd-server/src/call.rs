@@ -10,6 +10,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_access::{Access, Leadership, Member, Status as MemberStatus};
+use synod_memory::Pool;
 use synod_mvcc::{Command, ReadError, Reader, Refusal, Reply, Revision};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -58,6 +59,11 @@ impl Call {
     /// Refuses a request that demands a leader if none is known.
     pub(crate) fn check_leader(&self, metadata: &MetadataMap) -> Result<(), Status> {
         check_leader(self, metadata)
+    }
+
+    /// The memory for responses.
+    pub(crate) fn responses(&self) -> &Pool {
+        &self.access.environment().memory.etcd_responses
     }
 
     /// The local state as of now, as far as the user may read it.

@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use prost::Message;
 use synod_access::Access;
 use synod_frontend::grpc::{UnaryCalls, framed};
+use synod_memory::Reservation;
 use synod_metrics::stages::{Stages, charge, measure};
 use tokio::task::JoinSet;
 use tonic::Status;
@@ -62,20 +63,20 @@ impl UnaryCalls for KvCalls {
         Ok(match Call::at(path).expect("the port has asked whether it is one") {
             Call::Put => {
                 let request = decoded(message)?;
-                Box::pin(async move { framed(&kv::put(&base, request).await?) })
+                Box::pin(async move { charged(&base, kv::put(&base, request).await?) })
             }
             Call::Range => {
                 let request: RangeRequest = decoded(message)?;
                 let is_large = !request.range_end.is_empty();
                 spawn_if_large(
                     is_large,
-                    Box::pin(async move { framed(&kv::range(&base, request).await?) }),
+                    Box::pin(async move { reserved(kv::range(&base, request).await?) }),
                 )
             }
             Call::DeleteRange => {
                 let request: DeleteRangeRequest = decoded(message)?;
                 let is_large = !request.range_end.is_empty();
-                let answer = async move { framed(&kv::delete_range(&base, request).await?) };
+                let answer = async move { charged(&base, kv::delete_range(&base, request).await?) };
                 spawn_if_large(is_large, Box::pin(answer))
             }
             Call::Txn => {
@@ -83,11 +84,23 @@ impl UnaryCalls for KvCalls {
                 let is_large = names_ranges(&request);
                 spawn_if_large(
                     is_large,
-                    Box::pin(async move { framed(&kv::txn(&base, request).await?) }),
+                    Box::pin(async move { reserved(kv::txn(&base, request).await?) }),
                 )
             }
         })
     }
+}
+
+/// Frames a response, whose bytes keep its reservation until they are sent.
+fn reserved((message, reservation): (impl Message, Reservation)) -> Result<Bytes, Status> {
+    let bytes = framed(&message)?;
+    drop(message);
+    Ok(reservation.attach(bytes))
+}
+
+/// Frames the response to a write, which cannot wait for memory because the write has happened.
+fn charged(call: &crate::call::Call, message: impl Message) -> Result<Bytes, Status> {
+    reserved((message, call.responses().charge(0)))
 }
 
 /// Runs a call that may have a large answer in a task of its own, so that the other calls of the

@@ -18,15 +18,19 @@ mod refusal;
 use crate::limits::{CONCURRENT_LARGE_BODIES_MAX, GATEWAY_METADATA_MAX, LARGE_BODY_BYTES};
 use bytes::Bytes;
 use frames::framed;
+use http_body::Body as _;
 use http_body_util::{BodyExt, Full};
 use input::MessageStream;
 use lines::JsonLines;
 use methods::Method;
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 use std::sync::Arc;
+use synod_frontend::grpc::out_of_memory;
 use synod_frontend::http::Services;
 use synod_frontend::{Peer, reply};
+use synod_memory::{Memory, WAIT_TIMEOUT};
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::header::{AUTHORIZATION, CONTENT_TYPE, TE};
 use tonic::codegen::http::request::Parts;
@@ -54,13 +58,14 @@ pub(crate) struct Gateway {
     body_bytes: usize,
     /// Limits the parsing of large bodies, which takes many times their size.
     large_bodies: Arc<Semaphore>,
+    memory: Arc<Memory>,
 }
 
 impl Gateway {
     /// A gateway to services that accept messages of `message_bytes`.
-    pub(crate) fn new(message_bytes: usize) -> Self {
+    pub(crate) fn new(message_bytes: usize, memory: Memory) -> Self {
         let large_bodies = Arc::new(Semaphore::new(CONCURRENT_LARGE_BODIES_MAX));
-        Self { body_bytes: message_bytes.saturating_mul(2), large_bodies }
+        Self { body_bytes: message_bytes.saturating_mul(2), large_bodies, memory: Arc::new(memory) }
     }
 
     /// Answers HTTP requests with calls to `grpc`.
@@ -103,6 +108,9 @@ impl Gateway {
         body: Body,
         grpc: Services,
     ) -> Result<Response<Body>, Status> {
+        let bytes = body.size_hint().lower().min(self.body_bytes as u64) as usize;
+        let reserved = timeout(WAIT_TIMEOUT, self.memory.etcd_requests.reserve(2 * bytes)).await;
+        let _reserved = reserved.map_err(|_| out_of_memory())?;
         let message = self.message(&method.descriptor.input(), body).await?;
         let request = call(method, parts, Body::new(Full::new(message)));
         let Ok(response) = grpc.oneshot(request).await;
@@ -113,6 +121,7 @@ impl Gateway {
         let body = body.collect().await?;
         refusal::status_of(body.trailers().unwrap_or(&head.headers))?;
         let json = json(method.descriptor.output(), &body.to_bytes());
+        let json = self.memory.etcd_responses.charge(0).attach(json.into());
         Ok(success(reply::json(StatusCode::OK, json), &head.headers))
     }
 

@@ -10,10 +10,15 @@ use crate::errors::refusal;
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::range_stream::{self, Chunks};
+use crate::response_memory::within_pool;
 use crate::service_base::ServiceBase;
 use crate::usage;
 use crate::validate;
-use synod_mvcc::{Command, RangeEnd, Reader, Reply, Revision, Txn, TxnReply};
+use std::sync::Arc;
+use synod_memory::Reservation;
+use synod_mvcc::{
+    Command, Range, RangeEnd, RangeReply, ReadMeter, Reader, Reply, Revision, Txn, TxnReply,
+};
 use tonic::{Request, Response, Status};
 
 /// The service.
@@ -26,7 +31,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        range(&call, request).await.map(Response::new)
+        range(&call, request).await.map(reserved)
     }
 
     type RangeStreamStream = Chunks;
@@ -38,7 +43,7 @@ impl pb::kv_server::Kv for Kv {
         let (call, request) = self.0.admit_stream(request).await?;
         validate::range_stream(&request)?;
         let chunks = if request.count_only {
-            range_stream::whole(read_range(&call, request).await?)
+            range_stream::whole(read_range(&call, request).await?.0)
         } else {
             range_stream::open(call, request).await?
         };
@@ -66,7 +71,7 @@ impl pb::kv_server::Kv for Kv {
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
-        txn(&call, request).await.map(Response::new)
+        txn(&call, request).await.map(reserved)
     }
 
     async fn compact(
@@ -80,10 +85,17 @@ impl pb::kv_server::Kv for Kv {
     }
 }
 
+/// The port keeps the reservation until the message is encoded.
+fn reserved<T>((message, reservation): (T, Reservation)) -> Response<T> {
+    let mut response = Response::new(message);
+    response.extensions_mut().insert(Arc::new(reservation));
+    response
+}
+
 pub(crate) async fn range(
     call: &Call,
     request: pb::RangeRequest,
-) -> Result<pb::RangeResponse, Status> {
+) -> Result<(pb::RangeResponse, Reservation), Status> {
     validate::range(&request)?;
     read_range(call, request).await
 }
@@ -107,53 +119,78 @@ pub(crate) async fn delete_range(
     Ok(convert::delete_reply(reply, header::at(call, revision)))
 }
 
-pub(crate) async fn txn(call: &Call, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
+pub(crate) async fn txn(
+    call: &Call,
+    request: pb::TxnRequest,
+) -> Result<(pb::TxnResponse, Reservation), Status> {
     validate::txn(&request, &call.limits)?;
     validate::size(&request, &call.limits)?;
     let serializable = convert::is_serializable(&request);
     let txn = convert::txn(request);
     txn.check_duplicates().map_err(refusal)?;
     let recorded = call.usage.is_recorded().then(|| Box::new(txn.clone()));
-    let (reply, revision) = if txn.is_read_only() {
-        read_txn(call, txn, serializable).await?
+    let ((reply, revision), reservation) = if txn.is_read_only() {
+        within_pool(call, |meter| read_txn(call, txn.clone(), serializable, meter)).await?
     } else {
-        write_txn(call, txn).await?
+        (write_txn(call, txn).await?, call.responses().charge(0))
     };
     if let Some(txn) = recorded {
         usage::record_txn(call, &txn, &reply);
     }
-    Ok(convert::txn_reply(reply, revision, header::at(call, revision)))
+    Ok((convert::txn_reply(reply, revision, header::at(call, revision)), reservation))
 }
 
-async fn read_range(call: &Call, request: pb::RangeRequest) -> Result<pb::RangeResponse, Status> {
+async fn read_range(
+    call: &Call,
+    request: pb::RangeRequest,
+) -> Result<(pb::RangeResponse, Reservation), Status> {
     let serializable = request.serializable;
     let range = convert::range(request);
-    let small = range.range.end == RangeEnd::Single;
-    let recorded = (!small && call.usage.is_recorded()).then(|| Box::new(range.clone()));
-    let (reply, revision) = if serializable {
-        let read = move |reader: &Reader| (reader.range_stale(&range), reader.revision());
-        let (reply, revision) = call.read(small, read).await?;
-        (reply.map_err(|error| call.read_error(error))?, revision)
-    } else {
-        call.read_newest(small, range, |reader, range| reader.range(range)).await?
-    };
-    if let Some(range) = recorded {
+    let ((reply, revision), reservation) =
+        within_pool(call, |meter| read_keys(call, range.clone(), serializable, meter)).await?;
+    if range.range.end != RangeEnd::Single && call.usage.is_recorded() {
         usage::record_range(call, &range, &reply);
     }
-    Ok(convert::range_reply(reply, header::at(call, revision)))
+    Ok((convert::range_reply(reply, header::at(call, revision)), reservation))
+}
+
+async fn read_keys(
+    call: &Call,
+    range: Range,
+    serializable: bool,
+    meter: Arc<dyn ReadMeter>,
+) -> Result<(RangeReply, Revision), Status> {
+    let small = range.range.end == RangeEnd::Single;
+    if serializable {
+        let read =
+            move |reader: &Reader| (reader.metered(meter).range_stale(&range), reader.revision());
+        let (reply, revision) = call.read(small, read).await?;
+        Ok((reply.map_err(|error| call.read_error(error))?, revision))
+    } else {
+        call.read_newest(small, (range, meter), |reader, (range, meter)| {
+            reader.metered(Arc::clone(meter)).range(range)
+        })
+        .await
+    }
 }
 
 async fn read_txn(
     call: &Call,
     txn: Txn,
     serializable: bool,
+    meter: Arc<dyn ReadMeter>,
 ) -> Result<(TxnReply, Revision), Status> {
     if serializable {
-        let read = move |reader: &Reader| (reader.read_only_txn_stale(&txn), reader.revision());
+        let read = move |reader: &Reader| {
+            (reader.metered(meter).read_only_txn_stale(&txn), reader.revision())
+        };
         let (reply, revision) = call.read(false, read).await?;
         Ok((reply.map_err(|error| call.read_error(error))?, revision))
     } else {
-        call.read_newest(false, txn, |reader, txn| reader.read_only_txn(txn)).await
+        call.read_newest(false, (txn, meter), |reader, (txn, meter)| {
+            reader.metered(Arc::clone(meter)).read_only_txn(txn)
+        })
+        .await
     }
 }
 

@@ -41,6 +41,7 @@ pub mod limits;
 mod maintenance;
 mod queue;
 mod range_stream;
+mod response_memory;
 mod server;
 mod service_base;
 mod snapshot;

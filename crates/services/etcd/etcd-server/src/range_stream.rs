@@ -79,6 +79,8 @@ impl List {
         mut self,
         base: &Call,
     ) -> Result<(pb::RangeStreamResponse, Option<Self>), Status> {
+        // The port counts the chunk once it is encoded.
+        let _reserved = base.responses().reserve(2 * self.chunk_bytes).await;
         let confirmed = !self.serializable && self.newest.is_none();
         let small = self.rest.range.end == RangeEnd::Single;
         let ((mut reply, is_last), revision) = base

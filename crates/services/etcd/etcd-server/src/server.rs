@@ -102,12 +102,19 @@ pub fn serve_with(
     let locks = LockPort::new(base.clone());
     let routes = extend(routes(&base, &locks), &base, &locks);
     let grpc = grpc::services(routes.clone(), &frontend, DIALECT, message_bytes_max);
-    let mut services = pages.before(grpc.clone(), Gateway::new(message_bytes_max).before(grpc));
+    let mut services = pages.before(
+        grpc.clone(),
+        Gateway::new(message_bytes_max, frontend.memory.clone()).before(grpc),
+    );
     if let Some(Site(before)) = frontend.extensions.get() {
         let calls = grpc::uncounted_services(routes, &frontend, DIALECT);
         services = before(frontend.clone(), calls, services);
     }
-    let closing = frontend.closing.clone();
+    let (closing, responses) = (frontend.closing.clone(), frontend.memory.etcd_responses.clone());
     let fast_path = FastPath { calls: Box::new(KvCalls(base)), frontend, message_bytes_max };
-    http::serve(port, Handlers { fast_path: Some(Arc::new(fast_path)), services }, closing)
+    http::serve(
+        port,
+        Handlers { fast_path: Some(Arc::new(fast_path)), services, responses },
+        closing,
+    )
 }

@@ -169,6 +169,7 @@ impl Session {
 
     /// The next message, if there is one.
     async fn next_message(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
+        self.base.responses().until_within_limit().await;
         let reader = self.reader().await?;
         match self.stream.poll(&reader).map_err(|reason| fatal(&reason))? {
             WatchPoll::Message(message) => {

@@ -23,11 +23,8 @@ pub const RESERVE_DIVISOR: u64 = 20;
 /// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
 pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 
-/// The number of downloads on one node. Each holds a few hundred KiB.
+/// The number of downloads on a node with an ample memory budget. Each holds a few hundred KiB.
 pub const DOWNLOADS_MAX: usize = 512;
-
-/// The memory of the chunks that uploads are filling, in bytes: enough for about 290 uploads at once.
-pub const FILLING_BYTES_MAX: usize = 112 << 20;
 
 /// The memory of the chunks on their way to the stores, in bytes. It covers the time of a sync at the speed of a fast network.
 pub(crate) const SENDING_BYTES_MAX: usize = 32 << 20;

@@ -4,15 +4,16 @@
 //! are, so slow clients cannot use the memory up. A full buffer moves to a second budget, which does not depend on clients.
 
 use crate::Error;
-use crate::limits::{DOWNLOADS_MAX, FILLING_BYTES_MAX, SENDING_BYTES_MAX, WAIT_TIMEOUT};
+use crate::limits::{DOWNLOADS_MAX, SENDING_BYTES_MAX, WAIT_TIMEOUT};
 use std::sync::Arc;
 use synod_chunk_store::{BLOCK_BYTES, CHUNK_BYTES_MAX};
+use synod_memory::{Pool, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 #[derive(Debug)]
 pub(crate) struct Memory {
-    filling: Budget,
+    filling: Pool,
     pub(crate) sending: Budget,
     /// One permit for each thread that may hash.
     pub(crate) hashing: Budget,
@@ -38,24 +39,20 @@ impl Budget {
         Arc::clone(&self.left).acquire_many_owned(amount).await.expect("it is never closed")
     }
 
-    async fn take_soon(&self, amount: usize) -> Result<Share, Error> {
-        timeout(WAIT_TIMEOUT, self.take(amount)).await.map_err(|_| Error::Busy)
-    }
-
     fn used(&self) -> usize {
         self.total - self.left.available_permits()
     }
 }
 
 impl Memory {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(of_node: &synod_memory::Memory) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            filling: Budget::new(FILLING_BYTES_MAX),
-            sending: Budget::new(SENDING_BYTES_MAX),
+            filling: of_node.uploads.clone(),
+            sending: Budget::new(of_node.budget.scaled(SENDING_BYTES_MAX)),
             // One core stays with consensus and the other clients.
             hashing: Budget::new(cores.max(2) - 1),
-            downloads: Budget::new(DOWNLOADS_MAX),
+            downloads: Budget::new(of_node.budget.scaled(DOWNLOADS_MAX)),
         }
     }
 
@@ -65,18 +62,20 @@ impl Memory {
         &self,
         size: u64,
         piece_bytes: usize,
-    ) -> Result<(usize, Share), Error> {
-        let chunk_bytes = match self.filling.used() >> 20 {
-            0..16 if piece_bytes >= CHUNK_BYTES_MAX => CHUNK_BYTES_MAX,
-            0..48 if piece_bytes >= CHUNK_BYTES_MAX / 4 => CHUNK_BYTES_MAX / 4,
+    ) -> Result<(usize, Reservation), Error> {
+        let used_eighths = self.filling.used_bytes() / (self.filling.limit_bytes() / 8);
+        let chunk_bytes = match used_eighths {
+            0 if piece_bytes >= CHUNK_BYTES_MAX => CHUNK_BYTES_MAX,
+            0..3 if piece_bytes >= CHUNK_BYTES_MAX / 4 => CHUNK_BYTES_MAX / 4,
             _ => CHUNK_BYTES_MAX / 16,
         };
         let buffer_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(chunk_bytes);
-        Ok((chunk_bytes, self.filling.take_soon(buffer_bytes).await?))
+        let reserved = timeout(WAIT_TIMEOUT, self.filling.reserve(buffer_bytes)).await;
+        Ok((chunk_bytes, reserved.map_err(|_| Error::Busy)?))
     }
 
     pub(crate) async fn begin_download(&self) -> Result<Share, Error> {
-        self.downloads.take_soon(1).await
+        timeout(WAIT_TIMEOUT, self.downloads.take(1)).await.map_err(|_| Error::Busy)
     }
 
     /// How many blocks a download reads at a time. Few downloads get large reads, which cost less CPU time.
@@ -96,11 +95,11 @@ mod tests {
 
     #[tokio::test]
     async fn hundreds_of_stalled_uploads_leave_space_for_another() {
-        let memory = Memory::new();
+        let memory = Memory::new(&synod_memory::Memory::default());
         let mut begin =
             || tokio::task::unconstrained(memory.begin_upload(u64::MAX, usize::MAX)).now_or_never();
         let stalled: Vec<_> = std::iter::from_fn(&mut begin).map(Result::unwrap).collect();
-        assert_eq!((stalled[0].0, stalled.len()), (CHUNK_BYTES_MAX, 292));
+        assert_eq!((stalled[0].0, stalled.len()), (CHUNK_BYTES_MAX, 330));
         drop(stalled);
         assert_eq!(begin().unwrap().unwrap().0, CHUNK_BYTES_MAX);
     }

@@ -6,7 +6,6 @@
 
 use crate::files::writing;
 use crate::limits::{INLINE_BYTES_MAX, PIECE_BYTES_MAX};
-use crate::memory::Share;
 use crate::send::{ChunkSender, check_space, choose_slot};
 use crate::shared::blocking;
 use crate::writers::LeasedKey;
@@ -19,6 +18,7 @@ use synod_chunk_store::{Blocks, Buffer, CHUNK_BYTES_MAX};
 use synod_files_rules::{
     Algorithm, Blob, Content, Digests, Hasher, Name, Object, Piece, PieceId, PutOptions, Refusal,
 };
+use synod_memory::Reservation;
 
 /// So few bytes are hashed faster than another thread is woken.
 const HASHED_IN_PLACE_BYTES_MAX: usize = 16 << 10;
@@ -43,7 +43,7 @@ pub struct Put<T> {
     /// `None` while a chunk is being hashed.
     hasher: Option<Hasher>,
     /// `None` for bytes that are stored with the metadata.
-    sender: Option<(ChunkSender, Share)>,
+    sender: Option<(ChunkSender, Reservation)>,
 }
 
 /// The bytes of a put, once they are safe. The protocol verifies [`Written::digests`], and commits.

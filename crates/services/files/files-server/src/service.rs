@@ -13,7 +13,8 @@ use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{AccessControl, Peers};
+use synod_access::{AccessControl, Context, Peers};
+use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -82,7 +83,9 @@ impl FilesService {
             backlog: repair::Backlog::default(),
             writers: crate::writers::Writers::default(),
             key_locks: crate::key_locks::KeyLocks::default(),
-            memory: Memory::new(),
+            memory: Memory::new(
+                &access_control.as_node(Context::new(GroupId::META)).environment().memory,
+            ),
             is_stopping: watch::Sender::new(false),
         });
         let mut service =

@@ -10,6 +10,7 @@ use synod_kafka_rules::Error;
 use synod_kafka_rules::brokers::Broker;
 use synod_kafka_rules::topics::{Topic, unknown_topic};
 use synod_kafka_wire::{ErrorCode, RequestHeader};
+use synod_memory::Pool;
 use synod_partitions::PartitionId;
 
 /// Who asks, and in which version.
@@ -24,6 +25,11 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    /// The memory for responses.
+    pub(crate) fn responses(&self) -> &Pool {
+        &self.access.environment().memory.kafka_responses
+    }
+
     /// The coordinator of consumer groups, if there is one now.
     pub(crate) async fn coordinator(&self) -> Option<Broker> {
         self.streams.coordinator(self.is_encrypted).await

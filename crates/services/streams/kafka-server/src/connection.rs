@@ -6,7 +6,7 @@
 use crate::append_queue::AppendQueues;
 use crate::dispatch::dispatch;
 use crate::errors::of_topics;
-use crate::frames::{FrameMemory, Frames, Reservation, invalid};
+use crate::frames::{Frames, Reservation, invalid};
 use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, FRAME_TIMEOUT, REQUESTS_IN_FLIGHT_MAX};
 use crate::login::Login;
 use crate::{Call, Streams, audit, produce};
@@ -21,6 +21,7 @@ use synod_access::AuditedRequest;
 use synod_frontend::{Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId};
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
 use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
+use synod_memory::Pool;
 use synod_tls::Stream;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
 use tokio::sync::mpsc;
@@ -32,7 +33,6 @@ pub(crate) struct Port {
     pub(crate) frontend: Frontend,
     pub(crate) streams: Streams,
     pub(crate) counters: Arc<ProtocolCounters>,
-    pub(crate) memory: FrameMemory,
 }
 
 /// Yields the parts of a response; none if the client expects none. An error closes the connection.
@@ -72,12 +72,13 @@ async fn serve_requests(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
     let (peer, address) = (accepted.peer(), accepted.stream.socket().peer_addr()?);
     let (input, output) = tokio::io::split(accepted.stream);
     let (mut frames, closing) =
-        (Frames::new(input, port.memory.clone()), port.frontend.closing.clone());
-    let login = Login::new(&port.frontend, &peer);
+        (Frames::new(input, port.frontend.memory.clone()), port.frontend.closing.clone());
+    let (login, memory) =
+        (Login::new(&port.frontend, &peer), port.frontend.memory.kafka_responses.clone());
     let mut connection =
         Connection { port, peer, login, appends: AppendQueues::default(), client_id: None };
     let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT_MAX);
-    let mut writing = std::pin::pin!(write_responses(output, receiver));
+    let mut writing = std::pin::pin!(write_responses(output, receiver, &memory));
     let (result, is_writing) = tokio::select! {
         read = connection.read_requests(&mut frames, sender) => (read, true),
         written = &mut writing => (written, false),
@@ -225,22 +226,25 @@ impl Connection {
 async fn write_responses(
     output: WriteHalf<Stream>,
     mut responses: mpsc::Receiver<(Pending, Reservation)>,
+    memory: &Pool,
 ) -> io::Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
     // A client that has gone must not cancel its remaining requests.
     let mut written = Ok(());
     while let Some((mut pending, reservation)) =
-        flushed(&mut output, &mut written, responses.recv()).await?
+        flushed(&mut output, &mut written, memory, responses.recv()).await?
     {
-        let parts = flushed(&mut output, &mut written, &mut pending).await?;
+        let parts = flushed(&mut output, &mut written, memory, &mut pending).await?;
         drop(reservation);
         if parts.is_err() {
-            in_time(output.flush()).await??;
+            in_time(memory, output.flush()).await??;
         }
-        for mut part in parts? {
+        let parts = parts?;
+        let _charged = memory.charge(parts.iter().map(Bytes::len).sum());
+        for mut part in parts {
             // Each write has its own timeout, so a slow client that keeps reading stays.
             while written.is_ok() && !part.is_empty() {
-                written = in_time(output.write_buf(&mut part)).await?.map(drop);
+                written = in_time(memory, output.write_buf(&mut part)).await?.map(drop);
             }
         }
     }
@@ -248,16 +252,21 @@ async fn write_responses(
     output.shutdown().await
 }
 
-/// A client that reads nothing would keep the memory of its further requests from all others.
-async fn in_time<T>(write: impl Future<Output = T>) -> io::Result<T> {
+/// A client that reads nothing would keep the memory of its response and of its further requests from all others.
+async fn in_time<T>(memory: &Pool, write: impl Future<Output = T>) -> io::Result<T> {
     let late = |_| invalid(format!("it has not read a response in {FRAME_TIMEOUT:?}"));
-    timeout(FRAME_TIMEOUT, write).await.map_err(late)
+    tokio::select! {
+        biased;
+        written = timeout(FRAME_TIMEOUT, write) => written.map_err(late),
+        () = memory.stalled() => Err(invalid("it does not read its response, and other clients lack memory".to_owned())),
+    }
 }
 
 /// Awaits `next`, and sends what is buffered unless it is ready at once: responses that are ready together share a write.
 async fn flushed<T>(
     output: &mut BufWriter<WriteHalf<Stream>>,
     written: &mut io::Result<()>,
+    memory: &Pool,
     next: impl Future<Output = T>,
 ) -> io::Result<T> {
     let mut next = std::pin::pin!(next);
@@ -265,7 +274,7 @@ async fn flushed<T>(
         return Ok(result);
     }
     if written.is_ok() {
-        *written = in_time(output.flush()).await?;
+        *written = in_time(memory, output.flush()).await?;
     }
     Ok(next.await)
 }

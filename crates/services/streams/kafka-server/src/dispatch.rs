@@ -8,6 +8,17 @@ use synod_kafka_wire::{Request, Response};
 /// Runs any request but those that the connection handles itself.
 pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Response> {
     let asked = refusals::Asked::of(&request);
+    let is_listing = matches!(
+        request,
+        Request::Metadata(_)
+            | Request::DescribeConfigs(_)
+            | Request::ListGroups(_)
+            | Request::DescribeGroups(_)
+            | Request::OffsetFetch(_)
+    );
+    if is_listing {
+        call.responses().until_within_limit().await;
+    }
     let response = match request {
         Request::Fetch(request) => fetch::fetch(call, request).await.into(),
         Request::Metadata(request) => metadata::metadata(call, request).await.into(),

@@ -1,7 +1,7 @@
 //! Fetch: returns committed batches from the local replica, and waits if there are none.
 
 use crate::Call;
-use crate::limits::{FETCH_BYTES_MAX, FETCH_WAIT_MAX};
+use crate::limits::{APPEND_BYTES_MAX, CROWDED_FETCH_BYTES_MAX, FETCH_BYTES_MAX, FETCH_WAIT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use synod_auth::TopicUse;
 use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
+use synod_memory::Reservation;
 use synod_mvcc::{Fatal, Reader};
 use synod_partitions::PartitionId;
 use tokio::time::{Instant, timeout_at};
@@ -26,6 +27,15 @@ struct Wanted {
     offset: i64,
     bytes_max: usize,
     place: Result<(PartitionId, GroupId), ErrorCode>,
+}
+
+/// The result of an attempt.
+struct Fetched {
+    partitions: Vec<PartitionData>,
+    /// Whether a limit has left batches out.
+    is_full: bool,
+    /// Has the size of the batches.
+    memory: Reservation,
 }
 
 /// One attempt to fill a response.
@@ -52,19 +62,18 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
     let places = wanted.iter().filter_map(|wanted| wanted.place.ok());
     let waiter = call.streams.0.wakeups.waiter(&call.streams.0.meta, places);
     let mut is_woken = false;
-    let partitions = loop {
-        let (partitions, is_full) = read_confirmed(call, &wanted, bytes_max, is_woken).await;
-        let bytes: usize =
-            partitions.iter().filter_map(|it| it.records.as_ref()).map(bytes::Bytes::len).sum();
-        let has_error = partitions.iter().any(|it| !it.error_code.is_ok());
+    let fetched = loop {
+        let fetched = read_confirmed(call, &wanted, bytes_max, is_woken).await;
+        let bytes = fetched.memory.bytes();
+        let has_error = fetched.partitions.iter().any(|it| !it.error_code.is_ok());
         let is_enough =
-            is_full || bytes >= size(request.min_bytes) || has_error || wanted.is_empty();
+            fetched.is_full || bytes >= size(request.min_bytes) || has_error || wanted.is_empty();
         if is_enough || timeout_at(deadline, waiter.changed()).await.is_err() {
-            break partitions;
+            break fetched;
         }
         is_woken = bytes == 0;
     };
-    respond(call, request, &wanted, partitions).await
+    respond(call, request, &wanted, fetched.partitions).await
 }
 
 fn size(bytes: i32) -> usize {
@@ -101,12 +110,13 @@ async fn read_confirmed(
     wanted: &Arc<[Wanted]>,
     bytes_max: usize,
     is_woken: bool,
-) -> (Vec<PartitionData>, bool) {
+) -> Fetched {
     let groups: BTreeSet<GroupId> = wanted.iter().filter_map(|it| Some(it.place.ok()?.1)).collect();
-    let (first, is_full) = read(call, wanted, &groups, bytes_max, is_woken).await;
-    if first.iter().all(|it| it.error_code != ErrorCode::OFFSET_OUT_OF_RANGE) {
-        return (first, is_full);
+    let first = read(call, wanted, &groups, bytes_max, is_woken).await;
+    if first.partitions.iter().all(|it| it.error_code != ErrorCode::OFFSET_OUT_OF_RANGE) {
+        return first;
     }
+    drop(first);
     let mut confirmed = BTreeSet::new();
     for group in groups {
         confirmed.extend(call.access.in_group(group).linearize().await.ok().map(|()| group));
@@ -121,21 +131,32 @@ async fn read(
     groups: &BTreeSet<GroupId>,
     bytes_max: usize,
     is_woken: bool,
-) -> (Vec<PartitionData>, bool) {
+) -> Fetched {
     let state =
         |group: &GroupId| Some((*group, call.streams.0.meta.in_group(*group).reader_now().ok()?));
     let states =
         groups.iter().filter(|group| call.streams.serves(**group)).filter_map(state).collect();
-    let attempt = Attempt {
+    let mut attempt = Attempt {
         wanted: Arc::clone(wanted),
         states,
         bytes_max,
         reads_zstd: call.header.version >= ZSTD_FROM,
     };
-    if is_woken || !attempt.has_batches() {
-        attempt.run()
+    let pool = call.responses();
+    if !attempt.has_batches() {
+        return attempt.run(pool.charge(0));
+    }
+    // The first batch may exceed any limit.
+    let mut memory = pool.reserve(APPEND_BYTES_MAX).await;
+    // The batches and their copy in the response exist at the same time.
+    let whole = APPEND_BYTES_MAX.max(2 * bytes_max);
+    if pool.used_bytes() > pool.limit_bytes() / 2 || !memory.try_resize(whole) {
+        attempt.bytes_max = bytes_max.min(CROWDED_FETCH_BYTES_MAX);
+    }
+    if is_woken {
+        attempt.run(memory)
     } else {
-        call.streams.on_disk(move || attempt.run()).await
+        call.streams.on_disk(move || attempt.run(memory)).await
     }
 }
 
@@ -148,8 +169,7 @@ impl Attempt {
         self.wanted.iter().any(|wanted| is_behind(wanted) == Some(true))
     }
 
-    /// Returns the partitions, and whether a limit has left batches out.
-    fn run(&self) -> (Vec<PartitionData>, bool) {
+    fn run(&self, mut memory: Reservation) -> Fetched {
         let (mut bytes, mut is_full) = (0, false);
         let mut read = |wanted: &Wanted| {
             let (id, group) = wanted.place?;
@@ -161,7 +181,8 @@ impl Attempt {
         };
         let partitions =
             self.wanted.iter().map(|it| read(it).unwrap_or_else(|code| failed(it, code))).collect();
-        (partitions, is_full)
+        memory.resize(bytes);
+        Fetched { partitions, is_full, memory }
     }
 
     fn read(

@@ -1,45 +1,32 @@
 //! Reads the frames of a connection, within the memory that the node has for them.
 
 use crate::limits::{
-    BUFFER_BYTES, CONNECTION_BYTES_MAX, FRAME_TIMEOUT, FRAMES_BYTES_MAX, ORDINARY_FRAME_BYTES_MAX,
+    BUFFER_BYTES, CONNECTION_BYTES_MAX, FRAME_TIMEOUT, ORDINARY_FRAME_BYTES_MAX,
     SMALL_FRAME_BYTES_MAX,
 };
 use bytes::{BufMut, Bytes};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
+use synod_memory::Memory;
 use synod_tls::Stream;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, ReadHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// The memory for the frames of all connections.
-#[derive(Clone)]
-pub(crate) struct FrameMemory {
-    ordinary: Arc<Semaphore>,
-    huge: Arc<Semaphore>,
-}
-
-impl Default for FrameMemory {
-    fn default() -> Self {
-        let memory = || Arc::new(Semaphore::new(FRAMES_BYTES_MAX));
-        Self { ordinary: memory(), huge: memory() }
-    }
-}
-
 /// The memory of one frame, which is free again when this is dropped.
 pub(crate) struct Reservation {
     _of_connection: Option<OwnedSemaphorePermit>,
-    _of_node: Option<OwnedSemaphorePermit>,
+    _of_node: synod_memory::Reservation,
 }
 
 pub(crate) struct Frames {
     input: BufReader<ReadHalf<Stream>>,
     of_connection: Arc<Semaphore>,
-    of_node: FrameMemory,
+    of_node: Memory,
 }
 
 impl Frames {
-    pub(crate) fn new(input: ReadHalf<Stream>, of_node: FrameMemory) -> Self {
+    pub(crate) fn new(input: ReadHalf<Stream>, of_node: Memory) -> Self {
         let of_connection = Arc::new(Semaphore::new(CONNECTION_BYTES_MAX));
         Self { input: BufReader::with_capacity(BUFFER_BYTES, input), of_connection, of_node }
     }
@@ -61,17 +48,19 @@ impl Frames {
             return Err(invalid(too_large(announced, bytes_max)));
         }
         let of_node = if length > ORDINARY_FRAME_BYTES_MAX {
-            &self.of_node.huge
+            &self.of_node.kafka_large_requests
         } else {
-            &self.of_node.ordinary
+            &self.of_node.kafka_requests
         };
+        if !of_node.fits(length) {
+            return Err(invalid(format!(
+                "a frame of {length} bytes does not fit this node's memory: lower the client's max.request.size, or raise --memory-bytes"
+            )));
+        }
+        let has_logged_in = bytes_max > SMALL_FRAME_BYTES_MAX;
         let reservation = Reservation {
             _of_connection: reserve(&self.of_connection, length.min(CONNECTION_BYTES_MAX)).await,
-            _of_node: if length > SMALL_FRAME_BYTES_MAX {
-                reserve(of_node, length).await
-            } else {
-                None
-            },
+            _of_node: of_node.reserve(if has_logged_in { length } else { 0 }).await,
         };
         let frame = timeout(FRAME_TIMEOUT, self.read(length)).await;
         let frame = frame.map_err(|_| {

@@ -2,16 +2,13 @@
 
 use std::time::Duration;
 
-/// A frame up to this size needs no share of the node's memory. It is also the limit before a login.
+/// The limit of a frame before a login. Such frames take nothing from the pool of those who have logged in.
 pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
 
 /// Ordinary clients send no larger frame. Larger ones have memory of their own, so that they cannot starve these.
 pub(crate) const ORDINARY_FRAME_BYTES_MAX: usize = 4 << 20;
 
-/// The memory for each of these two kinds of frames, from their first byte until their response.
-pub(crate) const FRAMES_BYTES_MAX: usize = 128 << 20;
-
-/// The same for one connection: enough to fill an entry for each of several groups while one is being committed.
+/// The memory for one connection's frames, from their first byte until their response: enough to fill an entry for each of several groups while one is being committed.
 pub(crate) const CONNECTION_BYTES_MAX: usize = 16 << 20;
 
 /// The requests of a connection that wait for their response. Producers that are not idempotent send without a limit.
@@ -38,6 +35,9 @@ pub(crate) const FAILED_PARTITIONS_MAX: usize = 65_536;
 
 /// The batches in one response. Clients allow 50 MB, with which a few late consumers would fill the memory.
 pub(crate) const FETCH_BYTES_MAX: usize = 4 << 20;
+
+/// The same while half of the memory for responses is in use, or others wait for it: many consumers then get a little each.
+pub(crate) const CROWDED_FETCH_BYTES_MAX: usize = 256 << 10;
 
 /// A fetch waits no longer, whatever it asks for. The default of clients is 0.5 s.
 pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(30);

@@ -2,7 +2,6 @@
 
 use crate::Streams;
 use crate::connection::{self, Port};
-use crate::frames::FrameMemory;
 use std::sync::Arc;
 use synod_access::Failure;
 use synod_frontend::{ClientPort, Opened, Protocol};
@@ -20,8 +19,7 @@ impl Protocol for Kafka {
                     streams.ok_or_else(|| Failure::Fatal("the node runs no streams".to_owned()))?;
                 let (counters, closing) =
                     (frontend.metrics.add_protocol("kafka"), frontend.closing.clone());
-                let shared =
-                    Arc::new(Port { frontend, streams, counters, memory: FrameMemory::default() });
+                let shared = Arc::new(Port { frontend, streams, counters });
                 let accept = |port: ClientPort| {
                     let shared = Arc::clone(&shared);
                     let serve = move |accepted| connection::serve(Arc::clone(&shared), accepted);

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_access::{Credentials, Failure, Refused, draw};
 use synod_auth::Denied;
+use synod_memory::{Pool, Reservation};
 use synod_metrics::stages::{Stages, measure};
 use synod_tls::ReadHalf;
 use synod_znodes::Identity;
@@ -34,8 +35,8 @@ const READ_AHEAD_BYTES: u32 = 2 << 20;
 /// How much is read from a socket at a time.
 const READ_BYTES: usize = 16 << 10;
 
-/// A frame, and its part of [`READ_AHEAD_BYTES`].
-type Frame = (Bytes, OwnedSemaphorePermit);
+/// A frame, and its parts of [`READ_AHEAD_BYTES`] and of the node's memory.
+type Frame = (Bytes, (OwnedSemaphorePermit, Reservation));
 
 /// The other end of a connection.
 #[derive(Debug)]
@@ -75,10 +76,11 @@ pub(crate) async fn serve(
 
     let (sender, frames) = mpsc::unbounded_channel();
     let closing = shared.closing.clone().signal();
+    let memory = node.access.environment().memory.zookeeper_requests.clone();
     let reading = tokio::spawn(async move {
         tokio::select! {
             biased;
-            () = read_frames(&mut input, first, sender, (peer, bytes_max)) => return,
+            () = read_frames(&mut input, first, sender, &memory, (peer, bytes_max)) => return,
             () = closing => {}
         }
         // Closing a socket with unread bytes resets it, and the client could lose responses.
@@ -150,22 +152,24 @@ async fn read_frames(
     input: &mut ReadHalf,
     first: Bytes,
     frames: mpsc::UnboundedSender<Frame>,
+    memory: &Pool,
     (peer, bytes_max): (SocketAddr, usize),
 ) {
     let mut input = BufReader::with_capacity(READ_BYTES, input);
     let space = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
-    let mut frame = first;
+    let (mut frame, mut reserved) = (first, memory.charge(0));
     loop {
         // An empty frame takes room, too.
         let bytes = u32::try_from(frame.len()).unwrap_or(u32::MAX).clamp(1, READ_AHEAD_BYTES);
         let Ok(permit) = Arc::clone(&space).acquire_many_owned(bytes).await else { return };
-        if frames.send((frame, permit)).is_err() {
+        if frames.send((frame, (permit, reserved))).is_err() {
             return;
         }
         let mut head = [0; 4];
         if input.read_exact(&mut head).await.is_err() {
             return;
         }
+        reserved = memory.reserve(bytes_max.min(u32::from_be_bytes(head) as usize)).await;
         frame = match read_frame(&mut input, head, bytes_max).await {
             Ok(frame) => frame,
             // The client only notices that it has lost its connection.

@@ -4,12 +4,14 @@ use crate::connection::Peer;
 use crate::meter::Meter;
 use crate::user::{Login, User};
 use bytes::{Bytes, BytesMut};
+use std::io;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest};
 use synod_frontend::usage::{Backlog, Lag, Unit, Usage, client_name};
+use synod_memory::{Pool, Reservation, SMALL_BYTES_MAX};
 use synod_mvcc::{LeaseId, TREE_PREFIX};
 use synod_zookeeper_rules::wire::Operation;
 use synod_zookeeper_rules::{Asked, Outlet};
@@ -37,7 +39,9 @@ pub(crate) struct Line(Arc<Shared>);
 struct Shared {
     /// `None` closes the connection.
     frames: mpsc::UnboundedSender<Option<Bytes>>,
-    waiting_bytes: AtomicUsize,
+    memory: Pool,
+    /// Has the size of the frames that are not written yet.
+    waiting: Mutex<Reservation>,
     written_bytes: AtomicU64,
     /// The client does not read what it gets.
     stuck: Notify,
@@ -62,9 +66,11 @@ impl Line {
         meter: Meter,
     ) -> (Self, Outgoing) {
         let (frames, outgoing) = mpsc::unbounded_channel();
+        let memory = access.environment().memory.zookeeper_responses.clone();
         let shared = Shared {
             frames,
-            waiting_bytes: AtomicUsize::new(0),
+            waiting: Mutex::new(memory.charge(0)),
+            memory,
             written_bytes: AtomicU64::new(0),
             stuck: Notify::new(),
             closing: Notify::new(),
@@ -139,7 +145,6 @@ impl Line {
 
         let mut buffer = BytesMut::new();
         let mut is_open = true;
-        let waiting = &self.0.waiting_bytes;
         while is_open {
             let mut next = outgoing.recv().await;
             while let Some(frame) = next {
@@ -150,21 +155,45 @@ impl Line {
                 buffer.extend_from_slice(&frame);
                 next = if buffer.len() < WRITE_BYTES { outgoing.try_recv().ok() } else { None };
             }
-            if socket.write_all(&buffer).await.is_err() || socket.flush().await.is_err() {
+            if self.write(&mut socket, &buffer).await.is_err() {
                 return;
             }
             self.0.written_bytes.fetch_add(buffer.len() as u64, Ordering::Relaxed);
-            let waited = waiting.fetch_sub(buffer.len(), Ordering::Relaxed);
+            let waited = {
+                let mut waiting = self.0.waiting();
+                let waited = waiting.bytes();
+                waiting.resize(waited - buffer.len());
+                waited
+            };
             if (waited - buffer.len()..waited).contains(&ANSWERS_BYTES_MAX) {
                 self.wake();
             }
             buffer.clear();
+            if buffer.capacity() > 2 * WRITE_BYTES {
+                buffer = BytesMut::new();
+            }
         }
         let _ = socket.shutdown().await;
+    }
+
+    /// Fails if the client stops reading while others lack memory.
+    async fn write(&self, socket: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+        for piece in bytes.chunks(SMALL_BYTES_MAX) {
+            tokio::select! {
+                biased;
+                written = socket.write_all(piece) => written?,
+                () = self.0.memory.stalled() => return Err(io::ErrorKind::TimedOut.into()),
+            }
+        }
+        socket.flush().await
     }
 }
 
 impl Shared {
+    fn waiting(&self) -> MutexGuard<'_, Reservation> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn client(&self) -> String {
         let user = self.user.lock().unwrap_or_else(PoisonError::into_inner);
         client_name(Some(self.address), user.access.user())
@@ -173,7 +202,7 @@ impl Shared {
 
 impl Backlog for Shared {
     fn lag(&self) -> Option<Lag> {
-        let waiting = self.waiting_bytes.load(Ordering::Relaxed) as u64;
+        let waiting = self.waiting().bytes() as u64;
         let sent = self.written_bytes.load(Ordering::Relaxed);
         (waiting > 0).then(|| Lag {
             client: self.client(),
@@ -197,8 +226,15 @@ impl Outlet for Line {
                  or raise `jute.maxbuffer` of the clients"
             );
         }
-        let waiting = self.0.waiting_bytes.fetch_add(frame.len(), Ordering::Relaxed);
-        if waiting > WAITING_BYTES_MAX {
+        let mut waiting = self.0.waiting();
+        let (before, after) = (waiting.bytes(), waiting.bytes() + frame.len());
+        if frame.len() > SMALL_BYTES_MAX && !waiting.try_resize(after) {
+            // A lost connection is the one error after which ZooKeeper's clients try again.
+            warn!(client = %self.0.address, "a client of ZooKeeper is disconnected, because other responses use the memory for them: raise --memory-bytes");
+            return self.close();
+        }
+        waiting.resize(after);
+        if before > WAITING_BYTES_MAX {
             self.0.stuck.notify_one();
         }
         // Without a receiver, the connection has ended.
@@ -211,7 +247,7 @@ impl Outlet for Line {
     }
 
     fn is_full(&self) -> bool {
-        self.0.waiting_bytes.load(Ordering::Relaxed) > ANSWERS_BYTES_MAX
+        self.0.waiting().bytes() > ANSWERS_BYTES_MAX
     }
 
     fn wake(&self) {

@@ -198,8 +198,8 @@ impl Shared {
                 uptime_seconds: self.started.elapsed().as_secs(),
                 disk_size_bytes,
                 disk_free_bytes,
-                memory_bytes: machine::memory_bytes(),
-                memory_limit_bytes: machine::memory_limit_bytes(),
+                memory_bytes: synod_memory::resident_bytes().unwrap_or(0),
+                memory_limit_bytes: synod_memory::memory_limit_bytes().unwrap_or(0),
                 time_milliseconds: now_milliseconds(),
             },
             ..report.0

@@ -40,7 +40,13 @@ pub(crate) async fn describe_configs(
 ) -> DescribeConfigsResponse {
     let mut response = DescribeConfigsResponse::default();
     let topics = call.streams.current_topics().await.map_err(|failure| of_topics(&failure));
+    let mut seen = BTreeSet::new();
     for asked in request.resources {
+        // Duplicates in the request must not enlarge the response.
+        let keys = asked.configuration_keys.clone().unwrap_or_default();
+        if !seen.insert((asked.resource_type, asked.resource_name.clone(), keys)) {
+            continue;
+        }
         let configs = async {
             match asked.resource_type {
                 TOPIC => {}

@@ -1,0 +1,160 @@
+//! Divides the memory of a node.
+
+use crate::Pool;
+use crate::machine::{cgroup_bytes, machine_bytes};
+
+/// The least budget. Each pool of it holds a few of the largest ordinary requests.
+pub const BUDGET_BYTES_MIN: u64 = 256 << 20;
+
+/// From this budget on, queues and caches have their full sizes. Longer queues only add latency, and the kernel caches files.
+const AMPLE_BYTES: u64 = 2 << 30;
+
+/// The memory that a node may use.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Budget {
+    bytes: u64,
+    /// What the machine has beyond it, and one request may use that is larger than its pool.
+    spare_bytes: u64,
+}
+
+impl Default for Budget {
+    /// The same on every machine, for tests.
+    fn default() -> Self {
+        Self::of(2 * AMPLE_BYTES)
+    }
+}
+
+impl Budget {
+    /// The budget that an operator has set. No request may exceed it.
+    #[must_use]
+    pub fn of(bytes: u64) -> Self {
+        Self { bytes: bytes.max(BUDGET_BYTES_MIN), spare_bytes: 0 }
+    }
+
+    /// Three quarters of the limit of this process's cgroup, and at most half of the machine, which has other work too.
+    #[must_use]
+    pub fn of_machine() -> Self {
+        Self::within(cgroup_bytes(), machine_bytes())
+    }
+
+    fn within(cgroup: Option<u64>, machine: Option<u64>) -> Self {
+        let Some(machine) = machine else { return Self::default() };
+        let limit = cgroup.map_or(machine, |cgroup| cgroup.min(machine));
+        let bytes = Self::of((limit / 4 * 3).min(machine / 2)).bytes;
+        Self { bytes, spare_bytes: limit.saturating_sub(bytes) }
+    }
+
+    /// The whole.
+    #[must_use]
+    pub fn bytes(self) -> u64 {
+        self.bytes
+    }
+
+    /// What is left beside a part that has a limit of its own.
+    #[must_use]
+    pub fn without(self, bytes: u64) -> Self {
+        Self { spare_bytes: self.spare_bytes, ..Self::of(self.bytes.saturating_sub(bytes)) }
+    }
+
+    /// Whether queues and caches have their full sizes.
+    #[must_use]
+    pub fn is_ample(self) -> bool {
+        self.bytes >= AMPLE_BYTES
+    }
+
+    /// The size of a queue or cache that has `full` within an ample budget.
+    #[must_use]
+    pub fn scaled(self, full: usize) -> usize {
+        (full as u128 * u128::from(self.bytes.min(AMPLE_BYTES)) / u128::from(AMPLE_BYTES)) as usize
+    }
+}
+
+/// The pools of a node. Clones share them.
+#[derive(Clone, Debug)]
+pub struct Memory {
+    /// What sizes them.
+    pub budget: Budget,
+    /// Requests of etcd's API, until their response.
+    pub etcd_requests: Pool,
+    /// Responses of the port with etcd's API, until the socket has taken them.
+    pub etcd_responses: Pool,
+    /// Kafka's requests of the sizes that ordinary clients send.
+    pub kafka_requests: Pool,
+    /// Larger ones, which must not starve those.
+    pub kafka_large_requests: Pool,
+    /// Kafka's responses.
+    pub kafka_responses: Pool,
+    /// ZooKeeper's requests that are read ahead.
+    pub zookeeper_requests: Pool,
+    /// ZooKeeper's responses and events.
+    pub zookeeper_responses: Pool,
+    /// The chunks that uploads are filling.
+    pub uploads: Pool,
+}
+
+impl Default for Memory {
+    fn default() -> Self {
+        Self::new(Budget::default())
+    }
+}
+
+impl Memory {
+    /// Empty pools.
+    #[must_use]
+    pub fn new(budget: Budget) -> Self {
+        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        let pool = |bytes| Pool::new(bytes, size(budget.spare_bytes));
+        let one_in = |parts| pool(size(budget.bytes / parts));
+        // Their clients wait, and more would only lengthen the queue of the disk.
+        let for_writers = || pool(budget.scaled(128 << 20));
+        Self {
+            budget,
+            etcd_requests: one_in(16),
+            etcd_responses: one_in(4),
+            kafka_requests: for_writers(),
+            kafka_large_requests: for_writers(),
+            kafka_responses: one_in(16),
+            zookeeper_requests: for_writers(),
+            zookeeper_responses: one_in(16),
+            uploads: for_writers(),
+        }
+    }
+
+    /// All pools, with their names in metrics.
+    #[must_use]
+    pub fn pools(&self) -> [(&'static str, &Pool); 8] {
+        [
+            ("etcd_requests", &self.etcd_requests),
+            ("etcd_responses", &self.etcd_responses),
+            ("kafka_requests", &self.kafka_requests),
+            ("kafka_large_requests", &self.kafka_large_requests),
+            ("kafka_responses", &self.kafka_responses),
+            ("zookeeper_requests", &self.zookeeper_requests),
+            ("zookeeper_responses", &self.zookeeper_responses),
+            ("uploads", &self.uploads),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn the_default_follows_the_cgroup_or_the_machine() {
+        let budget = |cgroup| Budget::within(cgroup, Some(16 * GIB));
+        assert_eq!(budget(None), Budget { bytes: 8 * GIB, spare_bytes: 8 * GIB });
+        assert_eq!(budget(Some(u64::MAX)), budget(None));
+        assert_eq!(budget(Some(4 * GIB)), Budget { bytes: 3 * GIB, spare_bytes: GIB });
+        assert_eq!(budget(Some(GIB / 8)), Budget::of(BUDGET_BYTES_MIN));
+    }
+
+    #[test]
+    fn only_a_default_budget_lets_a_read_use_the_rest_of_the_machine() {
+        let fits = |budget| Memory::new(budget).etcd_responses.fits(4 << 30);
+        assert!(fits(Budget::within(None, Some(8 * GIB))));
+        assert!(!fits(Budget::of(4 * GIB)));
+    }
+}

@@ -1,0 +1,188 @@
+"""Nodes stay within `--memory-bytes`, whatever clients ask for."""
+
+import concurrent.futures
+import contextlib
+import functools
+import re
+import socket
+import threading
+import urllib.request
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.cluster import BUCKET, CLIENT_PORT, METRICS_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.installs import python_module
+from tests.harness.paths import INSTALLS, TESTS
+from tests.harness.processes import peak_bytes
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content
+from tests.streams import wire
+
+BUDGET_BYTES = 512 * MIB
+PEAK_BYTES_MAX = BUDGET_BYTES * 5 // 4
+PORTS = ("kafka", "s3", "zookeeper", "metrics")
+# Together they have 50 MB.
+KEYS, VALUE_BYTES = 500, 100_000
+# More than the log that a group keeps for followers, so that one that lacks them needs a snapshot.
+BATCHES, BATCH_MESSAGES = 200, 256
+TOPIC = "events"
+DESCRIBE_CONFIGS, TOPIC_RESOURCE = 32, 2
+ZOOKEEPER_CREATE, ZOOKEEPER_GET_DATA, ZOOKEEPER_MULTI_READ = 1, 4, 22
+LEASE_SECONDS = 5
+
+
+def module(name: str) -> Any:
+    return python_module(INSTALLS / "etcd/python", TESTS / "etcd/programs/python/requirements.txt", name)
+
+
+class Etcd:
+    """A connection of its own to one node."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        options = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1)]
+        self.channel = module("grpc").insecure_channel(f"{cluster.host(name)}:{CLIENT_PORT}", options)
+        self.rpc = module("aetcd.rpc")
+        self.kv, self.leases = self.rpc.KVStub(self.channel), self.rpc.LeaseStub(self.channel)
+
+    def close(self) -> None:
+        self.channel.close()
+
+    def all_keys(self, **options: object) -> Any:
+        return self.rpc.RangeRequest(key=b"key/", range_end=b"key0", **options)
+
+    def read_all(self) -> None:
+        """Tries again after the error that tells clients to."""
+        grpc = module("grpc")
+
+        def attempt() -> None:
+            try:
+                found = len(self.kv.Range(self.all_keys(), TIMEOUT_SECONDS).kvs)
+            except grpc.RpcError as error:
+                expect(error.code() != grpc.StatusCode.UNAVAILABLE, str(error))
+                raise
+            assert found == KEYS
+
+        eventually(attempt, TIMEOUT_SECONDS)
+
+
+def fill(cluster: Cluster) -> None:
+    with contextlib.closing(Etcd(cluster, "n1")) as etcd:
+        for number in range(KEYS):
+            value = Content(f"value {number}", VALUE_BYTES).whole()
+            etcd.kv.Put(etcd.rpc.PutRequest(key=b"key/%d" % number, value=value), TIMEOUT_SECONDS)
+    records = wire.batch([Content(f"message {it}", KIB).whole() for it in range(BATCH_MESSAGES)])
+    with wire.leader(cluster.brokers(), TOPIC) as connection:
+        for _ in range(BATCHES):
+            assert connection.produce(TOPIC, records)[0] == 0
+
+
+@contextlib.contextmanager
+def lease_kept(cluster: Cluster, name: str) -> Iterator[None]:
+    def renewals() -> Iterator[Any]:
+        while not is_over.wait(LEASE_SECONDS / 5):
+            yield etcd.rpc.LeaseKeepAliveRequest(ID=lease)
+
+    is_over = threading.Event()
+    with contextlib.closing(Etcd(cluster, name)) as etcd, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        lease = etcd.leases.LeaseGrant(etcd.rpc.LeaseGrantRequest(TTL=LEASE_SECONDS)).ID
+        is_kept = pool.submit(lambda: all(it.TTL > 0 for it in etcd.leases.LeaseKeepAlive(renewals())))
+        try:
+            yield
+        finally:
+            is_over.set()
+        assert is_kept.result(), "the lease has expired"
+
+
+def expect_within_budget(run: Run, cluster: Cluster) -> None:
+    def is_empty(name: str) -> None:
+        with urllib.request.urlopen(f"http://{cluster.host(name)}:{METRICS_PORT}/metrics") as page:
+            used = dict(re.findall(r'^synod_memory_pool_used_bytes{pool="(\w+)"} (\S+)', page.read().decode(), re.M))
+        expect(set(map(float, used.values())) == {0}, f"the pools of {name} hold {used}")
+
+    peaks = {name: peak_bytes(process) for name, process in cluster.processes.items()}
+    run.say("peak memory: " + ", ".join(f"{name} {peak // MIB} MiB" for name, peak in peaks.items()))
+    assert max(peaks.values()) < PEAK_BYTES_MAX
+    for name in peaks:
+        eventually(functools.partial(is_empty, name))
+
+
+def describe_repeatedly(connection: wire.Connection) -> None:
+    """A request of 600 KB."""
+    resource = wire.pack("b", TOPIC_RESOURCE) + wire.string(TOPIC) + wire.pack("i", -1)
+    response = connection.call(DESCRIBE_CONFIGS, 1, wire.array([resource] * 46_000) + wire.pack("?", True))
+    assert response.numbers("iih")[1:] == (1, 0), "one result without an error"
+
+
+@pytest.mark.alone
+@pytest.mark.parametrize("factor", [1, 10])
+def test_loads(run: Run, factor: int) -> None:
+    """Large reads, consumers that do not read, uploads, and a member that needs snapshots, all at once."""
+    def read(_: int) -> None:
+        with contextlib.closing(Etcd(cluster, busiest)) as etcd:
+            etcd.read_all()
+
+    def upload(number: int) -> None:
+        content = Content(f"object {number}", 8 * MIB)
+        eventually(lambda: cluster.gateway(busiest).store(f"{BUCKET}/{number % 8}", content), TIMEOUT_SECONDS)
+
+    def describe(_: int) -> None:
+        with wire.Connection(cluster.broker(busiest)) as connection:
+            describe_repeatedly(connection)
+
+    def consume(_: int) -> None:
+        with wire.Connection(cluster.broker(busiest)) as connection:
+            eventually(lambda: expect(bool(connection.fetch(TOPIC, 0)[1]), "a consumer that reads gets nothing"))
+
+    with run.cluster(f"--memory-bytes={BUDGET_BYTES}", ports=PORTS, user=None) as cluster:
+        wire.create_topic(cluster.brokers(), TOPIC)
+        cluster.stop("n3")
+        fill(cluster)
+        busiest = cluster.name_of(wire.leaders(cluster.brokers(), TOPIC)[0])
+        loads: dict[Callable[[int], None], int] = {read: 12, upload: 8, describe: 1, consume: 1}
+        with lease_kept(cluster, busiest), contextlib.ExitStack() as stalled:
+            cluster.relaunch("n3")
+            for _ in range(200 * factor):
+                connection = stalled.enter_context(wire.Connection(cluster.broker(busiest)))
+                connection.send(wire.frame(wire.FETCH, 10, wire.fetch_body(TOPIC, 0)) * 4)
+            jobs = [(job, number) for job, count in loads.items() for number in range(count * factor)]
+            in_parallel(lambda it: it[0](it[1]), jobs, len(jobs))
+        cluster.await_ready("n3")
+        with contextlib.closing(Etcd(cluster, "n3")) as etcd:
+            etcd.read_all()
+        expect_within_budget(run, cluster)
+
+
+def zookeeper_call(session: socket.socket, body: bytes) -> wire.Fields:
+    session.sendall(wire.sized(body))
+    with session.makefile("rb") as responses:
+        return wire.Fields(responses.read(int.from_bytes(responses.read(4))))
+
+
+def test_largest_responses(run: Run) -> None:
+    """For each protocol, a small request that asks for the same data many times."""
+    with run.cluster(f"--memory-bytes={BUDGET_BYTES}", ports=PORTS, user=None, size=1) as cluster:
+        wire.create_topic(cluster.brokers(), TOPIC)
+        fill(cluster)
+        with contextlib.closing(Etcd(cluster, "n1")) as etcd:
+            def read(times: int, **options: object) -> Any:
+                reads = [etcd.rpc.RequestOp(request_range=etcd.all_keys(**options))] * times
+                return etcd.kv.Txn(etcd.rpc.TxnRequest(success=reads), TIMEOUT_SECONDS).responses
+
+            with pytest.raises(module("grpc").RpcError, match="read in pages with a limit"):
+                read(128)
+            assert [len(it.response_range.kvs) for it in read(16, keys_only=True)] == [KEYS] * 16
+        with wire.leader(cluster.brokers(), TOPIC) as connection:
+            describe_repeatedly(connection)
+        with socket.create_connection((cluster.host("n1"), ZOOKEEPER_PORT), TIMEOUT_SECONDS) as session:
+            path = wire.sized(b"/large")
+            anybody = wire.array([wire.pack("i", 31) + wire.sized(b"world") + wire.sized(b"anyone")])
+            zookeeper_call(session, wire.pack("iqiq", 0, 0, 30_000, 0) + wire.sized(bytes(16)))
+            create = wire.pack("ii", 1, ZOOKEEPER_CREATE) + path + wire.sized(bytes(1_000_000)) + anybody + bytes(4)
+            assert zookeeper_call(session, create).number("iqi") == 0
+            part = wire.pack("i?i", ZOOKEEPER_GET_DATA, False, -1) + path + wire.pack("?", False)
+            reads = wire.pack("ii", 2, ZOOKEEPER_MULTI_READ) + part * 40_000 + wire.pack("i?i", -1, True, -1)
+            assert zookeeper_call(session, reads).number("iqi") == -1, "a system error"
+        expect_within_budget(run, cluster)
