@@ -33,7 +33,7 @@ COMMANDS = {
     "console": f"bench/console.py {SHORT}",
     "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
     "streams": f"bench/streams.py {SHORT} --warm-up=5",
-    "mixed": f"bench/mixed.py {SHORT} --warm-up=1 --systems=synod,synced equal full",
+    "mixed": f"bench/mixed.py {SHORT} --seconds=3 --warm-up=10 --systems=synod,synced equal full",
     "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
     "walk": "cargo run --locked --profile=PROFILE --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
     "peers": "peers/run time 1",
