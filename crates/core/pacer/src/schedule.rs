@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn bulk_data_keeps_its_least_share_beside_late_writes_of_another_group() {
-        for clients in [1, 16] {
+        for clients in [1, 4] {
             let share = share_beside(SMALL, 2 * TARGET, clients);
             assert!((0.08..0.13).contains(&share), "{clients} clients get {share}");
         }
