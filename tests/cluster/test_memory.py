@@ -119,7 +119,7 @@ def describe_repeatedly(connection: wire.Connection) -> None:
 @pytest.mark.alone
 @pytest.mark.parametrize("factor", [1, 10])
 def test_loads(run: Run, factor: int) -> None:
-    """Large reads, consumers that do not read, uploads, and a member that needs snapshots, all at once."""
+    """Large reads, consumers that do not read, uploads, and a member that catches up, all at once."""
     def read(_: int) -> None:
         with contextlib.closing(Etcd(cluster, busiest)) as etcd:
             etcd.read_all()
