@@ -91,6 +91,7 @@ class Ageing:
             "descriptors": len(os.listdir(self.process_file(node, "fd"))),
             "threads": len(os.listdir(self.process_file(node, "task"))),
             "resident MiB": (resident_pages - file_pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
+            "bytes in pools": sum(float(it.split()[1]) for it in metrics if it.startswith("synod_memory_pool_used")),
             "metric series": len({CLOSED_LABELS.sub("", line.rsplit(" ", 1)[0]) for line in metrics}),
         }
 

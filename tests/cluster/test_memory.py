@@ -3,6 +3,8 @@
 import concurrent.futures
 import contextlib
 import functools
+import json
+import pathlib
 import re
 import socket
 import threading
@@ -13,17 +15,18 @@ from typing import Any
 import pytest
 
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
-from tests.harness.cluster import BUCKET, CLIENT_PORT, METRICS_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.cluster import BUCKET, CLIENT_PORT, METRICS_PORT, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
 from tests.harness.installs import python_module
 from tests.harness.paths import INSTALLS, TESTS
 from tests.harness.processes import peak_bytes
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
+from tests.sagas.api import send
 from tests.streams import wire
 
 BUDGET_BYTES = 512 * MIB
 PEAK_BYTES_MAX = BUDGET_BYTES * 5 // 4
-PORTS = ("kafka", "s3", "zookeeper", "metrics")
+PORTS = ("kafka", "s3", "webhdfs", "zookeeper", "metrics")
 # Together they have 50 MB.
 KEYS, VALUE_BYTES = 500, 100_000
 # More than the log that a group keeps for followers, so that one that lacks them needs a snapshot.
@@ -31,7 +34,12 @@ BATCHES, BATCH_MESSAGES = 200, 256
 TOPIC = "events"
 DESCRIBE_CONFIGS, TOPIC_RESOURCE = 32, 2
 ZOOKEEPER_CREATE, ZOOKEEPER_GET_DATA, ZOOKEEPER_MULTI_READ = 1, 4, 22
+ZNODE, ZNODE_BYTES = wire.sized(b"/large"), 1_000_000
 LEASE_SECONDS = 5
+# The responses to so many clients are larger than the budget.
+STALLED_CLIENTS = 700
+# A page of a listing.
+NAMES = 1000
 
 
 def module(name: str) -> Any:
@@ -152,6 +160,7 @@ def test_loads(run: Run, factor: int) -> None:
         cluster.await_ready("n3")
         with contextlib.closing(Etcd(cluster, "n3")) as etcd:
             etcd.read_all()
+        assert "receiving a snapshot" in (cluster.directory / "n3.log").read_text()
         expect_within_budget(run, cluster)
 
 
@@ -161,28 +170,131 @@ def zookeeper_call(session: socket.socket, body: bytes) -> wire.Fields:
         return wire.Fields(responses.read(int.from_bytes(responses.read(4))))
 
 
+def zookeeper_session(cluster: Cluster) -> socket.socket:
+    session = socket.create_connection((cluster.host("n1"), ZOOKEEPER_PORT), TIMEOUT_SECONDS)
+    zookeeper_call(session, wire.pack("iqiq", 0, 0, 30_000, 0) + wire.sized(bytes(16)))
+    return session
+
+
+def create_large_znode(cluster: Cluster) -> None:
+    anybody = wire.array([wire.pack("i", 31) + wire.sized(b"world") + wire.sized(b"anyone")])
+    create = wire.pack("ii", 1, ZOOKEEPER_CREATE) + ZNODE + wire.sized(bytes(ZNODE_BYTES)) + anybody + bytes(4)
+    with zookeeper_session(cluster) as session:
+        assert zookeeper_call(session, create).number("iqi") == 0
+
+
 def test_largest_responses(run: Run) -> None:
-    """For each protocol, a small request that asks for the same data many times."""
+    """A small request that asks for the same data many times, in each protocol that has one."""
     with run.cluster(f"--memory-bytes={BUDGET_BYTES}", ports=PORTS, user=None, size=1) as cluster:
         wire.create_topic(cluster.brokers(), TOPIC)
         fill(cluster)
         with contextlib.closing(Etcd(cluster, "n1")) as etcd:
-            def read(times: int, **options: object) -> Any:
+            def read(times: int, *writes: Any, **options: object) -> Any:
                 reads = [etcd.rpc.RequestOp(request_range=etcd.all_keys(**options))] * times
-                return etcd.kv.Txn(etcd.rpc.TxnRequest(success=reads), TIMEOUT_SECONDS).responses
+                return etcd.kv.Txn(etcd.rpc.TxnRequest(success=[*reads, *writes]), TIMEOUT_SECONDS).responses
 
-            with pytest.raises(module("grpc").RpcError, match="read in pages with a limit"):
-                read(128)
+            put = etcd.rpc.RequestOp(request_put=etcd.rpc.PutRequest(key=b"written"))
+            for writes in ([], [put]):
+                with pytest.raises(module("grpc").RpcError, match="read in pages with a limit"):
+                    read(127, *writes)
+            assert etcd.kv.Range(etcd.rpc.RangeRequest(key=b"written"), TIMEOUT_SECONDS).count == 0
             assert [len(it.response_range.kvs) for it in read(16, keys_only=True)] == [KEYS] * 16
+            assert len(read(1, put)[0].response_range.kvs) == KEYS
         with wire.leader(cluster.brokers(), TOPIC) as connection:
             describe_repeatedly(connection)
-        with socket.create_connection((cluster.host("n1"), ZOOKEEPER_PORT), TIMEOUT_SECONDS) as session:
-            path = wire.sized(b"/large")
-            anybody = wire.array([wire.pack("i", 31) + wire.sized(b"world") + wire.sized(b"anyone")])
-            zookeeper_call(session, wire.pack("iqiq", 0, 0, 30_000, 0) + wire.sized(bytes(16)))
-            create = wire.pack("ii", 1, ZOOKEEPER_CREATE) + path + wire.sized(bytes(1_000_000)) + anybody + bytes(4)
-            assert zookeeper_call(session, create).number("iqi") == 0
-            part = wire.pack("i?i", ZOOKEEPER_GET_DATA, False, -1) + path + wire.pack("?", False)
+        create_large_znode(cluster)
+        with zookeeper_session(cluster) as session:
+            part = wire.pack("i?i", ZOOKEEPER_GET_DATA, False, -1) + ZNODE + wire.pack("?", False)
             reads = wire.pack("ii", 2, ZOOKEEPER_MULTI_READ) + part * 40_000 + wire.pack("i?i", -1, True, -1)
             assert zookeeper_call(session, reads).number("iqi") == -1, "a system error"
+        expect_within_budget(run, cluster)
+
+
+# A function that sends a request and leaves its connection open, and one that gets the whole response.
+Clients = tuple[Callable[[], Any], Callable[[], None]]
+
+
+def sent(cluster: Cluster, port: int, request: bytes) -> socket.socket:
+    connection = socket.create_connection((cluster.host("n1"), port), TIMEOUT_SECONDS)
+    connection.sendall(request)
+    return connection
+
+
+def etcd_clients(cluster: Cluster) -> Clients:
+    """gRPC's libraries always read, so these frames of HTTP/2 are written by hand."""
+    def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
+        return len(payload).to_bytes(3) + wire.pack("bbi", kind, flags, stream) + payload
+
+    def read() -> None:
+        with contextlib.closing(Etcd(cluster, "n1")) as etcd:
+            etcd.read_all()
+
+    wire.create_topic(cluster.brokers(), TOPIC)
+    fill(cluster)
+    fields = {b":method": b"POST", b":scheme": b"http", b":authority": b"n1", b":path": b"/etcdserverpb.KV/Range",
+              b"content-type": b"application/grpc"}
+    head = b"".join(bytes([0, len(name), *name, len(value), *value]) for name, value in fields.items())
+    message = module("aetcd.rpc").RangeRequest(key=b"key/", range_end=b"key0", limit=20).SerializeToString()
+    settings, headers, data = frame(4, 0, 0, b""), frame(1, 4, 1, head), frame(0, 1, 1, b"\0" + wire.sized(message))
+    return lambda: sent(cluster, CLIENT_PORT, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + settings + headers + data), read
+
+
+def zookeeper_clients(cluster: Cluster) -> Clients:
+    def stall() -> socket.socket:
+        session = zookeeper_session(cluster)
+        session.sendall(wire.sized(get) * 4)
+        return session
+
+    def read() -> None:
+        with zookeeper_session(cluster) as session:
+            session.sendall(wire.sized(get))
+            with session.makefile("rb") as responses:
+                expect(len(responses.read(ZNODE_BYTES)) == ZNODE_BYTES, "the connection was closed")
+
+    create_large_znode(cluster)
+    get = wire.pack("ii", 2, ZOOKEEPER_GET_DATA) + ZNODE + wire.pack("?", False)
+    return stall, read
+
+
+def store_long_names(cluster: Cluster) -> None:
+    """XML needs five bytes for each of their characters."""
+    gateway = cluster.gateway("n1")
+    in_parallel(lambda it: gateway.store(f"{BUCKET}/{it}{'&' * 1000}", Content("empty", 0)), range(NAMES), 16)
+
+
+def s3_clients(cluster: Cluster) -> Clients:
+    store_long_names(cluster)
+    gateway = cluster.gateway("n1")
+    return (lambda: gateway.begin("GET", BUCKET, query={"list-type": "2"}).connection,
+            lambda: expect(len(gateway.names(BUCKET)) == NAMES, "names are missing"))
+
+
+def download_clients(cluster: Cluster) -> Clients:
+    gateway, name, content = cluster.gateway("n1"), f"{BUCKET}/large", Content("large", 32 * MIB)
+    gateway.store(name, content)
+    return lambda: gateway.begin("GET", name).connection, lambda: gateway.expect_content(name, content)
+
+
+def webhdfs_clients(cluster: Cluster) -> Clients:
+    def read() -> None:
+        status, text = send(f"http://{cluster.webhdfs_address('n1')}{target}")
+        expect(status == 200 and len(json.loads(text)["FileStatuses"]["FileStatus"]) == NAMES, text[:200])
+
+    store_long_names(cluster)
+    target = f"/webhdfs/v1/{BUCKET}?op=LISTSTATUS"
+    return lambda: sent(cluster, WEBHDFS_PORT, f"GET {target} HTTP/1.1\r\nHost: n1\r\n\r\n".encode()), read
+
+
+@pytest.mark.parametrize("clients", [etcd_clients, zookeeper_clients, s3_clients, download_clients, webhdfs_clients])
+def test_stalled_clients(run: Run, clients: Callable[[Cluster], Clients]) -> None:
+    """Hundreds of clients ask for a large response, and do not read it. One that reads gets its own."""
+    # In this test's network namespace only. Otherwise the kernel would take the responses.
+    pathlib.Path("/proc/sys/net/ipv4/tcp_wmem").write_text("4096 16384 65536")
+    with run.cluster(f"--memory-bytes={BUDGET_BYTES}", ports=PORTS, user=None, size=1) as cluster:
+        stall, read = clients(cluster)
+        with contextlib.ExitStack() as stalled:
+            for _ in range(STALLED_CLIENTS):
+                stalled.enter_context(contextlib.closing(stall()))
+            # A stalled download keeps its place for a minute.
+            eventually(read, TIMEOUT_SECONDS)
         expect_within_budget(run, cluster)

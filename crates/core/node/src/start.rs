@@ -29,7 +29,7 @@ use crate::recovery;
 use crate::restore::check_not_restoring;
 use std::net::TcpListener;
 use std::sync::Arc;
-use synod_access::{ClusterClock, Environment};
+use synod_access::{ClusterClock, ClusterKind, Environment};
 use synod_consensus::Protocol;
 use synod_group_host::{CoreThread, HostConfig, OpenHost, PeerSender, random};
 use synod_memory::Memory;
@@ -150,7 +150,10 @@ fn run(
         environment: Environment {
             kind: bootstrap.kind,
             clock: ClusterClock::unconfirmed(),
-            memory: Memory::new(config.memory),
+            memory: match bootstrap.kind {
+                ClusterKind::Upgraded => Memory::of_upgraded_cluster(config.memory),
+                ClusterKind::New | ClusterKind::Test => Memory::new(config.memory),
+            },
             ..Environment::default()
         },
         bootstrap,

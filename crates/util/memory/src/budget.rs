@@ -9,12 +9,17 @@ pub const BUDGET_BYTES_MIN: u64 = 256 << 20;
 /// From this budget on, queues and caches have their full sizes. Longer queues only add latency, and the kernel caches files.
 const AMPLE_BYTES: u64 = 2 << 30;
 
+/// More than any machine has.
+const UNLIMITED_BYTES: u64 = 1 << 50;
+
 /// The memory that a node may use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Budget {
     bytes: u64,
     /// What the machine has beyond it, and one request may use that is larger than its pool.
     spare_bytes: u64,
+    /// Whether the operator has set none.
+    is_default: bool,
 }
 
 impl Default for Budget {
@@ -28,7 +33,7 @@ impl Budget {
     /// The budget that an operator has set. No request may exceed it.
     #[must_use]
     pub fn of(bytes: u64) -> Self {
-        Self { bytes: bytes.max(BUDGET_BYTES_MIN), spare_bytes: 0 }
+        Self { bytes: bytes.max(BUDGET_BYTES_MIN), spare_bytes: 0, is_default: false }
     }
 
     /// Three quarters of the limit of this process's cgroup, and at most half of the machine, which has other work too.
@@ -38,10 +43,10 @@ impl Budget {
     }
 
     fn within(cgroup: Option<u64>, machine: Option<u64>) -> Self {
-        let Some(machine) = machine else { return Self::default() };
+        let Some(machine) = machine else { return Self { is_default: true, ..Self::default() } };
         let limit = cgroup.map_or(machine, |cgroup| cgroup.min(machine));
         let bytes = Self::of((limit / 4 * 3).min(machine / 2)).bytes;
-        Self { bytes, spare_bytes: limit.saturating_sub(bytes) }
+        Self { bytes, spare_bytes: limit.saturating_sub(bytes), is_default: true }
     }
 
     /// The whole.
@@ -53,7 +58,7 @@ impl Budget {
     /// What is left beside a part that has a limit of its own.
     #[must_use]
     pub fn without(self, bytes: u64) -> Self {
-        Self { spare_bytes: self.spare_bytes, ..Self::of(self.bytes.saturating_sub(bytes)) }
+        Self { bytes: Self::of(self.bytes.saturating_sub(bytes)).bytes, ..self }
     }
 
     /// Whether queues and caches have their full sizes.
@@ -72,8 +77,10 @@ impl Budget {
 /// The pools of a node. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Memory {
-    /// What sizes them.
+    /// The node's budget.
     pub budget: Budget,
+    /// What sizes the pools, and the other limits that clients can meet.
+    pub for_clients: Budget,
     /// Requests of etcd's API, until their response.
     pub etcd_requests: Pool,
     /// Responses of the port with etcd's API, until the socket has taken them.
@@ -90,6 +97,8 @@ pub struct Memory {
     pub zookeeper_responses: Pool,
     /// The chunks that uploads are filling.
     pub uploads: Pool,
+    /// Responses of S3 and WebHDFS other than downloads.
+    pub listings: Pool,
 }
 
 impl Default for Memory {
@@ -109,6 +118,7 @@ impl Memory {
         let for_writers = || pool(budget.scaled(128 << 20));
         Self {
             budget,
+            for_clients: budget,
             etcd_requests: one_in(16),
             etcd_responses: one_in(4),
             kafka_requests: for_writers(),
@@ -117,12 +127,20 @@ impl Memory {
             zookeeper_requests: for_writers(),
             zookeeper_responses: one_in(16),
             uploads: for_writers(),
+            listings: one_in(32),
         }
+    }
+
+    /// Empty pools for a cluster that began with a release without them. They refuse clients only if the operator has set the budget.
+    #[must_use]
+    pub fn of_upgraded_cluster(budget: Budget) -> Self {
+        let for_clients = if budget.is_default { Budget::of(UNLIMITED_BYTES) } else { budget };
+        Self { budget, ..Self::new(for_clients) }
     }
 
     /// All pools, with their names in metrics.
     #[must_use]
-    pub fn pools(&self) -> [(&'static str, &Pool); 8] {
+    pub fn pools(&self) -> [(&'static str, &Pool); 9] {
         [
             ("etcd_requests", &self.etcd_requests),
             ("etcd_responses", &self.etcd_responses),
@@ -132,6 +150,7 @@ impl Memory {
             ("zookeeper_requests", &self.zookeeper_requests),
             ("zookeeper_responses", &self.zookeeper_responses),
             ("uploads", &self.uploads),
+            ("listings", &self.listings),
         ]
     }
 }
@@ -145,10 +164,11 @@ mod tests {
     #[test]
     fn the_default_follows_the_cgroup_or_the_machine() {
         let budget = |cgroup| Budget::within(cgroup, Some(16 * GIB));
-        assert_eq!(budget(None), Budget { bytes: 8 * GIB, spare_bytes: 8 * GIB });
+        let default = |bytes, spare_bytes| Budget { bytes, spare_bytes, is_default: true };
+        assert_eq!(budget(None), default(8 * GIB, 8 * GIB));
         assert_eq!(budget(Some(u64::MAX)), budget(None));
-        assert_eq!(budget(Some(4 * GIB)), Budget { bytes: 3 * GIB, spare_bytes: GIB });
-        assert_eq!(budget(Some(GIB / 8)), Budget::of(BUDGET_BYTES_MIN));
+        assert_eq!(budget(Some(4 * GIB)), default(3 * GIB, GIB));
+        assert_eq!(budget(Some(GIB / 8)), default(BUDGET_BYTES_MIN, 0));
     }
 
     #[test]

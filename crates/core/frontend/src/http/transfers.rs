@@ -15,32 +15,49 @@ use crate::limits::{LINGER_TIMEOUT, SEND_TIMEOUT, TRANSFER_BUFFER_BYTES_MAX};
 use crate::metrics::protocols::ProtocolCounters;
 use crate::protocol::until_one_ends;
 use crate::shutdown::ShutdownSignal;
+use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::BoxFuture;
+use http_body::{Frame, SizeHint};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use synod_memory::Pool;
 use synod_tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::time::timeout;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::Response;
+use tonic::codegen::http::header::CONTENT_LENGTH;
+use tower::ServiceExt;
 
-/// Serves at least one port until `closing`, and counts their connections.
+/// Serves at least one port until `closing`, and counts their connections. Responses are charged to `documents`, except for
+/// downloads, which state their `Content-Length` and have limits of their own.
 #[must_use]
 pub fn serve_transfers(
     ports: Vec<ClientPort>,
     services: &Services,
+    documents: &Pool,
     counters: &Arc<ProtocolCounters>,
     closing: &ShutdownSignal,
 ) -> BoxFuture<'static, ()> {
     let accept = |port: ClientPort| {
         let (name, closed) = (counters.name(), closing.clone().signal());
-        let (services, counters, closing) =
-            (services.clone(), Arc::clone(counters), closing.clone());
+        let (services, documents, counters, closing) =
+            (services.clone(), documents.clone(), Arc::clone(counters), closing.clone());
         let serve = move |accepted| {
             let open = counters.connect();
-            let served =
-                serve_connection(accepted, services.clone(), closing.clone(), SEND_TIMEOUT);
+            let served = serve_connection(
+                accepted,
+                services.clone(),
+                documents.clone(),
+                closing.clone(),
+                SEND_TIMEOUT,
+            );
             async move {
                 let _open = open;
                 served.await
@@ -54,14 +71,18 @@ pub fn serve_transfers(
 async fn serve_connection(
     accepted: Accepted,
     services: Services,
+    documents: Pool,
     closing: ShutdownSignal,
     send_timeout: Duration,
 ) -> io::Result<()> {
     let (peer, activity) = (accepted.peer(), Activity::default());
     let mut http = http1::builder(activity.clone());
     http.max_buf_size(TRANSFER_BUFFER_BYTES_MAX);
+    let memory = Arc::new(ResponseMemory { pool: documents, is_charged: AtomicBool::new(false) });
+    let of_responses = Arc::clone(&memory);
+    let services = Services::new(services.map_response(move |it| of_responses.charge(it)));
     let mut connection =
-        Connection { stream: accepted.stream, activity, send_timeout, stalled: None };
+        Connection { stream: accepted.stream, activity, send_timeout, memory, stalled: None };
     let served = http1::run(&http, &mut connection, peer, services, closing.clone()).await;
     tokio::select! {
         _ = timeout(LINGER_TIMEOUT, linger(connection.stream)) => {}
@@ -76,13 +97,67 @@ async fn linger(mut stream: Stream) -> io::Result<u64> {
     tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
 }
 
+/// The memory of one connection's responses.
+struct ResponseMemory {
+    pool: Pool,
+    /// Whether the last response draws on the pool.
+    is_charged: AtomicBool,
+}
+
+impl ResponseMemory {
+    fn charge(&self, response: Response<Body>) -> Response<Body> {
+        let is_download = response.headers().contains_key(CONTENT_LENGTH);
+        self.is_charged.store(!is_download, Ordering::Relaxed);
+        if is_download {
+            return response;
+        }
+        response.map(|body| Body::new(Charged { body, pool: self.pool.clone() }))
+    }
+
+    /// Completes once a client that does not read has to give its memory up.
+    async fn stalled(self: Arc<Self>) {
+        self.pool.stalled().await;
+        if !self.is_charged.load(Ordering::Relaxed) {
+            std::future::pending().await
+        }
+    }
+}
+
+/// A body whose frames count until the socket has taken them. Unlike `map_frame`, it keeps the length of `body`.
+struct Charged {
+    body: Body,
+    pool: Pool,
+}
+
+impl http_body::Body for Charged {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        polled.map_ok(|frame| frame.map_data(|data| self.pool.charge(0).attach(data)))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
 /// A stream whose writes fail if they make no progress.
 struct Connection {
     stream: Stream,
     activity: Activity,
     send_timeout: Duration,
+    memory: Arc<ResponseMemory>,
     /// Runs while the client accepts no bytes.
-    stalled: Option<Pin<Box<Sleep>>>,
+    stalled: Option<BoxFuture<'static, ()>>,
 }
 
 impl Connection {
@@ -95,7 +170,9 @@ impl Connection {
             self.stalled = None;
             return Poll::Ready(written);
         }
-        let stalled = self.stalled.get_or_insert_with(|| Box::pin(sleep(self.send_timeout)));
+        let stalled = self.stalled.get_or_insert_with(|| {
+            timeout(self.send_timeout, Arc::clone(&self.memory).stalled()).map(drop).boxed()
+        });
         ready!(stalled.as_mut().poll(context));
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")))
     }
@@ -146,14 +223,10 @@ impl AsyncWrite for Connection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::Bytes;
-    use http_body::Frame;
     use http_body_util::StreamBody;
     use std::convert::Infallible;
     use tokio::net::{TcpListener, TcpStream};
     use tokio::sync::watch;
-    use tonic::body::Body;
-    use tonic::codegen::http::Response;
 
     #[tokio::test]
     async fn a_client_that_stops_reading_loses_its_connection() {
@@ -169,6 +242,7 @@ mod tests {
         let served = serve_connection(
             accepted,
             Services::new(endless),
+            synod_memory::Memory::default().listings,
             closing.into(),
             Duration::from_millis(50),
         );

@@ -15,6 +15,7 @@ mod groups;
 mod identity_crash;
 mod key_spaces;
 mod members;
+mod memory;
 mod placement;
 mod recovery;
 mod refusals;

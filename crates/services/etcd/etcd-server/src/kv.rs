@@ -10,7 +10,7 @@ use crate::errors::refusal;
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::range_stream::{self, Chunks};
-use crate::response_memory::within_pool;
+use crate::response_memory::{reserve_for_ranges, within_pool};
 use crate::service_base::ServiceBase;
 use crate::usage;
 use crate::validate;
@@ -132,7 +132,8 @@ pub(crate) async fn txn(
     let ((reply, revision), reservation) = if txn.is_read_only() {
         within_pool(call, |meter| read_txn(call, txn.clone(), serializable, meter)).await?
     } else {
-        (write_txn(call, txn).await?, call.responses().charge(0))
+        let reservation = reserve_for_ranges(call, &txn).await?;
+        (write_txn(call, txn).await?, reservation)
     };
     if let Some(txn) = recorded {
         usage::record_txn(call, &txn, &reply);

@@ -140,6 +140,7 @@ impl Files {
     pub async fn list(&self, access: &Access, request: ListRequest) -> Result<Page<Object>, Error> {
         let needs = [reading(&request.bucket, &request.prefix)];
         let state = self.request(access, &needs)?.confirmed_state().await?;
+        let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list(&request)).await
     }
 
@@ -320,6 +321,7 @@ impl Files {
         let needs =
             [if access.allows(&write) { write } else { reading(&request.bucket, &request.prefix) }];
         let state = self.request(access, &needs)?.confirmed_state().await?;
+        let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list_uploads(&request, after_upload)).await
     }
 }

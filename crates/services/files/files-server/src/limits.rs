@@ -26,6 +26,9 @@ pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 /// The number of downloads on a node with an ample memory budget. Each holds a few hundred KiB.
 pub const DOWNLOADS_MAX: usize = 512;
 
+/// The number of pages of listings that such a node reads at a time. Each takes some MiB if its names are long.
+pub const LISTINGS_MAX: usize = 16;
+
 /// The memory of the chunks on their way to the stores, in bytes. It covers the time of a sync at the speed of a fast network.
 pub(crate) const SENDING_BYTES_MAX: usize = 32 << 20;
 

@@ -1,15 +1,15 @@
-//! Bounds the memory and the threads of uploads and downloads.
+//! Bounds the memory and the threads of uploads, downloads and listings.
 //!
 //! An upload keeps one buffer for as long as its client takes. The more uploads there are, the smaller the buffers of new ones
 //! are, so slow clients cannot use the memory up. A full buffer moves to a second budget, which does not depend on clients.
 
 use crate::Error;
-use crate::limits::{DOWNLOADS_MAX, SENDING_BYTES_MAX, WAIT_TIMEOUT};
+use crate::limits::{DOWNLOADS_MAX, LISTINGS_MAX, SENDING_BYTES_MAX, WAIT_TIMEOUT};
 use std::sync::Arc;
 use synod_chunk_store::{BLOCK_BYTES, CHUNK_BYTES_MAX};
 use synod_memory::{Pool, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 #[derive(Debug)]
 pub(crate) struct Memory {
@@ -18,6 +18,10 @@ pub(crate) struct Memory {
     /// One permit for each thread that may hash.
     pub(crate) hashing: Budget,
     downloads: Budget,
+    /// One permit for each page that is being read.
+    pages: Budget,
+    /// The pages on their way to clients.
+    listings: Pool,
 }
 
 /// A number of bytes or threads that requests share, in the order in which they ask.
@@ -49,15 +53,17 @@ impl Memory {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             filling: of_node.uploads.clone(),
-            sending: Budget::new(of_node.budget.scaled(SENDING_BYTES_MAX)),
+            sending: Budget::new(of_node.for_clients.scaled(SENDING_BYTES_MAX)),
             // One core stays with consensus and the other clients.
             hashing: Budget::new(cores.max(2) - 1),
-            downloads: Budget::new(of_node.budget.scaled(DOWNLOADS_MAX)),
+            downloads: Budget::new(of_node.for_clients.scaled(DOWNLOADS_MAX)),
+            pages: Budget::new(of_node.for_clients.scaled(LISTINGS_MAX)),
+            listings: of_node.listings.clone(),
         }
     }
 
-    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. They are small if the
-    /// pacer asks for small pieces.
+    /// Reserves the buffer of an upload of so many bytes. Returns the size of its chunks. They are smaller if the
+    /// pacer asks for small pieces, but not much: each chunk may wait a second for its turn.
     pub(crate) async fn begin_upload(
         &self,
         size: u64,
@@ -66,7 +72,7 @@ impl Memory {
         let used_eighths = self.filling.used_bytes() / (self.filling.limit_bytes() / 8);
         let chunk_bytes = match used_eighths {
             0 if piece_bytes >= CHUNK_BYTES_MAX => CHUNK_BYTES_MAX,
-            0..3 if piece_bytes >= CHUNK_BYTES_MAX / 4 => CHUNK_BYTES_MAX / 4,
+            0..3 => CHUNK_BYTES_MAX / 4,
             _ => CHUNK_BYTES_MAX / 16,
         };
         let buffer_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(chunk_bytes);
@@ -76,6 +82,14 @@ impl Memory {
 
     pub(crate) async fn begin_download(&self) -> Result<Share, Error> {
         timeout(WAIT_TIMEOUT, self.downloads.take(1)).await.map_err(|_| Error::Busy)
+    }
+
+    /// Waits until a page of a listing may be read. Its port charges the response.
+    pub(crate) async fn begin_page(&self) -> Result<Share, Error> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let turn = self.pages.take(1).await;
+        timeout_at(deadline, self.listings.until_within_limit()).await.map_err(|_| Error::Busy)?;
+        Ok(turn)
     }
 
     /// How many blocks a download reads at a time. Few downloads get large reads, which cost less CPU time.

@@ -77,34 +77,33 @@ impl Files {
         path: &Path,
         after: String,
     ) -> Result<Children, Error> {
-        self.read_tree(access, path, move |state, path, item| match item {
+        let (state, item) = self.find(access, path).await?;
+        let (path, _turn) = (path.clone(), self.shared.memory.begin_page().await?);
+        blocking(move || match item {
             Item::File(_) => {
                 Ok(Children { items: [(String::new(), item)].into(), is_truncated: false })
             }
-            Item::Directory(_) => state.children(path, &after),
+            Item::Directory(_) => state.children(&path, &after),
         })
         .await
     }
 
     /// Counts what a path contains. This takes as long as it has many names.
     pub async fn summary(&self, access: &Access, path: &Path) -> Result<Summary, Error> {
-        self.read_tree(access, path, |state, path, item| match item {
+        let ((state, item), path) = (self.find(access, path).await?, path.clone());
+        blocking(move || match item {
             Item::File(object) => Ok(Summary { files: 1, directories: 0, bytes: object.size }),
-            Item::Directory(_) => state.summary(path),
+            Item::Directory(_) => state.summary(&path),
         })
         .await
     }
 
-    async fn read_tree<T: Send + 'static>(
-        &self,
-        access: &Access,
-        path: &Path,
-        read: impl FnOnce(&State, &Path, Item) -> Result<T, synod_files_rules::Error> + Send + 'static,
-    ) -> Result<T, Error> {
-        let (needs, path) = ([widest(access, reading, path)], path.clone());
+    /// What a path names, and the state that has it, for a caller who may read all below it.
+    async fn find(&self, access: &Access, path: &Path) -> Result<(State, Item), Error> {
+        let needs = [widest(access, reading, path)];
         let state = self.request(access, &needs)?.confirmed_state().await?;
-        let item = visible(&state, &path, access)?.ok_or(Refusal::NoSuchKey)?;
-        blocking(move || read(&state, &path, item)).await
+        let item = visible(&state, path, access)?.ok_or(Refusal::NoSuchKey)?;
+        Ok((state, item))
     }
 
     /// Refuses a caller who may not read, or not write, all of a path.

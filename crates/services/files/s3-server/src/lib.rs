@@ -87,8 +87,9 @@ impl Protocol for S3 {
                 })?;
                 let (counters, closing) =
                     (frontend.metrics.add_protocol(PROTOCOL), frontend.closing.clone());
+                let listings = frontend.memory.listings.clone();
                 let services = Service::boxed(frontend, files.clone(), hosts, counters.clone());
-                files.run(serve_transfers(ports, &services, &counters, &closing)).await;
+                files.run(serve_transfers(ports, &services, &listings, &counters, &closing)).await;
                 Ok(())
             })
         })

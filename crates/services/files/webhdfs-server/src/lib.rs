@@ -52,10 +52,11 @@ impl Protocol for WebHdfs {
                 })?;
                 let (counters, closing) =
                     (frontend.metrics.add_protocol(PROTOCOL), frontend.closing.clone());
+                let listings = frontend.memory.listings.clone();
                 let services = Service::boxed(frontend, files.clone(), counters.clone());
                 files
                     .run(synod_frontend::http::serve_transfers(
-                        ports, &services, &counters, &closing,
+                        ports, &services, &listings, &counters, &closing,
                     ))
                     .await;
                 Ok(())
