@@ -61,6 +61,7 @@ mod recording;
 mod requests;
 mod scrub_thread;
 mod shared_status;
+mod snapshot_source;
 mod snapshot_thread;
 #[cfg(test)]
 mod stage_tests;

@@ -9,9 +9,10 @@ use crate::engines::{BOOTSTRAP_GROUPS, Engines};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::REMOVAL_BYTES_MAX;
-use crate::limits::{DROP_RECORDS, GENERATIONS_SWEPT, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_SESSIONS_MAX};
+use crate::limits::{DROP_RECORDS, GENERATIONS_SWEPT, SNAPSHOT_SESSIONS_MAX};
 use crate::queue::{Queue, TakeResult};
 use crate::shared_status::SharedStatus;
+use crate::snapshot_source::SnapshotSource;
 use crate::stop_signal::StopSignal;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -19,9 +20,7 @@ use std::sync::Arc;
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_group::{Input, SnapshotEffect};
 use synod_mvcc::KeySpaceStore;
-use synod_storage::{
-    Engine, EngineError, Generation, StateError, StateStore, StateView, StateWriter,
-};
+use synod_storage::{Engine, EngineError, Generation, StateError, StateStore, StateWriter};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
@@ -68,7 +67,7 @@ pub(crate) struct SnapshotThread {
 struct Work {
     thread: SnapshotThread,
     /// The snapshots that are being sent, by group and session.
-    sending: BTreeMap<(GroupId, u64), Arc<dyn StateView>>,
+    sending: BTreeMap<(GroupId, u64), SnapshotSource>,
     receiving: BTreeMap<GroupId, Receiving>,
 }
 
@@ -206,15 +205,14 @@ impl Work {
         let Some(shared) = self.thread.status.group(group) else { return };
         let state = shared.state();
         let index = state.applied();
-        self.sending.insert((group, session), state);
+        self.sending.insert((group, session), SnapshotSource::new(state));
         info!(%group, session, %index, "sending a snapshot to a follower");
         self.complete(group, Input::SnapshotOpened { session, index });
     }
 
     fn read_chunk(&mut self, group: GroupId, session: u64, number: u64, after: &Bytes) {
-        let Some(state) = self.sending.get(&(group, session)) else { return };
-        let after = Some(after).filter(|after| !after.is_empty());
-        let part = match state.part(after, SNAPSHOT_CHUNK_BYTES) {
+        let Some(source) = self.sending.get_mut(&(group, session)) else { return };
+        let part = match source.chunk(after) {
             Ok(part) => part,
             Err(error) => {
                 // Its receiver gets no more chunks, and asks again.
@@ -225,7 +223,9 @@ impl Work {
         let last = part.resume_after.is_none();
         let resume = part.resume_after.unwrap_or_default();
         let chunk = part.bytes;
-        self.complete(group, Input::ChunkRead { session, number, chunk, resume, last });
+        let read = Input::ChunkRead { session, number, chunk, resume, last };
+        self.thread.inbox.completion(group, read);
+        source.read_ahead();
     }
 
     fn begin(

@@ -79,6 +79,10 @@ impl Node {
         let (head, heads) = (self.head_of(key), &self.heads[..self.len]);
         let first = heads.iter().filter(|other| **other < head).count();
         let equal = heads[first..].iter().take_while(|other| **other == head).count();
+        // The nodes at the tree's edge have no prefix, so most of their heads are equal. Snapshots and events are appended there.
+        if equal > 1 && first + equal == self.len && arena.key(self.places[self.len - 1]) < key {
+            return Err(self.len);
+        }
         let found =
             self.places[first..first + equal].binary_search_by(|it| arena.key(*it).cmp(key));
         found.map(|at| first + at).map_err(|at| first + at)
