@@ -8,10 +8,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// The pause between two steps.
-const STEP_INTERVAL: Duration = Duration::from_secs(1);
+const STEP_INTERVAL: Duration = Duration::from_millis(30);
 
-/// How much a step reads, in bytes: little for any disk, and 700 GiB a day.
-const STEP_BYTES: u64 = 8 << 20;
+/// The pause after a step that found nothing left to read.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How much a step reads, in bytes: 700 GiB a day. A sync of the log may wait for it, for about a millisecond.
+const STEP_BYTES: u64 = 256 << 10;
 
 /// After a survey of all files, the next one waits this many times as long as it took.
 const SURVEY_PAUSE_FACTOR: u32 = 100;
@@ -27,19 +30,22 @@ pub(crate) struct ScrubThread {
 
 impl ScrubThread {
     pub(crate) fn run(self) {
-        let (mut survey_at, mut steps) = (Instant::now(), 0);
-        while let TakeResult::Items(_) = self.end.take(Some(STEP_INTERVAL)) {
+        let (mut survey_at, mut steps, mut pause) = (Instant::now(), 0, IDLE_INTERVAL);
+        while let TakeResult::Items(_) = self.end.take(Some(pause)) {
             let (mut engines, begun) = (self.engines.all(), Instant::now());
             if survey_at <= begun {
                 self.log.push(LogTask::Survey(Arc::clone(&self.log_damage)), 0);
                 engines.iter().for_each(|(_, engine)| engine.survey_files());
-                survey_at = Instant::now() + SURVEY_PAUSE_FACTOR * begun.elapsed();
+                survey_at =
+                    Instant::now() + (SURVEY_PAUSE_FACTOR * begun.elapsed()).max(IDLE_INTERVAL);
             }
             // The engines take turns at being first, so that a busy one does not starve the others.
             steps += 1;
             let first = steps % engines.len().max(1);
             engines.rotate_left(first);
-            engines.iter().fold(STEP_BYTES, |left, (_, engine)| left - engine.scrub(left));
+            let left =
+                engines.iter().fold(STEP_BYTES, |left, (_, engine)| left - engine.scrub(left));
+            pause = if left == 0 { STEP_INTERVAL } else { IDLE_INTERVAL };
         }
     }
 }

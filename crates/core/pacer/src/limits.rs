@@ -11,7 +11,7 @@ pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 5;
 
 /// How long a small write may take by default, from the log's queue to the end of its sync. A put also waits for messages and for
 /// being applied, and should stay below 50 ms.
-pub const LATENCY_TARGET_DEFAULT: Duration = Duration::from_millis(25);
+pub const LATENCY_TARGET_DEFAULT: Duration = Duration::from_millis(30);
 
 /// The share shrinks if more than one of so many small writes is late: it is their 99th percentile that counts.
 pub(crate) const LATE_ONE_IN: u32 = 100;

@@ -118,12 +118,16 @@ impl Pacer {
         self.lock().waited += now - begun;
     }
 
-    /// Blocks the thread for the pause that follows `work` of a group, or until the small writes end.
-    pub(crate) fn pause_after(&self, group: GroupId, work: Duration) {
+    /// Blocks the thread for the pause that follows `work` of a group, or until the writes that it yields to end.
+    pub(crate) fn pause_after(&self, group: GroupId, work: Duration, share_max: f64) {
         let begun = Instant::now();
-        let end = begun + self.lock().schedule.pause_after(group, work, begun);
+        let end = begun + self.lock().schedule.pause_after(group, work, share_max, begun);
+        let is_paced = |now| {
+            let state = self.lock();
+            !state.is_urgent && state.schedule.share_of_thread(group, share_max, now) < 1.0
+        };
         let mut now = begun;
-        while now < end && !self.lock().is_urgent && self.paces(group) {
+        while now < end && is_paced(now) {
             std::thread::sleep((end - now).min(PRESENT_FOR));
             now = Instant::now();
         }
@@ -142,7 +146,7 @@ mod tests {
     fn a_thread_pauses_beside_late_writes_unless_its_work_is_urgent() {
         let pacer = Pacer::default();
         let work = || {
-            pacer.pause_after(BULK, Duration::from_millis(1));
+            pacer.pause_after(BULK, Duration::from_millis(1), 1.0);
             pacer.wrote_small(&[GroupId::DEFAULT], WAIT_MAX);
             pacer.waited()
         };

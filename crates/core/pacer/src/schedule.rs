@@ -12,18 +12,26 @@ pub(crate) struct Schedule {
     share: Share,
     /// The last small writes of two different groups, the later one first.
     small: [Option<(GroupId, Instant)>; 2],
-    /// Until when bulk work is known to run or to wait.
-    bulk_until: Option<Instant>,
-    /// The end of the pauses that each group owes for what this node has written, whichever node admitted it.
-    due: BTreeMap<GroupId, Instant>,
+    /// When a client's write of any size was last synced.
+    written_at: Option<Instant>,
+    /// The recent bulk work of each group.
+    bulk: BTreeMap<GroupId, BulkWork>,
     /// Groups that count as the first of them.
     joined: BTreeSet<GroupId>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct BulkWork {
+    /// Until when it is known to run or to wait.
+    until: Instant,
+    /// The end of the pauses that it owes for what this node has written, whichever node admitted it.
+    due: Option<Instant>,
+}
+
 impl Schedule {
     pub(crate) fn new(share_min: f64, target: Duration) -> Self {
-        let (share, (due, joined)) = (Share::new(share_min, target), Default::default());
-        Self { share, small: [None; 2], bulk_until: None, due, joined }
+        let (share, (bulk, joined)) = (Share::new(share_min, target), Default::default());
+        Self { share, small: [None; 2], written_at: None, bulk, joined }
     }
 
     pub(crate) fn count_as_one(&mut self, groups: BTreeSet<GroupId>) {
@@ -50,6 +58,13 @@ impl Schedule {
         if other.is_some_and(|(_, at)| now < *at + PRESENT_FOR) { self.share(now) } else { 1.0 }
     }
 
+    /// The share of a thread's work, which takes at most `share_max` while clients of any group write.
+    pub(crate) fn share_of_thread(&self, group: GroupId, share_max: f64, now: Instant) -> f64 {
+        let is_written = self.written_at.is_some_and(|at| now < at + PRESENT_FOR);
+        let share_max = if is_written { share_max.max(self.share.min()) } else { 1.0 };
+        self.share_of(group, now).min(share_max)
+    }
+
     /// Reports small writes of these groups, the slowest of which `took` so long from the queue to the end of the sync.
     pub(crate) fn wrote_small(&mut self, groups: &[GroupId], took: Duration, now: Instant) {
         for group in groups {
@@ -59,30 +74,47 @@ impl Schedule {
             }
             self.small[0] = Some((group, now));
         }
-        self.share.observe(took, self.bulk_until.is_some_and(|until| now < until + took), now);
+        self.written_at = Some(now);
+        self.bulk.retain(|_, work| now < work.until + took + WAIT_MAX);
+        let mut beside = self.bulk.iter().filter(|(_, work)| now < work.until + took).peekable();
+        let is_beside_bulk = beside.peek().is_some();
+        let is_of_others = |bulk| groups.iter().any(|it| self.owner(*it) != self.owner(bulk));
+        // A write that only its own group's bulk work has delayed would gain nothing from a smaller share.
+        if !is_beside_bulk || beside.any(|(group, _)| is_of_others(*group)) {
+            self.share.observe(took, is_beside_bulk, now);
+        }
     }
 
     /// Reports that the disk `took` so long for bulk data of a group.
     pub(crate) fn wrote_bulk(&mut self, group: GroupId, took: Duration, now: Instant) {
-        self.due.retain(|_, due| now < *due + took);
-        let pause = self.pause_after(group, took, now);
-        if !pause.is_zero() {
+        self.written_at = Some(now);
+        let pause = self.pause_after(group, took, 1.0, now);
+        if let Some(work) = self.bulk.get_mut(&group).filter(|_| !pause.is_zero()) {
             // Work that was admitted before a pause has ended does not shorten it.
-            let due = self.due.get(&group).map_or(now, |due| *due + took);
-            self.due.insert(group, (due + pause).min(now + WAIT_MAX));
+            let due = work.due.map_or(now, |due| now.max(due + took));
+            work.due = Some((due + pause).min(now + WAIT_MAX));
         }
     }
 
     /// For how long further bulk data of a group must wait.
     pub(crate) fn delay(&self, group: GroupId, now: Instant) -> Duration {
-        let due = self.due.get(&group).filter(|_| self.share_of(group, now) < 1.0);
+        let due = self.bulk.get(&group).and_then(|work| work.due);
+        let due = due.filter(|_| self.share_of(group, now) < 1.0);
         due.map_or(Duration::ZERO, |due| due.saturating_duration_since(now))
     }
 
     /// The pause that a group owes for bulk work that has just ended.
-    pub(crate) fn pause_after(&mut self, group: GroupId, work: Duration, now: Instant) -> Duration {
-        let pause = work.mul_f64(1.0 / self.share_of(group, now) - 1.0).min(WAIT_MAX);
-        self.bulk_until = self.bulk_until.max(Some(now + pause + PRESENT_FOR));
+    pub(crate) fn pause_after(
+        &mut self,
+        group: GroupId,
+        work: Duration,
+        share_max: f64,
+        now: Instant,
+    ) -> Duration {
+        let share = self.share_of_thread(group, share_max, now);
+        let pause = work.mul_f64(1.0 / share - 1.0).min(WAIT_MAX);
+        let work = self.bulk.entry(group).or_insert(BulkWork { until: now, due: None });
+        work.until = work.until.max(now + pause + PRESENT_FOR);
         pause
     }
 }
@@ -123,7 +155,7 @@ mod tests {
     fn after_late_writes(groups: &[GroupId], joined: &[u64]) -> (Schedule, Instant) {
         let (mut schedule, now) = (Schedule::new(0.1, TARGET), Instant::now());
         schedule.count_as_one(joined.iter().copied().map(GroupId).collect());
-        schedule.wrote_bulk(BULK, MS, now);
+        schedule.wrote_bulk(GroupId(99), MS, now);
         (0..2).for_each(|_| schedule.wrote_small(groups, 2 * TARGET, now));
         (schedule, now)
     }
@@ -151,6 +183,26 @@ mod tests {
         assert_eq!(paced(&[GroupId(17), GroupId(18)]), [true, false, false, true]);
         assert_eq!(paced(&[GroupId(17), SMALL]), [true; 4]);
         assert_eq!(paced(&[GroupId::META]), [false, true, true, true]);
+    }
+
+    /// Uploads alone make their own commits late. They must not be at the least share when the first put comes.
+    #[test]
+    fn writes_that_are_late_beside_their_own_bulk_work_leave_the_share_whole() {
+        let (mut schedule, now) = (Schedule::new(0.1, TARGET), Instant::now());
+        schedule.wrote_bulk(BULK, MS, now);
+        (0..2).for_each(|_| schedule.wrote_small(&[BULK], 2 * TARGET, now));
+        assert!(schedule.share(now) >= 1.0);
+    }
+
+    #[test]
+    fn a_thread_keeps_below_its_greatest_share_only_while_clients_write() {
+        let pauses = |share_min| {
+            let (mut schedule, now) = (Schedule::new(share_min, TARGET), Instant::now());
+            schedule.wrote_bulk(BULK, MS, now);
+            [now, now + PRESENT_FOR].map(|at| schedule.pause_after(BULK, MS, 0.5, at))
+        };
+        assert_eq!(pauses(0.1), [MS, Duration::ZERO]);
+        assert_eq!(pauses(1.0), [Duration::ZERO; 2]);
     }
 
     #[test]

@@ -22,6 +22,10 @@ impl Share {
         Self { min, target, unloaded: Duration::ZERO, shrunk: None, probation: 0 }
     }
 
+    pub(crate) fn min(&self) -> f64 {
+        self.min
+    }
+
     pub(crate) fn value(&self, now: Instant) -> f64 {
         let Some((since, value)) = self.shrunk else { return 1.0 };
         let calm = now.saturating_duration_since(since + WINDOW);

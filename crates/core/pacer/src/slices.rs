@@ -10,15 +10,16 @@ use synod_consensus::GroupId;
 pub struct Slices {
     pacer: Pacer,
     group: GroupId,
+    share_max: f64,
     begun: Instant,
     bytes: usize,
 }
 
 impl Slices {
-    /// Begins the first slice.
+    /// Begins the first slice. While clients write, the work takes at most `share_max` of the time, even if none of them is late.
     #[must_use]
-    pub fn begin(pacer: Pacer, group: GroupId) -> Self {
-        Self { pacer, group, begun: Instant::now(), bytes: 0 }
+    pub fn begin(pacer: Pacer, group: GroupId, share_max: f64) -> Self {
+        Self { pacer, group, share_max, begun: Instant::now(), bytes: 0 }
     }
 
     /// Counts bytes that were worked on, and blocks for the pause if they end a slice. Work that falls behind must hurry:
@@ -27,7 +28,7 @@ impl Slices {
         self.bytes += bytes;
         if self.bytes >= SLICE_BYTES {
             let work = self.begun.elapsed().mul_f64(1.0 - backlog().clamp(0.0, 1.0));
-            self.pacer.pause_after(self.group, work);
+            self.pacer.pause_after(self.group, work, self.share_max);
             (self.begun, self.bytes) = (Instant::now(), 0);
         }
     }

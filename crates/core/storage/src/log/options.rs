@@ -8,9 +8,9 @@ pub const SEGMENT_BYTES_DEFAULT: u64 = 64 << 20;
 
 /// How many bytes of zeros are preallocated after the last batch. Batches that overwrite them
 /// change neither the file's length nor its blocks, so a sync need not wait for the file system's
-/// journal, which also holds changes of other files. Small enough to be written within a few
-/// milliseconds.
-pub const PREALLOCATED_BYTES_DEFAULT: u64 = 1 << 20;
+/// journal, which also holds changes of other files. Small enough to be written within about a
+/// millisecond: with batches of 64 KiB, every few syncs write them.
+pub const PREALLOCATED_BYTES_DEFAULT: u64 = 256 << 10;
 
 /// The largest size of a batch's records, in bytes. It limits the buffer for building a batch and
 /// the length that a reader accepts. The largest client request is far smaller.

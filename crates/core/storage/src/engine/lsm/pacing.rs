@@ -7,8 +7,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use synod_consensus::GroupId;
 use synod_pacer::{Pacer, Slices};
 
-/// A flush no longer pauses once this many bytes are in memory: half of what the host allows all engines together.
+/// A flush no longer pauses once this many bytes are in memory: half of the most that the host allows all engines
+/// together. Within a small memory budget, the host ends all pauses earlier.
 const UNFLUSHED_BYTES_URGENT: u64 = 128 << 20;
+
+/// A flush that is not behind takes this share of the time. At full speed it would fill the disk's queue, and delay every write
+/// meanwhile, for no gain.
+const FLUSH_SHARE_MAX: f64 = 1.0 / 3.0;
 
 /// Merges pause less from the first of these numbers of uncompacted runs, at which they begin, and not at all from the second,
 /// which is before flushes wait for them.
@@ -60,7 +65,9 @@ impl Pacing {
     /// Returns the function that a flush calls with the size of each item.
     pub(super) fn of_flush(&self) -> impl FnMut(usize) + Send + use<> {
         let bytes = Arc::clone(&self.unflushed_bytes);
-        self.slices(move || bytes.load(Ordering::Relaxed) as f64 / UNFLUSHED_BYTES_URGENT as f64)
+        self.slices(FLUSH_SHARE_MAX, move || {
+            bytes.load(Ordering::Relaxed) as f64 / UNFLUSHED_BYTES_URGENT as f64
+        })
     }
 
     /// The same for a merge.
@@ -68,17 +75,21 @@ impl Pacing {
         let (runs, (first, last)) = (Arc::clone(&self.unmerged_runs), UNMERGED_RUNS_URGENT);
         let behind = move || runs.load(Ordering::Relaxed).saturating_sub(first);
         let least = if self.is_rewriting.load(Ordering::Relaxed) { REWRITE_BACKLOG } else { 0.0 };
-        self.slices(move || least.max(behind() as f64 / (last - first) as f64))
+        self.slices(1.0, move || least.max(behind() as f64 / (last - first) as f64))
     }
 
-    fn slices<B: Fn() -> f64 + Send>(&self, backlog: B) -> impl FnMut(usize) + Send + use<B> {
-        let mut slices = Slices::begin(self.pacer.clone(), self.group);
+    fn slices<B: Fn() -> f64 + Send>(
+        &self,
+        share_max: f64,
+        backlog: B,
+    ) -> impl FnMut(usize) + Send + use<B> {
+        let mut slices = Slices::begin(self.pacer.clone(), self.group, share_max);
         let mut write_behind = WriteBehind::new(&self.directory);
         let waiting = Arc::clone(&self.waiting);
         let backlog = move || if waiting.load(Ordering::Relaxed) > 0 { 1.0 } else { backlog() };
         move |bytes| {
             // The time of the disk is part of the slice.
-            write_behind.add(bytes);
+            write_behind.add(bytes, || if share_max < 1.0 { backlog() } else { 1.0 });
             slices.add(bytes + ITEM_BYTES, &backlog);
         }
     }

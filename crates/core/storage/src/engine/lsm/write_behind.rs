@@ -7,8 +7,11 @@ use lsm_tree::file::{BLOBS_FOLDER, TABLES_FOLDER};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-/// New files are synced after about this many bytes. A disk writes them in a millisecond or two, for which the log may wait.
-const SYNC_BYTES: usize = 1 << 20;
+/// New files are synced after about this many bytes. A disk writes them within a millisecond, for which the log may wait.
+const SYNC_BYTES: usize = 256 << 10;
+
+/// The same for work at full speed. Syncs of some disks take milliseconds, however little they write.
+const FULL_SPEED_SYNC_BYTES: usize = 1 << 20;
 
 /// How many numbers after a known file are tried for a newer one. Listing thousands of files for each MiB would cost more
 /// than writing it.
@@ -27,14 +30,15 @@ pub(super) struct WriteBehind {
 impl WriteBehind {
     /// For the engine in `directory`.
     pub(super) fn new(directory: &Path) -> Self {
-        let directories = [TABLES_FOLDER, BLOBS_FOLDER].map(|name| (directory.join(name), None));
+        let directories = [BLOBS_FOLDER, TABLES_FOLDER].map(|name| (directory.join(name), None));
         Self { directories, unsynced_bytes: 0 }
     }
 
-    /// Counts bytes that were written, and syncs if they are enough.
-    pub(super) fn add(&mut self, bytes: usize) {
+    /// Counts bytes that were written, and syncs if they are enough. The greater `speed` is, up to 1, the more that takes.
+    pub(super) fn add(&mut self, bytes: usize, speed: impl FnOnce() -> f64) {
         self.unsynced_bytes += bytes;
-        if self.unsynced_bytes >= SYNC_BYTES {
+        let needed = || (FULL_SPEED_SYNC_BYTES as f64 * speed().min(1.0)) as usize;
+        if self.unsynced_bytes >= SYNC_BYTES && self.unsynced_bytes >= needed() {
             self.unsynced_bytes = 0;
             for (directory, synced) in &mut self.directories {
                 *synced = sync_newest(directory, *synced).or(*synced);
@@ -46,9 +50,15 @@ impl WriteBehind {
 /// Files are numbered, and the one with the highest number is being written. Syncs it if it has grown enough to be worth that.
 fn sync_newest(directory: &Path, known: Option<Written>) -> Option<Written> {
     let path = |number: u64| directory.join(number.to_string());
-    let near = known
-        .and_then(|(last, _)| (last..=last + NUMBERS_TRIED).rev().find(|it| path(*it).exists()));
-    let newest = near.or_else(|| highest_number(directory))?;
+    let is_growing = |(last, synced): &Written| {
+        path(*last).metadata().is_ok_and(|it| it.len() >= synced + SYNC_BYTES as u64 / 2)
+    };
+    let near = || {
+        known
+            .and_then(|(last, _)| (last..=last + NUMBERS_TRIED).rev().find(|it| path(*it).exists()))
+    };
+    let growing = known.filter(is_growing).map(|(last, _)| last);
+    let newest = growing.or_else(near).or_else(|| highest_number(directory))?;
     let file = File::open(path(newest)).ok()?;
     let length = file.metadata().ok()?.len();
     let synced_bytes = known.filter(|(last, _)| *last == newest).map_or(0, |(_, synced)| synced);

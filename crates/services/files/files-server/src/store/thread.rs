@@ -58,8 +58,7 @@ pub(super) fn start(
 impl Thread {
     fn run(mut self, jobs: &mpsc::Receiver<Job>) -> Result<(), StoreError> {
         loop {
-            let waiting =
-                (self.unsynced_bytes < BATCH_BYTES_MAX).then(|| jobs.try_recv().ok()).flatten();
+            let waiting = self.has_space().then(|| jobs.try_recv().ok()).flatten();
             if !matches!(waiting, Some(Job::Put { .. })) {
                 self.sync()?;
             }
@@ -75,6 +74,12 @@ impl Thread {
                 None => return Ok(()),
             }
         }
+    }
+
+    /// Whether the next sync may cover another chunk. Small writes wait for the disk meanwhile.
+    fn has_space(&self) -> bool {
+        let paced = |group: &_| self.common.pacer.piece_bytes(*group, BATCH_BYTES_MAX);
+        self.unsynced_bytes < self.common.group.get().map_or(BATCH_BYTES_MAX, paced)
     }
 
     fn open(&mut self) -> Result<&mut ChunkStore, StoreError> {
