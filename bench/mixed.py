@@ -3,16 +3,18 @@
 
     bench/mixed.py --directory DIRECTORY [PART ...]
 
-equal  200 puts, 4 MB of messages with a consumer, 4 uploads and 4 downloads a second
-bulk   producers with a consumer, and uploads, each at full speed: alone, and beside 20 puts a second
-full   both of them at once, beside 20 and beside 500 puts a second
+equal      200 puts, 4 MB of messages with a consumer, 4 uploads and 4 downloads a second
+consumers  200 batches a second, and how long it takes until each of 4 consumers has them
+bulk       producers with a consumer, and uploads, each at full speed: alone, and beside 20 puts a second
+full       both of them at once, beside 20 and beside 500 puts a second
 
 Puts have 256 bytes, batches 64 messages of 1 KiB, and objects 1 MiB. A lease of 2 s is renewed all the time. The
 other systems are three members of etcd, three brokers of Kafka, and an S3 server with three copies. Only the set
 `synced` promises what Synod does: Kafka by default and SeaweedFS do not sync.
 
-Systems take turns, each with a new cluster in each round. CPU time and memory are those of all servers. Prints every
-run, then the median, the lowest and the highest. Needs Java, Go, micromamba, and about 10 GiB of disk.
+Each system is started once, so that Java's code stays compiled, and is idle during the turns of the others. CPU time
+and memory are those of all its servers. Prints every run, then the median, the lowest and the highest. Needs Java, Go,
+micromamba, about 10 GiB of disk, and 5 GiB of memory for each of the other systems.
 """
 
 import argparse
@@ -36,7 +38,7 @@ sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
 from bench.s3 import load, servers
 from bench.s3.client import TIMEOUT_SECONDS
-from bench.streams import BATCH_MB, BATCHES, JVM, PARTITIONS
+from bench.streams import BATCH_MB, BATCHES, CONSUMERS, JVM, PARTITIONS
 from tests.harness import cargo
 from tests.harness.installs import conda_program
 from tests.harness.paths import INSTALLS, ROOT
@@ -55,9 +57,17 @@ OBJECT_BYTES = 1 << 20
 OBJECT_MB = OBJECT_BYTES / 1e6
 PRODUCERS, UPLOADERS = "--clients=64", "--clients=8"
 LEASE_SECONDS = 2
+# Three JVMs may never become idle.
+IDLE_WAIT_SECONDS = 3
 
 # The endpoints and the arguments of a `synod bench`.
 Load = tuple[list[str], tuple[str, ...]]
+
+
+def fetch(endpoint: str, path: str, body: object = None) -> str:
+    data = None if body is None else json.dumps(body).encode()
+    with urllib.request.urlopen(f"http://{endpoint}{path}", data, TIMEOUT_SECONDS) as response:
+        return str(response.read().decode())
 
 
 @dataclasses.dataclass(frozen=True)
@@ -85,9 +95,7 @@ class System:
             connection.delete_topic(topic)
 
     def fetch(self, path: str, body: object = None, member: int = 0) -> str:
-        url, data = f"http://{self.servers.etcd_endpoints[member]}{path}", json.dumps(body).encode() if body else None
-        with urllib.request.urlopen(url, data, TIMEOUT_SECONDS) as response:
-            return str(response.read().decode())
+        return fetch(self.servers.etcd_endpoints[member], path, body)
 
     def elections(self) -> float:
         """Of the group that has the keys."""
@@ -135,17 +143,24 @@ def equal(system: System) -> None:
                 "downloads' p99, ms": downloaded.p99_ms}
 
     with system.messages(*BATCHES, f"--rate={4 / BATCH_MB}") as messages:
-        before, began = system.servers.usage_when_idle(), time.monotonic()
+        before, began = system.servers.usage_when_idle(IDLE_WAIT_SECONDS), time.monotonic()
         objects = [system.objects(it, f"--bucket={it}", "--rate=4", "--keep-keys") for it in ("inserts", "reads")]
         system.beside_puts("equal rates", 200, [messages, *objects], row)
 
 
+def consumers(system: System) -> None:
+    with system.messages(*BATCHES, "--rate=200", f"--consumers={CONSUMERS}") as messages:
+        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
+        (it,) = system.run(messages)
+    system.figures.add(system.name, f"{CONSUMERS} consumers", {"end to end p99, ms": it.end_to_end_p99_ms}, it.doubts)
+
+
 def bulk(system: System) -> None:
     def compare(title: str, megabytes: float, one: Load) -> None:
-        system.servers.usage_when_idle()
+        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
         (alone,) = system.run(one)
         system.figures.add(system.name, f"{title} alone", {"MB/s": alone.per_second * megabytes}, alone.doubts)
-        system.servers.usage_when_idle()
+        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
         system.beside_puts(f"{title} beside 20 puts a second", 20, [one], lambda it: {
             "MB/s": it.per_second * megabytes, "relative to alone": it.per_second / alone.per_second})
 
@@ -161,15 +176,16 @@ def full(system: System) -> None:
 
     for rate in (20, 500):
         with system.messages(*BATCHES, PRODUCERS) as messages:
-            system.servers.usage_when_idle()
+            system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
             loads = [messages, system.objects("inserts", UPLOADERS)]
             system.beside_puts(f"full speed beside {rate} puts a second", rate, loads, row)
 
 
-PARTS = {it.__name__: it for it in (equal, bulk, full)}
+PARTS = {it.__name__: it for it in (equal, consumers, bulk, full)}
 
 
-def start_etcd(program: str, cluster: servers.Servers) -> None:
+def start_etcd(cluster: servers.Servers) -> None:
+    program = subprocess.check_output([ROOT / "bench/fetch-etcd.sh", ETCD_VERSION], text=True).strip()
     cluster.etcd_endpoints, peers = cluster.addresses(), cluster.addresses()
     members = ",".join(f"e{at}=http://{it}" for at, it in enumerate(peers))
     for at, (client, peer) in enumerate(zip(cluster.etcd_endpoints, peers, strict=True)):
@@ -190,23 +206,32 @@ def running(system: str, options: argparse.Namespace) -> Iterator[servers.Server
     start = (functools.partial(servers.start_garage, str(conda_program(place, "garage", GARAGE_VERSION)))
              if s3 == "garage" else
              functools.partial(servers.start_seaweedfs, str(conda_program(place, "weed", SEAWEEDFS_VERSION, s3))))
-    etcd = subprocess.check_output([ROOT / "bench/fetch-etcd.sh", ETCD_VERSION], text=True).strip()
     settings = {"log.segment.delete.delay.ms": 0} | ({"log.flush.interval.messages": 1} if is_synced else {})
     with (servers.running(start, options.directory) as cluster,
           kafka_cluster(cluster.directory, servers.NODES, settings, JVM) as kafka):
-        start_etcd(etcd, cluster)
+        start_etcd(cluster)
         cluster.processes += kafka.processes.values()
         cluster.brokers = list(kafka.addresses.values())
         yield cluster
 
 
-def measure(system: System) -> None:
+def warm_up(system: System) -> None:
     system.servers.retry(lambda: system.fetch("/v3/kv/range", {"key": "AA=="}))
     # JVMs that still compile need many times the CPU time for a request. Small messages spare the disk.
     with system.messages("--message-size=64", "--clients=4") as messages:
         system.run(messages, system.puts(200), seconds=system.options.warm_up)
-    for part in system.options.parts or PARTS:
-        PARTS[part](system)
+
+
+def measure(keys: list[str], options: argparse.Namespace, figures: load.Figures) -> None:
+    with contextlib.ExitStack() as stack:
+        systems = []
+        for key in keys:
+            systems.append(System(NAMES[key], stack.enter_context(running(key, options)), options, figures))
+            warm_up(systems[-1])
+        for part in options.parts or PARTS:
+            for number in range(options.rounds):
+                for system in systems[::-1 if number % 2 else 1]:
+                    PARTS[part](system)
 
 
 def main() -> None:
@@ -229,10 +254,7 @@ def main() -> None:
         parser.error(f"no such part or system: {', '.join(sorted(unknown))}")
     options.synod = options.synod or cargo.synod(is_release=True)
     try:
-        for number in range(options.rounds):
-            for system in systems[::-1 if number % 2 else 1]:
-                with running(system, options) as cluster:
-                    measure(System(NAMES[system], cluster, options, figures))
+        measure(systems, options, figures)
     finally:
         print(f"\n{figures.table([NAMES[it] for it in systems])}")
 

@@ -22,6 +22,8 @@ class Result:
     max_ms: float
     # The failures, and the reasons why the run is invalid.
     doubts: list[str]
+    # Of messages, until a consumer has them; otherwise 0.
+    end_to_end_p99_ms: float
 
 
 class Load:
@@ -41,7 +43,8 @@ class Load:
         if result["answered"] == 0 or any("WRONG" in text for text in failures):
             raise SystemExit(f"the server does not work: {failures}")
         doubts = failures + [f"INVALID: {reason}" for reason in report["doubts"]]
-        return Result(result["answered"], result["per_second"], latency["p99"] / 1e3, latency["max"] / 1e3, doubts)
+        return Result(result["answered"], result["per_second"], latency["p99"] / 1e3, latency["max"] / 1e3, doubts,
+                      (result.get("end_to_end_micros") or {"p99": 0})["p99"] / 1e3)
 
 
 @contextlib.contextmanager

@@ -110,9 +110,9 @@ class Servers:
         written_bytes = sum(self.numbers("io", "write_bytes:"))
         return Usage(ticks / os.sysconf("SC_CLK_TCK"), written_bytes, sectors * SECTOR_BYTES, flushes)
 
-    def usage_when_idle(self) -> Usage:
+    def usage_when_idle(self, seconds_max: int = IDLE_WAIT_SECONDS) -> Usage:
         """Waits for the end of background work, such as third copies and merges. The idle second does not count."""
-        for _ in range(IDLE_WAIT_SECONDS):
+        for _ in range(seconds_max):
             before = self.usage()
             time.sleep(1)
             if self.usage().since(before).cpu_seconds < IDLE_SHARE:
@@ -129,7 +129,8 @@ def running(start: Start, parent: pathlib.Path) -> Iterator[Servers]:
     cluster = Servers(pathlib.Path(tempfile.mkdtemp(prefix="compare-s3.", dir=parent)).resolve())
     try:
         start(cluster)
-        cluster.await_puts()
+        if cluster.endpoints:
+            cluster.await_puts()
         yield cluster
     finally:
         for process in cluster.processes:
