@@ -140,9 +140,13 @@ def test_loads(run: Run, factor: int) -> None:
         with wire.Connection(cluster.broker(busiest)) as connection:
             describe_repeatedly(connection)
 
+    def fetch() -> None:
+        # The leadership may move when the third node is back.
+        with wire.leader(cluster.brokers(), TOPIC) as connection:
+            expect(bool(connection.fetch(TOPIC, 0)[1]), "a consumer that reads gets nothing")
+
     def consume(_: int) -> None:
-        with wire.Connection(cluster.broker(busiest)) as connection:
-            eventually(lambda: expect(bool(connection.fetch(TOPIC, 0)[1]), "a consumer that reads gets nothing"))
+        eventually(fetch)
 
     with run.cluster(f"--memory-bytes={BUDGET_BYTES}", ports=PORTS, user=None) as cluster:
         wire.create_topic(cluster.brokers(), TOPIC)
@@ -151,10 +155,10 @@ def test_loads(run: Run, factor: int) -> None:
         busiest = cluster.name_of(wire.leaders(cluster.brokers(), TOPIC)[0])
         loads: dict[Callable[[int], None], int] = {read: 12, upload: 8, describe: 1, consume: 1}
         with lease_kept(cluster, busiest), contextlib.ExitStack() as stalled:
-            cluster.relaunch("n3")
             for _ in range(200 * factor):
                 connection = stalled.enter_context(wire.Connection(cluster.broker(busiest)))
                 connection.send(wire.frame(wire.FETCH, 10, wire.fetch_body(TOPIC, 0)) * 4)
+            cluster.relaunch("n3")
             jobs = [(job, number) for job, count in loads.items() for number in range(count * factor)]
             in_parallel(lambda it: it[0](it[1]), jobs, len(jobs))
         cluster.await_ready("n3")
@@ -189,17 +193,25 @@ def test_largest_responses(run: Run) -> None:
         wire.create_topic(cluster.brokers(), TOPIC)
         fill(cluster)
         with contextlib.closing(Etcd(cluster, "n1")) as etcd:
-            def read(times: int, *writes: Any, **options: object) -> Any:
-                reads = [etcd.rpc.RequestOp(request_range=etcd.all_keys(**options))] * times
-                return etcd.kv.Txn(etcd.rpc.TxnRequest(success=[*reads, *writes]), TIMEOUT_SECONDS).responses
+            def txn(*operations: Any) -> Any:
+                return etcd.kv.Txn(etcd.rpc.TxnRequest(success=operations), TIMEOUT_SECONDS).responses
 
-            put = etcd.rpc.RequestOp(request_put=etcd.rpc.PutRequest(key=b"written"))
-            for writes in ([], [put]):
+            def is_refused(call: Callable[..., Any], *arguments: Any) -> None:
                 with pytest.raises(module("grpc").RpcError, match="read in pages with a limit"):
-                    read(127, *writes)
-            assert etcd.kv.Range(etcd.rpc.RangeRequest(key=b"written"), TIMEOUT_SECONDS).count == 0
-            assert [len(it.response_range.kvs) for it in read(16, keys_only=True)] == [KEYS] * 16
-            assert len(read(1, put)[0].response_range.kvs) == KEYS
+                    call(*arguments)
+
+            rpc, new_key = etcd.rpc, etcd.rpc.RangeRequest(key=b"key/new")
+            read, read_keys, read_new = (rpc.RequestOp(request_range=it)
+                                         for it in (etcd.all_keys(), etcd.all_keys(keys_only=True), new_key))
+            put = rpc.RequestOp(request_put=rpc.PutRequest(key=new_key.key, value=bytes(MIB)))
+            for operations in ([read] * 128, [put, *[read] * 127], [put, *[read_new] * 127]):
+                is_refused(txn, *operations)
+            assert etcd.kv.Range(new_key, TIMEOUT_SECONDS).count == 0
+            assert [len(it.response_range.kvs) for it in txn(*[read_keys] * 16)] == [KEYS] * 16
+            assert len(txn(put, read)[1].response_range.kvs) == KEYS + 1
+            for number in range(20):
+                etcd.kv.Put(rpc.PutRequest(key=b"key/more/%d" % number, value=bytes(MIB)), TIMEOUT_SECONDS)
+            is_refused(etcd.kv.DeleteRange, rpc.DeleteRangeRequest(key=b"key/", range_end=b"key0", prev_kv=True))
         with wire.leader(cluster.brokers(), TOPIC) as connection:
             describe_repeatedly(connection)
         create_large_znode(cluster)

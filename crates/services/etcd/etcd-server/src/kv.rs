@@ -10,14 +10,16 @@ use crate::errors::refusal;
 use crate::header;
 use crate::proto::etcdserverpb as pb;
 use crate::range_stream::{self, Chunks};
-use crate::response_memory::{reserve_for_ranges, within_pool};
+use crate::response_memory::within_pool;
 use crate::service_base::ServiceBase;
 use crate::usage;
 use crate::validate;
+use crate::write_memory::reserve_for_write;
 use std::sync::Arc;
 use synod_memory::Reservation;
 use synod_mvcc::{
-    Command, Range, RangeEnd, RangeReply, ReadMeter, Reader, Reply, Revision, Txn, TxnReply,
+    Command, Range, RangeEnd, RangeReply, ReadMeter, Reader, Reply, Revision, Txn, TxnOperation,
+    TxnReply,
 };
 use tonic::{Request, Response, Status};
 
@@ -114,7 +116,14 @@ pub(crate) async fn delete_range(
 ) -> Result<pb::DeleteRangeResponse, Status> {
     validate::delete(&request)?;
     validate::size(&request, &call.limits)?;
-    let (reply, revision) = call.propose(Command::Delete(convert::delete(request))).await?;
+    let delete = convert::delete(request);
+    let _reservation = if delete.want_previous {
+        let success = vec![TxnOperation::Delete(delete.clone())];
+        Some(reserve_for_write(call, &Txn { success, ..Txn::default() }).await?)
+    } else {
+        None
+    };
+    let (reply, revision) = call.propose(Command::Delete(delete)).await?;
     let Reply::Delete(reply) = reply else { unreachable!("a delete is answered as a delete") };
     Ok(convert::delete_reply(reply, header::at(call, revision)))
 }
@@ -132,7 +141,7 @@ pub(crate) async fn txn(
     let ((reply, revision), reservation) = if txn.is_read_only() {
         within_pool(call, |meter| read_txn(call, txn.clone(), serializable, meter)).await?
     } else {
-        let reservation = reserve_for_ranges(call, &txn).await?;
+        let reservation = reserve_for_write(call, &txn).await?;
         (write_txn(call, txn).await?, reservation)
     };
     if let Some(txn) = recorded {

@@ -49,6 +49,7 @@ mod usage;
 mod validate;
 mod version;
 mod watch;
+mod write_memory;
 
 /// The messages, clients and servers.
 pub use synod_api as proto;

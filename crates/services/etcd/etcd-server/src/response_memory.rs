@@ -7,51 +7,12 @@ use crate::call::Call;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_frontend::grpc::{out_of_memory, status};
 use synod_memory::{Pool, Reservation, WAIT_TIMEOUT};
-use synod_mvcc::{Keep, RangeEnd, ReadMeter, Txn, TxnOperation};
+use synod_mvcc::{Keep, ReadMeter};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Status};
 
 /// What a key takes beside its bytes: its fields in the reply and in the message, and their allocations.
 const KEY_OVERHEAD_BYTES: usize = 256;
-
-/// A transaction that writes may read so many single keys without a reservation. Most read one, and must stay fast.
-const UNCOUNTED_KEYS_MAX: usize = 4;
-
-/// Reserves the memory for what a transaction that writes would read now. Once it is proposed, it cannot be refused, and every
-/// replica reads its ranges.
-pub(crate) async fn reserve_for_ranges(call: &Call, txn: &Txn) -> Result<Reservation, Status> {
-    if keys_read_max(txn) <= UNCOUNTED_KEYS_MAX {
-        return Ok(call.responses().charge(0));
-    }
-    let reads = Arc::new(without_writes(txn));
-    let measure = |meter| {
-        let reads = Arc::clone(&reads);
-        // The transaction itself reports any error.
-        call.read(false, move |reader| drop(reader.metered(meter).read_only_txn_stale(&reads)))
-    };
-    Ok(within_pool(call, measure).await?.1)
-}
-
-fn keys_read_max(txn: &Txn) -> usize {
-    let keys = txn.success.iter().chain(&txn.failure).map(|operation| match operation {
-        TxnOperation::Range(read) if read.range.end == RangeEnd::Single => 1,
-        TxnOperation::Range(_) => usize::MAX,
-        TxnOperation::Txn(nested) => keys_read_max(nested),
-        TxnOperation::Put(_) | TxnOperation::Delete(_) | TxnOperation::Move(_) => 0,
-    });
-    keys.fold(0, usize::saturating_add)
-}
-
-fn without_writes(txn: &Txn) -> Txn {
-    let read = |operation: &TxnOperation| match operation {
-        TxnOperation::Range(_) => Some(operation.clone()),
-        TxnOperation::Txn(nested) => Some(TxnOperation::Txn(without_writes(nested))),
-        TxnOperation::Put(_) | TxnOperation::Delete(_) | TxnOperation::Move(_) => None,
-    };
-    let [success, failure] =
-        [&txn.success, &txn.failure].map(|branch| branch.iter().filter_map(read).collect());
-    Txn { compares: txn.compares.clone(), success, failure }
-}
 
 /// Runs `read` until its whole response fits. Returns it with the memory for it and for its encoding.
 pub(crate) async fn within_pool<T, F: Future<Output = Result<T, Status>>>(
