@@ -1,7 +1,7 @@
 //! Runs the node's store of chunks. Every node has one, whether or not it has a port for S3.
 
-use crate::client_threads;
 use crate::serve::Failed;
+use crate::threads::ServiceThreads;
 use clap::Args;
 use std::convert::Infallible;
 use std::future::pending;
@@ -12,7 +12,6 @@ use synod_access::AccessControl;
 use synod_cli::duration::parse_duration;
 use synod_files_server::{DIRECTORY, FilesOptions, FilesService};
 use synod_node::{NodeHandle, StopReason};
-use tokio::runtime::{Builder, Runtime};
 
 /// The flags of the store of chunks.
 #[derive(Args, Clone, Debug)]
@@ -28,34 +27,6 @@ pub(crate) struct FilesFlags {
     files_keep_deleted: Duration,
 }
 
-/// The threads for the bytes of files, apart from those that serve keys: see [`synod_files_server::Files::runtime`].
-pub(crate) struct FilesThreads(Option<Runtime>);
-
-impl FilesThreads {
-    pub(crate) fn start() -> Result<Self, Failed> {
-        let mut builder = Builder::new_multi_thread();
-        let built = builder
-            .worker_threads(client_threads())
-            .thread_name("synod-files")
-            .enable_all()
-            .build();
-        let failed =
-            |error| Failed::cannot_start(format!("cannot start threads for files: {error}"));
-        Ok(Self(Some(built.map_err(failed)?)))
-    }
-
-    fn runtime(&self) -> &Runtime {
-        self.0.as_ref().expect("only the drop takes it")
-    }
-}
-
-impl Drop for FilesThreads {
-    /// A task of another runtime must not wait for the threads.
-    fn drop(&mut self) {
-        self.0.take().into_iter().for_each(Runtime::shutdown_background);
-    }
-}
-
 impl FilesFlags {
     /// Starts the service of a node with this data directory.
     pub(crate) async fn start(
@@ -63,7 +34,7 @@ impl FilesFlags {
         data_directory: &Path,
         node: &NodeHandle,
         access_control: AccessControl,
-        threads: &FilesThreads,
+        threads: &ServiceThreads,
     ) -> Result<FilesService, Failed> {
         let options = FilesOptions {
             reserve_bytes: self.files_reserve_bytes,

@@ -38,6 +38,7 @@ pub mod root_reset;
 mod sagas;
 mod serve;
 pub mod services;
+mod threads;
 mod timing;
 mod tls;
 mod tokens;
@@ -49,16 +50,9 @@ pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 
 use services::{SERVICES, ServiceEntry};
-use std::num::NonZero;
 use std::process::ExitCode;
-use std::time::Duration;
 use synod_cli::exit::{Exit, fail};
 use synod_cli::logging;
-use tokio::runtime::Builder;
-
-/// A thread for blocking work ends when it was idle for this long. The allocator reuses what such a thread has read for a response
-/// only once the thread works again or ends, and each of a dozen idle threads would keep the memory of its last response.
-const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
 pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
@@ -79,12 +73,7 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
     if !plan.memory.is_ample() {
         synod_allocator::return_freed_memory();
     }
-    let threads = Builder::new_multi_thread()
-        .worker_threads(client_threads())
-        .thread_keep_alive(IDLE_THREAD_TIMEOUT)
-        .enable_all()
-        .build();
-    let runtime = match threads {
+    let runtime = match threads::for_clients().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(Exit::Other, &format!("cannot start threads: {error}")),
     };
@@ -92,10 +81,4 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
         Ok(()) => Exit::Requested.into(),
         Err(serve::Failed { exit, text }) => fail(exit, &text),
     }
-}
-
-/// Number of threads that serve clients. One processor is left to the node's core thread.
-fn client_threads() -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
-    (processors - 1).max(1)
 }

@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use crate::threads::KafkaOnOwnThreads;
 use crate::timing::Timing;
 use crate::zookeeper::ZookeeperFlags;
 use clap::Args;
@@ -117,11 +118,7 @@ impl ProtocolFlags {
             },
             Offer {
                 waives_certificates: self.kafka_without_client_certs,
-                ..Offer::new(
-                    "listen-kafka-urls",
-                    &self.listen_kafka_urls,
-                    synod_kafka_server::Kafka,
-                )
+                ..Offer::new("listen-kafka-urls", &self.listen_kafka_urls, KafkaOnOwnThreads)
             },
         ])
     }

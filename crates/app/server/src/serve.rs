@@ -3,13 +3,14 @@
 use crate::bound::Bound;
 use crate::clients::{ClientPorts, Services, serve_clients};
 use crate::compute::ComputeEngine;
-use crate::files::{FilesThreads, stop_on_failure};
+use crate::files::stop_on_failure;
 use crate::node_config::node_config;
 use crate::node_facts::node_facts;
 use crate::notify::print_state;
 use crate::open_files::OpenFiles;
 use crate::plan::Plan;
 use crate::port_tls::PortTls;
+use crate::threads::ServiceThreads;
 use crate::{advertised, audit, exit, root_password};
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -49,7 +50,7 @@ pub(crate) async fn serve_until(
 ) -> Result<(), Failed> {
     let (config, peer_listeners, ports) = open_ports(&plan, files)?;
     info!(name = %plan.name, data = %plan.data_directory.display(), consensus = %config.consensus, "starting");
-    let threads = FilesThreads::start()?;
+    let threads = ServiceThreads::for_files()?;
     let starting = Node::start(config, peer_listeners);
     let node = tokio::select! {
         started = starting => started.map_err(|error| Failed {
@@ -75,7 +76,7 @@ pub(crate) async fn serve_until(
 async fn serve_with_files(
     plan: &Plan,
     node: &NodeHandle,
-    threads: &FilesThreads,
+    threads: &ServiceThreads,
     ports: ClientPorts,
     requests: &mut StopRequests,
 ) -> Result<StopReason, Failed> {
