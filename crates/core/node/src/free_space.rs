@@ -27,6 +27,9 @@ const CLOSE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// How often the engines search for garbage while the disk is nearly full. Readers release old files as often.
 const GARBAGE_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The searches go on for this long afterwards. A shorter log may end the shortage before they have found what was deleted.
+const GARBAGE_SEARCH_AFTER_LOW: Duration = Duration::from_secs(60);
+
 /// How much the service group of streams may grow while a member is full, in bytes. Consumer groups and topic settings are
 /// stored there, and an operator needs both to drain and shorten topics. A quarter of [`Space::floor_bytes`] on small disks.
 const STREAMS_GRACE_BYTES: u64 = 32 << 20;
@@ -127,7 +130,7 @@ impl Grace {
 /// Runs as long as the node.
 pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
     let (mut revision, mut data_groups) = (None, Vec::new());
-    let (mut was_low, mut search_at) = (false, Instant::now());
+    let (mut was_low, mut search_at, mut low_at) = (false, Instant::now(), None);
     let mut grace = Grace::default();
     while let Some(engines) = node.host().engines() {
         let now = Some(node.host().status().meta().reader().revision());
@@ -141,7 +144,9 @@ pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
         if std::mem::replace(&mut was_low, is_low) != is_low {
             node.host().set_low_on_space(is_low);
         }
-        if is_low && search_at <= Instant::now() {
+        low_at = is_low.then(Instant::now).or(low_at);
+        let wants_space = low_at.is_some_and(|at| at.elapsed() < GARBAGE_SEARCH_AFTER_LOW);
+        if wants_space && search_at <= Instant::now() {
             engines.search_for_garbage();
             search_at = Instant::now() + GARBAGE_SEARCH_INTERVAL;
         }
