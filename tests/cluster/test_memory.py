@@ -1,13 +1,12 @@
 """Nodes stay within `--memory-bytes`, whatever clients ask for."""
 
-import concurrent.futures
 import contextlib
 import functools
 import json
 import pathlib
 import re
 import socket
-import threading
+import subprocess
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -89,19 +88,17 @@ def fill(cluster: Cluster) -> None:
 
 @contextlib.contextmanager
 def lease_kept(cluster: Cluster, name: str) -> Iterator[None]:
-    def renewals() -> Iterator[Any]:
-        while not is_over.wait(LEASE_SECONDS / 5):
-            yield etcd.rpc.LeaseKeepAliveRequest(ID=lease)
-
-    is_over = threading.Event()
-    with contextlib.closing(Etcd(cluster, name)) as etcd, concurrent.futures.ThreadPoolExecutor(1) as pool:
+    """By a process of its own: here, hundreds of threads wait for Python's lock."""
+    with contextlib.closing(Etcd(cluster, name)) as etcd:
         lease = etcd.leases.LeaseGrant(etcd.rpc.LeaseGrantRequest(TTL=LEASE_SECONDS)).ID
-        is_kept = pool.submit(lambda: all(it.TTL > 0 for it in etcd.leases.LeaseKeepAlive(renewals())))
-        try:
-            yield
-        finally:
-            is_over.set()
-        assert is_kept.result(), "the lease has expired"
+        command = cluster.command("lease", "keep-alive", f"{lease:x}", at=name)
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as renewing:
+            try:
+                yield
+                left = etcd.leases.LeaseTimeToLive(etcd.rpc.LeaseTimeToLiveRequest(ID=lease), TIMEOUT_SECONDS).TTL
+            finally:
+                renewing.kill()
+        assert left >= 0, "the lease has expired"
 
 
 def expect_within_budget(run: Run, cluster: Cluster) -> None:
