@@ -118,7 +118,12 @@ impl FlushThread {
             self.engines.pacer().set_urgent(self.engines.unflushed_bytes() > self.urgent_bytes);
             let mut engines: Vec<_> = self.engines.all();
             let flushed = |group: &_| flushed_rights.get(group).copied().unwrap_or(0);
-            engines.retain(|(_, engine)| engine.unflushed_bytes() > 0);
+            // An engine with nothing in memory may have entries to report: it flushed by itself, or before they were published.
+            engines.retain(|(group, engine)| {
+                engine.unflushed_bytes() > 0
+                    || applied_at_flush.get(group).copied().unwrap_or(0)
+                        != self.applied_bytes(*group)
+            });
             engines.retain(|(group, _)| {
                 !running.contains_key(group) || flushed(group) < self.required_rights(*group)
             });
@@ -127,7 +132,7 @@ impl FlushThread {
             for (group, engine) in engines {
                 let bytes = engine.unflushed_bytes();
                 let since = flushed_at.entry(group).or_insert(started);
-                let is_late = since.elapsed() >= self.interval && bytes > 0;
+                let is_late = since.elapsed() >= self.interval;
                 // An engine that reclaims space flushes by itself, but only a flush from here shortens the log.
                 let applied = self.applied_bytes(group);
                 let logged = applied.abs_diff(applied_at_flush.get(&group).copied().unwrap_or(0));
@@ -168,8 +173,8 @@ impl FlushThread {
     }
 
     fn applied_bytes(&self, group: Option<GroupId>) -> u64 {
-        let shared = self.status.group(group.unwrap_or(GroupId::DEFAULT));
-        shared.map_or(0, |shared| shared.applied_bytes())
+        let hosted = groups_of(&group).iter().filter_map(|it| self.status.group(*it));
+        hosted.map(|shared| shared.applied_bytes()).sum()
     }
 
     /// The version of the rights that the clients' data in an engine requires.

@@ -239,11 +239,15 @@ impl SharedGroup {
     /// Counts entries that are applied.
     pub(crate) fn applied(&self, bytes: usize) {
         self.bytes_to_apply.fetch_sub(bytes, Ordering::Relaxed);
-        self.applied_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Counts entries that the core has been told are applied. It ignores a report that later ones are flushed.
+    pub(crate) fn count_applied(&self, bytes: usize) {
+        self.applied_bytes.fetch_add(bytes as u64, Ordering::Release);
     }
 
     pub(crate) fn applied_bytes(&self) -> u64 {
-        self.applied_bytes.load(Ordering::Relaxed)
+        self.applied_bytes.load(Ordering::Acquire)
     }
 
     pub(crate) fn bytes_to_apply(&self) -> usize {

@@ -196,6 +196,7 @@ impl StateMachine {
                 threads.queues.release(bytes);
                 if !self.is_halted {
                     threads.inbox.applied(self.group, self.key_space.applied());
+                    self.shared.count_applied(bytes);
                 }
             }
             ApplyTask::Switch(..) if self.is_halted => {}

@@ -117,6 +117,21 @@ async fn a_created_group_is_rebuilt_if_its_engine_does_not_open_or_is_gone() {
     rebuild(Protocol::Raft, Some(Replicas::Everywhere), |it| fs::remove_dir_all(it).unwrap()).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_drops_entries_that_an_engine_has_flushed_by_itself() {
+    let env = TestEnv::new(&["a"], Protocol::Raft);
+    let (nodes, group) = (env.start_all(forgetful).await, GroupId::DEFAULT);
+    let host = nodes["a"].handle().host();
+    // The flush thread may come first in some rounds.
+    for _ in 0..5 {
+        write(&nodes["a"], group, "value").await;
+        let index = nodes["a"].handle().reader(&Context::new(group)).unwrap().applied();
+        host.engines().unwrap().of(group).unwrap().flush().unwrap();
+        until(|| host.log_start(group) >= index).await;
+    }
+    stop_all(nodes).await;
+}
+
 /// No client reads the damaged replica, so only the scrub thread can notice.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_that_no_client_reads_is_found_and_repaired() {
