@@ -1,7 +1,7 @@
 //! Reads and writes frames, and defines the reasons for which a connection ends.
 
 use crate::hello::{Hello, HelloRead};
-use crate::limits::{IDLE_TIMEOUT, READ_BYTES, READ_SPACE_BYTES_MIN};
+use crate::limits::{IDLE_TIMEOUT, READ_BYTES, READ_SPACE_BYTES_MIN, SHARED_BODY_BYTES_MIN};
 use crate::{Frame, FrameError, FrameKind, FrameReader, Refusal};
 use bytes::BytesMut;
 use std::fmt;
@@ -141,16 +141,27 @@ impl FrameReceiver {
     }
 }
 
-/// Reads once. Fails after [`IDLE_TIMEOUT`] without data. `missing` is the rest of the current frame:
-/// with room for all of it, a large frame is not copied while it arrives.
+/// Makes space for a read, of which `missing` bytes end the current frame.
+fn make_space(buffer: &mut BytesMut, missing: usize) {
+    let (space_bytes, frame_bytes) = (buffer.capacity() - buffer.len(), buffer.len() + missing);
+    if frame_bytes < SHARED_BODY_BYTES_MIN {
+        if space_bytes < missing.max(READ_SPACE_BYTES_MIN) {
+            buffer.reserve(READ_BYTES);
+        }
+    } else if space_bytes < missing {
+        // The log and the engine keep this allocation until a flush, and count only the frame's bytes.
+        let begun = std::mem::replace(buffer, BytesMut::with_capacity(frame_bytes));
+        buffer.extend_from_slice(&begun);
+    }
+}
+
+/// Reads once. Fails after [`IDLE_TIMEOUT`] without data. `missing` is the rest of the current frame.
 async fn read_into(
     mut socket: impl AsyncRead + Unpin,
     buffer: &mut BytesMut,
     missing: usize,
 ) -> Result<(), Disconnect> {
-    if buffer.capacity() - buffer.len() < missing.max(READ_SPACE_BYTES_MIN) {
-        buffer.reserve(missing.max(READ_BYTES));
-    }
+    make_space(buffer, missing);
     match timeout(IDLE_TIMEOUT, socket.read_buf(buffer)).await {
         Ok(Ok(0)) => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
         Ok(Ok(_)) => Ok(()),
@@ -243,6 +254,13 @@ mod tests {
         });
         assert!(places[1..].iter().all(|place| *place == places[1]), "it was copied");
         assert_eq!(reader.next_frame().expect("a frame"), Some(frame));
+    }
+
+    #[test]
+    fn a_large_frame_gets_an_allocation_of_its_own_size() {
+        let mut buffer = BytesMut::zeroed(READ_BYTES);
+        make_space(&mut buffer, 100);
+        assert_eq!((buffer.len(), buffer.capacity()), (READ_BYTES, READ_BYTES + 100));
     }
 
     #[test]
