@@ -66,7 +66,10 @@ fn run(runtime: Runtime, begun: oneshot::Receiver<Work>) {
         if let Ok(Work { core, store, stop_signal }) = begun.await {
             trace_point::set_node(store);
             let _guard = stop_signal.watch_thread("core");
-            core.run().await;
+            // Before the runtime continues its main future, it polls the sockets once more. A task saves that system call.
+            if let Err(ended) = tokio::spawn(core.run()).await {
+                std::panic::resume_unwind(ended.into_panic());
+            }
         }
     });
     // Does not wait for name lookups in progress.
