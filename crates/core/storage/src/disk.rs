@@ -3,6 +3,7 @@
 //! Paths are relative to the data directory, with `/` between parts. There are two implementations:
 //! the real file system, and a simulated disk that loses, tears and reorders unsynced writes.
 
+mod gradual_removal;
 mod real;
 mod sim;
 
@@ -52,6 +53,10 @@ pub trait Disk: Send + Sync + std::fmt::Debug {
     fn open(&self, path: &str) -> io::Result<Arc<dyn DiskFile>>;
     /// Removes a file. Durable only after [`Disk::sync_directory`].
     fn remove(&self, path: &str) -> io::Result<()>;
+    /// Removes a large file that nothing reads any more. Its space may be freed a little later, so that syncs do not wait for that.
+    fn remove_gradually(&self, path: &str) -> io::Result<()> {
+        self.remove(path)
+    }
     /// Renames a file within its directory, atomically replacing an existing file. Durable only
     /// after [`Disk::sync_directory`].
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;

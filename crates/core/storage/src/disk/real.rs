@@ -5,7 +5,7 @@
 //! - No path leaves the root.
 //! - A directory is durable in its parent when it is created.
 
-use super::{Disk, DiskFile, PUNCH_ZEROED_BYTES, Space};
+use super::{Disk, DiskFile, PUNCH_ZEROED_BYTES, Space, gradual_removal};
 use crate::private::{FILE_MODE, create_directory, sync_directory};
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
@@ -67,6 +67,10 @@ impl Disk for RealDisk {
 
     fn remove(&self, path: &str) -> io::Result<()> {
         fs::remove_file(self.resolve(path)?)
+    }
+
+    fn remove_gradually(&self, path: &str) -> io::Result<()> {
+        gradual_removal::remove(&self.resolve(path)?)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

@@ -228,7 +228,7 @@ impl Segments {
         let removed = std::mem::replace(&mut self.lengths, kept);
         for number in removed.keys() {
             let path = self.path(*number);
-            let done = self.disk.remove(&path);
+            let done = self.disk.remove_gradually(&path);
             done.map_err(|error| failed("removing", path, &error))?;
         }
         let done = self.disk.sync_directory(&self.directory);
