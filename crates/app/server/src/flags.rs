@@ -195,7 +195,7 @@ pub struct StartFlags {
     /// Time within which 99% of small writes should be synced on this node. While they take longer,
     /// large values, uploads, messages, flushes and merges are slowed down; 0 always slows them down
     /// beside small writes
-    #[arg(long, default_value = "30ms", value_parser = parse_duration, value_name = "DURATION")]
+    #[arg(long, default_value = "15ms", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) write_latency_target: Duration,
 
     /// Least share of the time, in percent, that this work keeps while small writes miss

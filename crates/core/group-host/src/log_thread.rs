@@ -166,11 +166,11 @@ impl LogThread {
         if let Some(&group) = bulk.iter().find(|group| **group > *last_bulk).or(bulk.first()) {
             *last_bulk = group;
             let bytes_max = self.pacer.piece_bytes(group, LOG_TURN_BYTES);
-            let (tasks, begun) = (turns.take(group, bytes_max), Instant::now());
+            let tasks = turns.take(group, bytes_max);
             let has_bulk = tasks.iter().any(LogTask::is_bulk);
             self.work(tasks, unsynced)?;
             if has_bulk {
-                self.pacer.wrote_bulk(group, begun.elapsed());
+                self.pacer.wrote_bulk(group);
             }
         }
         if unsynced.reclaim_at.is_some_and(|due| due <= Instant::now()) {

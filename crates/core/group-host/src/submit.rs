@@ -32,7 +32,7 @@ impl HostHandle {
             {
                 let host = self.clone();
                 self.explained(async move {
-                    host.pacer().turn(group, payload.len()).await;
+                    let _turn = host.pacer().turn(group, payload.len()).await;
                     host.submit(group, payload, permit, deadline, timeline)?.await
                 })
             }

@@ -1,7 +1,7 @@
 //! Slows a node's bulk work down while small writes of other groups are late.
 //!
 //! Bulk work is large values, chunks of files, flushes and merges. It runs at full speed while small writes meet their latency
-//! target. While those of another group are late, each piece of it is followed by a pause, so that it takes only a share of the time.
+//! target. While those of another group are late, pauses separate its pieces, so that each client and thread works only a share of the time.
 //!
 //! The log reports its writes to the [`Pacer`]. Requests wait for [`Pacer::turn`] before they begin, and threads divide their
 //! work into [`Slices`].
@@ -19,5 +19,5 @@ mod schedule;
 mod share;
 mod slices;
 
-pub use pacer::{Pacer, PacerOptions};
+pub use pacer::{Pacer, PacerOptions, Turn};
 pub use slices::Slices;

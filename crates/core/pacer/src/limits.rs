@@ -9,9 +9,9 @@ pub const BULK_BYTES: usize = 64 << 10;
 /// writes that it meets, and with this share they meet few.
 pub const SHARE_PERCENT_MIN_DEFAULT: u8 = 5;
 
-/// How long a small write may take by default, from the log's queue to the end of its sync. A put also waits for messages and for
-/// being applied, and should stay below 50 ms.
-pub const LATENCY_TARGET_DEFAULT: Duration = Duration::from_millis(30);
+/// How long a small write may take by default, from the log's queue to the end of its sync. A put also waits for messages, for CPU time
+/// and for being applied. Under load that triples its latency, which should stay below 50 ms.
+pub const LATENCY_TARGET_DEFAULT: Duration = Duration::from_millis(15);
 
 /// The share shrinks if more than one of so many small writes is late: it is their 99th percentile that counts.
 pub(crate) const LATE_ONE_IN: u32 = 100;
@@ -30,6 +30,9 @@ pub(crate) const PRESENT_FOR: Duration = Duration::from_millis(250);
 
 /// A request waits at most so long for its turn: well within the timeouts of clients, which must not fail because of pacing.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// A request counts as taking at most so long. A longer one has waited for something else than bulk work, such as an election.
+pub(crate) const REQUEST_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// A thread pauses after it has worked on this many bytes, which takes it about a millisecond.
 pub(crate) const SLICE_BYTES: usize = 256 << 10;

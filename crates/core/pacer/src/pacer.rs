@@ -1,8 +1,6 @@
 //! The schedule with a clock, shared by a node's threads.
 
-use crate::limits::{
-    BULK_BYTES, LATENCY_TARGET_DEFAULT, PRESENT_FOR, SHARE_PERCENT_MIN_DEFAULT, WAIT_MAX,
-};
+use crate::limits::{BULK_BYTES, LATENCY_TARGET_DEFAULT, PRESENT_FOR, SHARE_PERCENT_MIN_DEFAULT};
 use crate::schedule::Schedule;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -37,6 +35,20 @@ struct State {
     waited: Duration,
     /// Whether threads must not pause.
     is_urgent: bool,
+}
+
+/// A bulk request that is being served. Drop it at the end: its duration decides the pauses of the next requests.
+#[derive(Debug)]
+pub struct Turn {
+    pacer: Pacer,
+    group: GroupId,
+    begun: Instant,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        self.pacer.lock().schedule.served(self.group, self.begun.elapsed(), Instant::now());
+    }
 }
 
 impl Default for Pacer {
@@ -93,9 +105,9 @@ impl Pacer {
         self.lock().schedule.wrote_small(groups, took, Instant::now());
     }
 
-    /// Reports that the disk `took` so long to write and sync bulk data of a group.
-    pub fn wrote_bulk(&self, group: GroupId, took: Duration) {
-        self.lock().schedule.wrote_bulk(group, took, Instant::now());
+    /// Reports that this node has synced bulk data of a group.
+    pub fn wrote_bulk(&self, group: GroupId) {
+        self.lock().schedule.wrote_bulk(group, Instant::now());
     }
 
     /// Suspends the pauses of all threads, or resumes them: for when writes would otherwise have to wait for their work.
@@ -103,19 +115,19 @@ impl Pacer {
         self.lock().is_urgent = is_urgent;
     }
 
-    /// Waits until a group may write so many bytes, at most for a second.
-    pub async fn turn(&self, group: GroupId, bytes: usize) {
+    /// Waits until a request of a group may write so many bytes, at most for a second. A small request needs no turn.
+    pub async fn turn(&self, group: GroupId, bytes: usize) -> Option<Turn> {
+        if bytes < BULK_BYTES {
+            return None;
+        }
         let begun = Instant::now();
-        let mut now = begun;
-        while bytes >= BULK_BYTES && now < begun + WAIT_MAX {
-            let delay = self.lock().schedule.delay(group, now);
-            if delay.is_zero() {
-                break;
-            }
-            sleep(delay.min(PRESENT_FOR).min(begun + WAIT_MAX - now)).await;
+        let (mut now, end) = (begun, begun + self.lock().schedule.pause_before(group, begun));
+        while now < end && self.paces(group) {
+            sleep((end - now).min(PRESENT_FOR)).await;
             now = Instant::now();
         }
         self.lock().waited += now - begun;
+        Some(Turn { pacer: self.clone(), group, begun: now })
     }
 
     /// Blocks the thread for the pause that follows `work` of a group, or until the writes that it yields to end.
@@ -138,7 +150,7 @@ impl Pacer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::atomic::{AtomicBool, Ordering};
+    use crate::limits::WAIT_MAX;
 
     const BULK: GroupId = GroupId(16);
 
@@ -157,26 +169,19 @@ mod tests {
         assert!((0..100).any(|_| !work().is_zero()));
     }
 
-    /// Small writes never end, and the debt of the group is renewed all the time.
     #[tokio::test]
-    async fn a_request_goes_on_in_the_end_however_much_its_group_owes() {
-        let (pacer, is_over) = (Pacer::default(), AtomicBool::new(false));
-        let load = async {
-            while !is_over.load(Ordering::Relaxed) {
-                pacer.wrote_bulk(BULK, WAIT_MAX);
-                pacer.wrote_small(&[GroupId::DEFAULT], WAIT_MAX);
-                tokio::task::yield_now().await;
-            }
+    async fn only_bulk_requests_wait_and_by_the_duration_of_earlier_ones() {
+        let pacer = Pacer::default();
+        let request = async |bytes| {
+            let _turn = pacer.turn(BULK, bytes).await;
+            pacer.wrote_bulk(BULK);
+            pacer.wrote_small(&[GroupId::DEFAULT], WAIT_MAX);
         };
-        let request = async {
-            pacer.turn(BULK, BULK_BYTES - 1).await;
-            assert_eq!(pacer.waited(), Duration::ZERO, "a small request has waited");
-            while pacer.waited().is_zero() {
-                pacer.turn(BULK, BULK_BYTES).await;
-                tokio::task::yield_now().await;
+        for (bytes, waits) in [(BULK_BYTES - 1, false), (BULK_BYTES, true)] {
+            for _ in 0..100 {
+                request(bytes).await;
             }
-            is_over.store(true, Ordering::Relaxed);
-        };
-        tokio::join!(load, request);
+            assert_eq!(!pacer.waited().is_zero(), waits);
+        }
     }
 }

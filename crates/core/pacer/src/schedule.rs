@@ -1,6 +1,6 @@
 //! Decides when a group's bulk work may go on. It takes the time as a value.
 
-use crate::limits::{PRESENT_FOR, WAIT_MAX};
+use crate::limits::{PRESENT_FOR, REQUEST_TIME_MAX, WAIT_MAX};
 use crate::share::Share;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -24,8 +24,8 @@ pub(crate) struct Schedule {
 struct BulkWork {
     /// Until when it is known to run or to wait.
     until: Instant,
-    /// The end of the pauses that it owes for what this node has written, whichever node admitted it.
-    due: Option<Instant>,
+    /// The moving average of the time that its requests take after their turn has come.
+    request: Duration,
 }
 
 impl Schedule {
@@ -85,22 +85,23 @@ impl Schedule {
         }
     }
 
-    /// Reports that the disk `took` so long for bulk data of a group.
-    pub(crate) fn wrote_bulk(&mut self, group: GroupId, took: Duration, now: Instant) {
+    /// Reports that this node has synced bulk data of a group, whichever node admitted it.
+    pub(crate) fn wrote_bulk(&mut self, group: GroupId, now: Instant) {
         self.written_at = Some(now);
-        let pause = self.pause_after(group, took, 1.0, now);
-        if let Some(work) = self.bulk.get_mut(&group).filter(|_| !pause.is_zero()) {
-            // Work that was admitted before a pause has ended does not shorten it.
-            let due = work.due.map_or(now, |due| now.max(due + took));
-            work.due = Some((due + pause).min(now + WAIT_MAX));
-        }
+        self.works_until(group, now);
     }
 
-    /// For how long further bulk data of a group must wait.
-    pub(crate) fn delay(&self, group: GroupId, now: Instant) -> Duration {
-        let due = self.bulk.get(&group).and_then(|work| work.due);
-        let due = due.filter(|_| self.share_of(group, now) < 1.0);
-        due.map_or(Duration::ZERO, |due| due.saturating_duration_since(now))
+    /// Reports that a bulk request `took` so long after its turn had come.
+    pub(crate) fn served(&mut self, group: GroupId, took: Duration, now: Instant) {
+        let average = &mut self.works_until(group, now).request;
+        *average = (3 * *average + took.min(REQUEST_TIME_MAX)) / 4;
+    }
+
+    /// The pause before a bulk request. Each client is then served for its share of the time, so fewer requests are in flight:
+    /// queues shrink first, and throughput only once they are empty.
+    pub(crate) fn pause_before(&mut self, group: GroupId, now: Instant) -> Duration {
+        let request = self.works_until(group, now).request;
+        self.pause_after(group, request, 1.0, now)
     }
 
     /// The pause that a group owes for bulk work that has just ended.
@@ -113,9 +114,15 @@ impl Schedule {
     ) -> Duration {
         let share = self.share_of_thread(group, share_max, now);
         let pause = work.mul_f64(1.0 / share - 1.0).min(WAIT_MAX);
-        let work = self.bulk.entry(group).or_insert(BulkWork { until: now, due: None });
-        work.until = work.until.max(now + pause + PRESENT_FOR);
+        self.works_until(group, now + pause);
         pause
+    }
+
+    fn works_until(&mut self, group: GroupId, end: Instant) -> &mut BulkWork {
+        let work =
+            self.bulk.entry(group).or_insert(BulkWork { until: end, request: Duration::ZERO });
+        work.until = work.until.max(end + PRESENT_FOR);
+        work
     }
 }
 
@@ -128,50 +135,56 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
     const TARGET: Duration = Duration::from_millis(25);
 
-    /// For twenty seconds `writer` has 20 small writes a second, and each of the clients of `BULK` always has a piece, which takes
-    /// 4 ms. Returns the share of the time that `BULK` has got in the last ten.
-    fn share_beside(writer: GroupId, took: Duration, clients: u32) -> f64 {
+    /// For twenty seconds `writer` has 20 small writes a second, and each client of `BULK` sends one request after the other, which
+    /// takes the disk 4 ms. Returns the share of the time in which the disk was busy in the last ten, and its mean queue length.
+    fn load_beside(writer: GroupId, took: Duration, clients: usize) -> (f64, f64) {
         let (mut schedule, start) = (Schedule::new(0.1, TARGET), Instant::now());
-        let (mut queued_ms, mut busy_ms) = (0, 0);
+        let (mut turns, mut busy_ms, mut queued_ms, mut progress_ms) =
+            (vec![start; clients], 0, 0, 0);
         for tick in 0..20_000 {
             let now = start + tick * MS;
             if tick % 50 == 49 {
                 schedule.wrote_small(&[writer], took, now);
             }
-            if queued_ms > 0 {
-                (queued_ms, busy_ms) = (queued_ms - 1, busy_ms + u32::from(tick >= 10_000));
-                if queued_ms % 4 == 0 {
-                    schedule.wrote_bulk(BULK, 4 * MS, now);
-                }
+            turns.sort();
+            if progress_ms == 4 {
+                schedule.served(BULK, now - turns[0], now);
+                (turns[0], progress_ms) = (now + schedule.pause_before(BULK, now), 0);
             }
-            if queued_ms % 4 == 0 && schedule.delay(BULK, now).is_zero() {
-                queued_ms = 4 * clients;
+            let queued = turns.iter().filter(|turn| **turn <= now).count();
+            progress_ms += queued.min(1);
+            if tick >= 10_000 {
+                (busy_ms, queued_ms) = (busy_ms + queued.min(1), queued_ms + queued);
             }
         }
-        f64::from(busy_ms) / 10_000.0
+        (busy_ms as f64 / 10_000.0, queued_ms as f64 / 10_000.0)
     }
 
     /// A schedule whose share has shrunk because of these groups.
     fn after_late_writes(groups: &[GroupId], joined: &[u64]) -> (Schedule, Instant) {
         let (mut schedule, now) = (Schedule::new(0.1, TARGET), Instant::now());
         schedule.count_as_one(joined.iter().copied().map(GroupId).collect());
-        schedule.wrote_bulk(GroupId(99), MS, now);
+        schedule.wrote_bulk(GroupId(99), now);
         (0..2).for_each(|_| schedule.wrote_small(groups, 2 * TARGET, now));
         (schedule, now)
     }
 
     #[test]
     fn bulk_data_keeps_its_least_share_beside_late_writes_of_another_group() {
-        for clients in [1, 4] {
-            let share = share_beside(SMALL, 2 * TARGET, clients);
-            assert!((0.08..0.13).contains(&share), "{clients} clients get {share}");
-        }
+        let (busy, _) = load_beside(SMALL, 2 * TARGET, 1);
+        assert!((0.08..0.13).contains(&busy), "it gets {busy}");
+    }
+
+    #[test]
+    fn the_queue_of_many_clients_shrinks_before_their_throughput() {
+        let (busy, queued) = load_beside(SMALL, 2 * TARGET, 40);
+        assert!(busy > 0.9 && queued < 6.0, "they get {busy}, and {queued} are queued");
     }
 
     #[test]
     fn punctual_writes_and_its_own_do_not_slow_it_down() {
-        assert!(share_beside(SMALL, TARGET, 1) > 0.99);
-        assert!(share_beside(BULK, 2 * TARGET, 1) > 0.99);
+        assert!(load_beside(SMALL, TARGET, 1).0 > 0.99);
+        assert!(load_beside(BULK, 2 * TARGET, 1).0 > 0.99);
     }
 
     #[test]
@@ -189,7 +202,7 @@ mod tests {
     #[test]
     fn writes_that_are_late_beside_their_own_bulk_work_leave_the_share_whole() {
         let (mut schedule, now) = (Schedule::new(0.1, TARGET), Instant::now());
-        schedule.wrote_bulk(BULK, MS, now);
+        schedule.wrote_bulk(BULK, now);
         (0..2).for_each(|_| schedule.wrote_small(&[BULK], 2 * TARGET, now));
         assert!(schedule.share(now) >= 1.0);
     }
@@ -198,7 +211,7 @@ mod tests {
     fn a_thread_keeps_below_its_greatest_share_only_while_clients_write() {
         let pauses = |share_min| {
             let (mut schedule, now) = (Schedule::new(share_min, TARGET), Instant::now());
-            schedule.wrote_bulk(BULK, MS, now);
+            schedule.wrote_bulk(BULK, now);
             [now, now + PRESENT_FOR].map(|at| schedule.pause_after(BULK, MS, 0.5, at))
         };
         assert_eq!(pauses(0.1), [MS, Duration::ZERO]);
@@ -206,11 +219,12 @@ mod tests {
     }
 
     #[test]
-    fn no_group_pays_for_another_and_a_debt_ends_with_the_small_writes() {
+    fn no_request_pays_for_another_group_or_node_and_pauses_end_with_the_small_writes() {
         let (mut schedule, now) = after_late_writes(&[SMALL, BULK], &[]);
-        schedule.wrote_bulk(BULK, 10 * WAIT_MAX, now);
-        assert_eq!(schedule.delay(GroupId(17), now), Duration::ZERO);
-        assert_eq!(schedule.delay(BULK, now), WAIT_MAX);
-        assert_eq!(schedule.delay(BULK, now + PRESENT_FOR), Duration::ZERO);
+        schedule.served(BULK, 100 * WAIT_MAX, now);
+        schedule.wrote_bulk(GroupId(17), now);
+        assert_eq!(schedule.pause_before(GroupId(17), now), Duration::ZERO);
+        assert!((MS..REQUEST_TIME_MAX).contains(&schedule.pause_before(BULK, now)));
+        assert_eq!(schedule.pause_before(BULK, now + PRESENT_FOR), Duration::ZERO);
     }
 }

@@ -18,6 +18,7 @@ use synod_consensus::StoreId;
 use synod_files_rules::{ChunkId, Digests, Piece};
 use synod_files_rules::{PieceId, Placement};
 use synod_metrics::stages::{Stages, charge};
+use synod_pacer::Turn;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -107,7 +108,7 @@ impl ChunkSender {
 
     pub(crate) async fn send(&mut self, blocks: Blocks) -> Result<(), Error> {
         self.wait_until_at_most(SENDING_CHUNKS_MAX - 1).await?;
-        self.shared.turn(blocks.data.len()).await?;
+        let turn = self.shared.turn(blocks.data.len()).await?;
         let memory = self.shared.memory.sending.take(blocks.data.len()).await;
         let chunk = Chunk { name: self.next.into(), slot: self.slot, blocks };
         self.next.index += 1;
@@ -115,7 +116,14 @@ impl ChunkSender {
         self.quorums.push_back(quorum);
         let placement = self.shared.cluster.placement()?;
         self.receivers.extend(placement.holders(self.slot));
-        self.shared.spawn(replicate(Arc::clone(&self.shared), placement, chunk, reached, memory));
+        self.shared.spawn(replicate(
+            Arc::clone(&self.shared),
+            placement,
+            chunk,
+            reached,
+            turn,
+            memory,
+        ));
         Ok(())
     }
 
@@ -184,6 +192,7 @@ async fn replicate(
     placement: Arc<Placement>,
     chunk: Chunk,
     reached: oneshot::Sender<Result<(), Error>>,
+    turn: Option<Turn>,
     _memory: Share,
 ) {
     let holders = placement.holders(chunk.slot);
@@ -214,6 +223,7 @@ async fn replicate(
         }
         open.remove(&holder);
     }
+    drop(turn);
     let has_quorum = copies >= placement.quorum();
     // The upload may have been given up.
     let _ = reached.send(if has_quorum { Ok(()) } else { Err(failure) });

@@ -10,6 +10,7 @@ use crate::stores::Stores;
 use crate::writers::Writers;
 use crate::{Error, FilesOptions};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use synod_pacer::Turn;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -29,12 +30,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Waits until a chunk of this size may be sent or fetched beside the small writes of other groups.
-    pub(crate) async fn turn(&self, bytes: usize) -> Result<(), Error> {
+    /// Waits until a chunk of this size may be sent beside the small writes of other groups.
+    pub(crate) async fn turn(&self, bytes: usize) -> Result<Option<Turn>, Error> {
         let group = self.cluster.group()?;
         self.store.charge_to(group);
-        self.options.pacer.turn(group, bytes).await;
-        Ok(())
+        Ok(self.options.pacer.turn(group, bytes).await)
     }
 
     /// Runs work that outlives its request, until the service stops.

@@ -91,7 +91,7 @@ impl Store {
         }
     }
 
-    /// Has the time of writing chunks reported to the pacer, as that of the group of files.
+    /// Has written chunks reported to the pacer, as bulk work of the group of files.
     pub(crate) fn charge_to(&self, group: GroupId) {
         self.common.group.get_or_init(|| group);
     }

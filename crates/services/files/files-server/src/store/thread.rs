@@ -3,13 +3,19 @@
 use super::{Admission, Common};
 use crate::status::Condition;
 use std::sync::{Arc, mpsc};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_chunk_store::{Chunk, ChunkStore, StoreError};
 use synod_pacer::limits::BULK_BYTES;
 use tokio::sync::{oneshot, watch};
 
 /// The size at which a batch is synced although more chunks wait, in bytes. It bounds how long the first one waits.
 const BATCH_BYTES_MAX: usize = 16 << 20;
+
+/// The same while uploads are paced. Small writes wait for a whole batch, however long the pauses between batches are.
+const PACED_BATCH_BYTES_MAX: usize = 1 << 20;
+
+/// Batches stay small for this long after the pacing has ended. They are usually why it has ended, and cost less than pauses.
+const SMALL_BATCHES_FOR: Duration = Duration::from_secs(60);
 
 type Stored = oneshot::Sender<Result<(), Condition>>;
 type Work = Box<dyn FnOnce(Option<&mut ChunkStore>) -> Result<(), StoreError> + Send>;
@@ -26,8 +32,8 @@ struct Thread {
     /// The chunks that wait for the next sync, and their size.
     unsynced: Vec<Stored>,
     unsynced_bytes: usize,
-    /// When the first of them was taken.
-    begun: Instant,
+    /// When uploads were last found paced.
+    paced_at: Option<Instant>,
 }
 
 pub(super) fn start(
@@ -37,8 +43,8 @@ pub(super) fn start(
     let directory = common.directory.display().to_string();
     let explain =
         move |error: &dyn std::fmt::Display| format!("the store of chunks in {directory}: {error}");
-    let (unsynced, begun) = (Vec::new(), Instant::now());
-    let mut thread = Thread { common, store: None, unsynced, unsynced_bytes: 0, begun };
+    let mut thread =
+        Thread { common, store: None, unsynced: Vec::new(), unsynced_bytes: 0, paced_at: None };
     if thread.common.directory.exists() {
         thread.open().map_err(|error| explain(&error))?;
     }
@@ -76,10 +82,13 @@ impl Thread {
         }
     }
 
-    /// Whether the next sync may cover another chunk. Small writes wait for the disk meanwhile.
-    fn has_space(&self) -> bool {
-        let paced = |group: &_| self.common.pacer.piece_bytes(*group, BATCH_BYTES_MAX);
-        self.unsynced_bytes < self.common.group.get().map_or(BATCH_BYTES_MAX, paced)
+    /// Whether the next sync may cover another chunk.
+    fn has_space(&mut self) -> bool {
+        if self.common.group.get().is_some_and(|group| self.common.pacer.paces(*group)) {
+            self.paced_at = Some(Instant::now());
+        }
+        let was_paced = self.paced_at.is_some_and(|at| at.elapsed() < SMALL_BATCHES_FOR);
+        self.unsynced_bytes < if was_paced { PACED_BATCH_BYTES_MAX } else { BATCH_BYTES_MAX }
     }
 
     fn open(&mut self) -> Result<&mut ChunkStore, StoreError> {
@@ -92,9 +101,6 @@ impl Thread {
     }
 
     fn put(&mut self, chunk: &Chunk, replaces: bool, stored: Stored) -> Result<(), StoreError> {
-        if self.unsynced.is_empty() {
-            self.begun = Instant::now();
-        }
         let is_noted = *self.common.admission.borrow() != Admission::Unnoted;
         let refusal = match self.common.condition() {
             Condition::Accepts if !is_noted => Condition::Unreachable,
@@ -127,7 +133,7 @@ impl Thread {
         }
         let bytes = std::mem::take(&mut self.unsynced_bytes);
         if let Some(group) = self.common.group.get().filter(|_| bytes >= BULK_BYTES) {
-            self.common.pacer.wrote_bulk(*group, self.begun.elapsed());
+            self.common.pacer.wrote_bulk(*group);
         }
         for stored in self.unsynced.drain(..) {
             // Its sender may have given up.
