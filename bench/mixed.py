@@ -38,6 +38,7 @@ sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
 from bench.s3 import load, servers
 from bench.s3.client import TIMEOUT_SECONDS
+from bench.s3.servers import Servers
 from bench.streams import BATCH_MB, BATCHES, CONSUMERS, JVM, PARTITIONS
 from tests.harness import cargo
 from tests.harness.installs import conda_program
@@ -57,8 +58,8 @@ OBJECT_BYTES = 1 << 20
 OBJECT_MB = OBJECT_BYTES / 1e6
 PRODUCERS, UPLOADERS = "--clients=64", "--clients=8"
 LEASE_SECONDS = 2
-# Three JVMs may never become idle.
-IDLE_WAIT_SECONDS = 3
+# A run waits until all servers together use less than this share of a core. JVMs that compile may never get there.
+IDLE_SHARE, IDLE_WAIT_SECONDS = 0.3, 6
 
 # The endpoints and the arguments of a `synod bench`.
 Load = tuple[list[str], tuple[str, ...]]
@@ -75,9 +76,37 @@ class System:
     """Running servers."""
 
     name: str
-    servers: servers.Servers
+    servers: Servers
     options: argparse.Namespace
     figures: load.Figures
+    # The servers of all systems.
+    everyone: list[Servers]
+    round: int = 0
+
+    @contextlib.contextmanager
+    def renewed(self) -> Iterator["System"]:
+        """A new cluster of Synod, which is not busy deleting the last run's data. The others must stay warm."""
+        if self.name != NAMES["synod"]:
+            yield self
+            return
+        with running("synod", self.options) as cluster:
+            new = dataclasses.replace(self, servers=cluster, everyone=[*self.everyone, cluster])
+            new.write_keys()
+            yield new
+
+    def write_keys(self) -> None:
+        """Later runs of puts reuse them."""
+        self.servers.retry(lambda: self.fetch("/v3/kv/range", {"key": "AA=="}))
+        self.run(self.puts(200), seconds=1)
+
+    def await_idle(self) -> None:
+        """Waits for what earlier runs have left to do, also those of other systems."""
+        os.sync()
+        for _ in range(IDLE_WAIT_SECONDS):
+            before = sum(it.usage().cpu_seconds for it in self.everyone)
+            time.sleep(1)
+            if sum(it.usage().cpu_seconds for it in self.everyone) - before < IDLE_SHARE:
+                return
 
     def puts(self, rate: int) -> Load:
         return self.servers.etcd_endpoints, ("--workload=puts", "--reuse-keys", "--keep-keys", f"--rate={rate}")
@@ -120,7 +149,7 @@ class System:
             return [it.result() for it in begun]
 
     def beside_puts(self, title: str, rate: int, loads: list[Load],
-                    row: Callable[..., dict[str, float]]) -> None:
+                    row: Callable[..., dict[str, float]]) -> list[load.Result]:
         """`row` gets the result of each load. The lease and the puts add figures of their own."""
         elections, is_over = self.elections(), threading.Event()
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -132,6 +161,7 @@ class System:
         figures = row(*results) | {"puts' p99, ms": puts.p99_ms, "lost leases": float(not is_kept.result()),
                                    "elections": self.elections() - elections}
         self.figures.add(self.name, title, figures, [doubt for it in (puts, *results) for doubt in it.doubts])
+        return results
 
 
 def equal(system: System) -> None:
@@ -143,30 +173,37 @@ def equal(system: System) -> None:
                 "downloads' p99, ms": downloaded.p99_ms}
 
     with system.messages(*BATCHES, f"--rate={4 / BATCH_MB}") as messages:
-        before, began = system.servers.usage_when_idle(IDLE_WAIT_SECONDS), time.monotonic()
+        system.await_idle()
+        before, began = system.servers.usage(), time.monotonic()
         objects = [system.objects(it, f"--bucket={it}", "--rate=4", "--keep-keys") for it in ("inserts", "reads")]
         system.beside_puts("equal rates", 200, [messages, *objects], row)
 
 
 def consumers(system: System) -> None:
     with system.messages(*BATCHES, "--rate=200", f"--consumers={CONSUMERS}") as messages:
-        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
+        system.await_idle()
         (it,) = system.run(messages)
     system.figures.add(system.name, f"{CONSUMERS} consumers", {"end to end p99, ms": it.end_to_end_p99_ms}, it.doubts)
 
 
 def bulk(system: System) -> None:
-    def compare(title: str, megabytes: float, one: Load) -> None:
-        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
-        (alone,) = system.run(one)
-        system.figures.add(system.name, f"{title} alone", {"MB/s": alone.per_second * megabytes}, alone.doubts)
-        system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
-        system.beside_puts(f"{title} beside 20 puts a second", 20, [one], lambda it: {
-            "MB/s": it.per_second * megabytes, "relative to alone": it.per_second / alone.per_second})
+    def megabytes(title: str, has_puts: bool) -> float:
+        with system.renewed() as new, new.messages(*BATCHES, PRODUCERS) as messages:
+            one, size = (messages, BATCH_MB) if title == "producers" else (new.objects("inserts", UPLOADERS), OBJECT_MB)
+            new.await_idle()
+            if has_puts:
+                (it,) = new.beside_puts(f"{title} beside 20 puts a second", 20, [one],
+                                        lambda it: {"MB/s": it.per_second * size})
+            else:
+                (it,) = new.run(one)
+                new.figures.add(new.name, f"{title} alone", {"MB/s": it.per_second * size}, it.doubts)
+            return it.per_second * size
 
-    with system.messages(*BATCHES, PRODUCERS) as messages:
-        compare("producers", BATCH_MB, messages)
-    compare("uploads", OBJECT_MB, system.objects("inserts", UPLOADERS))
+    for title in ("producers", "uploads"):
+        # A run finds the page cache as the one before it has left it, so each comes first in every other round.
+        found = {it: megabytes(title, it) for it in (False, True)[::-1 if system.round % 2 else 1]}
+        system.figures.add(system.name, f"{title} beside 20 puts a second",
+                           {"relative to alone": found[True] / found[False]})
 
 
 def full(system: System) -> None:
@@ -176,7 +213,7 @@ def full(system: System) -> None:
 
     for rate in (20, 500):
         with system.messages(*BATCHES, PRODUCERS) as messages:
-            system.servers.usage_when_idle(IDLE_WAIT_SECONDS)
+            system.await_idle()
             loads = [messages, system.objects("inserts", UPLOADERS)]
             system.beside_puts(f"full speed beside {rate} puts a second", rate, loads, row)
 
@@ -184,7 +221,7 @@ def full(system: System) -> None:
 PARTS = {it.__name__: it for it in (equal, consumers, bulk, full)}
 
 
-def start_etcd(cluster: servers.Servers) -> None:
+def start_etcd(cluster: Servers) -> None:
     program = subprocess.check_output([ROOT / "bench/fetch-etcd.sh", ETCD_VERSION], text=True).strip()
     cluster.etcd_endpoints, peers = cluster.addresses(), cluster.addresses()
     members = ",".join(f"e{at}=http://{it}" for at, it in enumerate(peers))
@@ -195,7 +232,7 @@ def start_etcd(cluster: servers.Servers) -> None:
 
 
 @contextlib.contextmanager
-def running(system: str, options: argparse.Namespace) -> Iterator[servers.Servers]:
+def running(system: str, options: argparse.Namespace) -> Iterator[Servers]:
     if system == "synod":
         start = functools.partial(servers.start_synod, options.synod, options.consensus, flags=options.flag)
         with servers.running(start, options.directory) as cluster:
@@ -215,23 +252,24 @@ def running(system: str, options: argparse.Namespace) -> Iterator[servers.Server
         yield cluster
 
 
-def warm_up(system: System) -> None:
-    system.servers.retry(lambda: system.fetch("/v3/kv/range", {"key": "AA=="}))
+def warm_up(system: System, seconds: int) -> None:
+    system.write_keys()
     # JVMs that still compile need many times the CPU time for a request. Small messages spare the disk.
     with system.messages("--message-size=64", "--clients=4") as messages:
-        system.run(messages, system.puts(200), seconds=system.options.warm_up)
+        system.run(messages, seconds=seconds)
 
 
 def measure(keys: list[str], options: argparse.Namespace, figures: load.Figures) -> None:
     with contextlib.ExitStack() as stack:
-        systems = []
+        systems, everyone = [], []
         for key in keys:
-            systems.append(System(NAMES[key], stack.enter_context(running(key, options)), options, figures))
-            warm_up(systems[-1])
+            everyone.append(stack.enter_context(running(key, options)))
+            systems.append(System(NAMES[key], everyone[-1], options, figures, everyone))
+            warm_up(systems[-1], options.seconds if key == "synod" else options.warm_up)
         for part in options.parts or PARTS:
             for number in range(options.rounds):
                 for system in systems[::-1 if number % 2 else 1]:
-                    PARTS[part](system)
+                    PARTS[part](dataclasses.replace(system, round=number))
 
 
 def main() -> None:
@@ -243,7 +281,7 @@ def main() -> None:
     add("--systems", default=",".join(NAMES), help="default: %(default)s")
     add("--rounds", type=int, default=5, help="default: %(default)s")
     add("--seconds", type=int, default=5, help="of each run; default: %(default)s")
-    add("--warm-up", type=int, default=60, help="seconds of load before the first part; default: %(default)s")
+    add("--warm-up", type=int, default=60, help="seconds of load in which Kafka's code is compiled; default: %(default)s")
     add("--consensus", choices=("raft", "paxos"), default="raft", help="default: %(default)s")
     add("--flag", action="append", default=[], help="for Synod's nodes, such as --flag=--memory-bytes=1GiB")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
