@@ -121,11 +121,12 @@ async fn a_created_group_is_rebuilt_if_its_engine_does_not_open_or_is_gone() {
 async fn the_log_drops_entries_that_an_engine_has_flushed_by_itself() {
     let env = TestEnv::new(&["a"], Protocol::Raft);
     let (nodes, group) = (env.start_all(forgetful).await, GroupId::DEFAULT);
-    let host = nodes["a"].handle().host();
+    let handle = nodes["a"].handle();
+    let host = handle.host();
     // The flush thread may come first in some rounds.
     for _ in 0..5 {
         write(&nodes["a"], group, "value").await;
-        let index = nodes["a"].handle().reader(&Context::new(group)).unwrap().applied();
+        let index = handle.reader(&Context::new(group)).unwrap().applied();
         host.engines().unwrap().of(group).unwrap().flush().unwrap();
         until(|| host.log_start(group) >= index).await;
     }
