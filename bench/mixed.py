@@ -281,7 +281,7 @@ def main() -> None:
     add("--systems", default=",".join(NAMES), help="default: %(default)s")
     add("--rounds", type=int, default=5, help="default: %(default)s")
     add("--seconds", type=int, default=5, help="of each run; default: %(default)s")
-    add("--warm-up", type=int, default=60, help="seconds of load in which Kafka's code is compiled; default: %(default)s")
+    add("--warm-up", type=int, default=60, help="seconds of load that warm up the JVMs; default: %(default)s")
     add("--consensus", choices=("raft", "paxos"), default="raft", help="default: %(default)s")
     add("--flag", action="append", default=[], help="for Synod's nodes, such as --flag=--memory-bytes=1GiB")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
