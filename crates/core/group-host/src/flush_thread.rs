@@ -7,6 +7,7 @@
 //! - A withdrawal of rights is flushed at the next check, without pauses, and before the node stops. A node that starts without a majority
 //!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
+use crate::damage::is_damaged;
 use crate::engines::{Engines, groups_of};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
@@ -192,7 +193,7 @@ impl FlushThread {
         let mut applied = self.status.applied_in(groups_of(&group));
         match flush() {
             // The next write fails, too, and the state machine decides whether the node continues.
-            Err(_) if engine.damage().is_some() => return Ok(()),
+            Err(_) if is_damaged(&**engine) => return Ok(()),
             flushed => flushed?,
         }
         // A group may have switched to a rebuilt state, which this flush does not cover.

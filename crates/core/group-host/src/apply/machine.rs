@@ -3,6 +3,7 @@
 use super::keeper::{CommandResult, SharedKeeper};
 use super::pool::Next;
 use super::{ApplyTask, ApplyThreads, RemovedHistory};
+use crate::damage::is_damaged;
 use crate::departure::Leftover;
 use crate::limits::{BACKGROUND_STEPS, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL};
 use crate::shared_status::{CoreStatus, SharedGroup};
@@ -117,7 +118,7 @@ impl StateMachine {
         let has_peers = self
             .shared
             .with_status(|it| it.group.membership.stores().any(|store| store != threads.store));
-        if !has_peers || self.engine.damage().is_none() {
+        if !has_peers || !is_damaged(&*self.engine) {
             return Err(fatal);
         }
         warn!(group = %self.group, "this replica applies no entries until it is rebuilt: {fatal}");

@@ -142,7 +142,8 @@ async fn damage_that_no_client_reads_is_found_and_repaired() {
         let blobs = fs::read_dir(engine.join("blobs")).unwrap();
         blobs.for_each(|file| fs::write(file.unwrap().path(), "rest").unwrap());
     };
-    let remove: fn(&Path) = |engine| fs::remove_dir_all(engine).unwrap();
+    // In one step, because a flush may add files meanwhile.
+    let remove: fn(&Path) = |engine| fs::rename(engine, engine.join("../../../removed")).unwrap();
     for (damage, while_stopped) in [(truncate, false), (remove, false), (flip_bit, true)] {
         let group = create(&nodes["a"], Replicas::Few).await;
         store_value(&nodes, group).await;
