@@ -5,7 +5,6 @@ use crate::engines::Engines;
 use crate::handle::HostHandle;
 use synod_consensus::GroupId;
 use synod_group::Repair;
-use synod_storage::Engine;
 
 /// A replica whose state is damaged.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -56,12 +55,6 @@ impl HostHandle {
         self.shared.apply.push(group, ApplyTask::ReportDamage(repair));
         Some(DamagedReplica { cause, obstacle })
     }
-}
-
-/// Whether an engine that has failed is damaged. A flush or a merge may miss its files before the next survey does.
-pub(crate) fn is_damaged(engine: &dyn Engine) -> bool {
-    engine.survey_files();
-    engine.damage().is_some()
 }
 
 fn has_space_for_copy(engines: &Engines, group: GroupId) -> bool {

@@ -321,6 +321,12 @@ impl Engines {
     }
 }
 
+/// Whether an engine that has failed is damaged. A flush or a merge may miss its files before the next survey does.
+pub(crate) fn is_damaged(engine: &dyn Engine) -> bool {
+    engine.survey_files();
+    engine.damage().is_some()
+}
+
 fn size(engine: &dyn Engine) -> u64 {
     engine.disk_bytes() + engine.unflushed_bytes()
 }

@@ -7,8 +7,7 @@
 //! - A withdrawal of rights is flushed at the next check, without pauses, and before the node stops. A node that starts without a majority
 //!   shows what was flushed, and must not show it by rights that it knew to be gone.
 
-use crate::damage::is_damaged;
-use crate::engines::{Engines, groups_of};
+use crate::engines::{Engines, groups_of, is_damaged};
 use crate::failure::StopReason;
 use crate::inbox::Inbox;
 use crate::limits::{FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_FACTOR, LARGE_FLUSH_BYTES};

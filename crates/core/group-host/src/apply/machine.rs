@@ -3,8 +3,8 @@
 use super::keeper::{CommandResult, SharedKeeper};
 use super::pool::Next;
 use super::{ApplyTask, ApplyThreads, RemovedHistory};
-use crate::damage::is_damaged;
 use crate::departure::Leftover;
+use crate::engines::is_damaged;
 use crate::limits::{BACKGROUND_STEPS, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL};
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
