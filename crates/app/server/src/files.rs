@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_access::AccessControl;
 use synod_cli::duration::parse_duration;
+use synod_cli::size::parse_size;
 use synod_files_server::{DIRECTORY, FilesOptions, FilesService};
 use synod_node::{NodeHandle, StopReason};
 
@@ -18,7 +19,7 @@ use synod_node::{NodeHandle, StopReason};
 pub(crate) struct FilesFlags {
     /// Free disk space, in bytes, below which this node accepts no more chunks of files, so that
     /// its log has room [default: 4 GiB or 5% of the disk, whichever is more]
-    #[arg(long, value_name = "BYTES")]
+    #[arg(long, value_parser = parse_size, value_name = "BYTES")]
     files_reserve_bytes: Option<u64>,
 
     /// How long the chunks of a deleted or replaced file are kept, so that downloads can finish.

@@ -8,14 +8,13 @@ use crate::sagas::SagaFlags;
 use crate::tls::TlsFlags;
 use crate::tuning::TuningFlags;
 use clap::{Args, ValueEnum};
-use std::num::ParseIntError;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
 use synod_cli::duration::parse_duration;
 use synod_cli::exit::EXIT_CODES;
 use synod_cli::logging::LogLevel;
-use synod_cli::size::parse_size;
+use synod_cli::size::{parse_size, size_between};
 use synod_consensus::Protocol;
 use synod_etcd_server::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
 use synod_memory::BUDGET_BYTES_MIN;
@@ -184,12 +183,12 @@ pub struct StartFlags {
 
     /// Size of the messages of topics on this node, in bytes, above which producers are refused; 0
     /// sets no limit
-    #[arg(long, default_value_t = 0, value_name = "BYTES")]
+    #[arg(long, default_value_t = 0, value_parser = parse_size, value_name = "BYTES")]
     pub(crate) streams_quota_bytes: u64,
 
     /// Free space of the disk, in bytes, below which producers are refused [default: 1 GiB, or a
     /// quarter of a smaller disk]
-    #[arg(long, value_name = "BYTES")]
+    #[arg(long, value_parser = parse_size, value_name = "BYTES")]
     pub(crate) streams_reserve_bytes: Option<u64>,
 
     /// Time within which 99% of small writes should be synced on this node. While they take longer,
@@ -224,6 +223,7 @@ pub struct StartFlags {
 
     /// Maximum size of a client's request, in bytes, up to 2 MiB
     #[arg(long, default_value_t = REQUEST_BYTES_MAX, value_name = "BYTES")]
+    #[arg(value_parser = size_between::<usize>(0, u64::MAX))]
     pub(crate) max_request_bytes: usize,
 
     /// Maximum number of operations in a transaction
@@ -276,7 +276,7 @@ fn parse_memory(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a quota. Negative numbers set none, as in etcd.
-fn parse_quota(text: &str) -> Result<u64, ParseIntError> {
+fn parse_quota(text: &str) -> Result<u64, String> {
     let negative = text.parse::<i64>().is_ok_and(i64::is_negative);
-    if negative { Ok(0) } else { text.parse() }
+    if negative { Ok(0) } else { parse_size(text) }
 }

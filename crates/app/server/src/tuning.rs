@@ -1,7 +1,8 @@
 //! The flags that affect only a node's speed, memory and disk space.
 
 use clap::builder::RangedU64ValueParser;
-use clap::{Args, ValueEnum, value_parser};
+use clap::{Args, ValueEnum};
+use synod_cli::size::size_between;
 use synod_memory::Budget;
 use synod_node::Tuning;
 use synod_node::limits::{
@@ -31,7 +32,7 @@ pub(crate) struct TuningFlags {
     /// Size of the cache for the data on disk, in bytes; all key spaces share it [default: 64 MiB,
     /// or less with --memory-bytes below 2 GiB]
     #[arg(long, value_name = "BYTES")]
-    #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=CACHE_BYTES_MAX))]
+    #[arg(value_parser = size_between::<u64>(SIZE_BYTES_MIN, CACHE_BYTES_MAX))]
     cache_bytes: Option<u64>,
 
     /// Compression of keys and values on disk, for data that is written from now on. lz4 needs
@@ -47,14 +48,14 @@ pub(crate) struct TuningFlags {
 
     /// Size of the batches in which writes are proposed and applied, in bytes, up to 4 MiB
     #[arg(long, default_value_t = BATCH_BYTES_DEFAULT, value_name = "BYTES")]
-    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..=BATCH_BYTES_MAX as u64))]
+    #[arg(value_parser = size_between::<usize>(1, BATCH_BYTES_MAX as u64))]
     batch_bytes: usize,
 
     /// Size of a key space's applied writes in memory at which they are flushed, in bytes, up to 96
     /// MiB. They are durable in the log before that [default: 32 MiB, or less with --memory-bytes below
     /// 2 GiB]
     #[arg(long, value_name = "BYTES")]
-    #[arg(value_parser = value_parser!(u64).range(SIZE_BYTES_MIN..=FLUSH_BYTES_MAX))]
+    #[arg(value_parser = size_between::<u64>(SIZE_BYTES_MIN, FLUSH_BYTES_MAX))]
     flush_bytes: Option<u64>,
 }
 

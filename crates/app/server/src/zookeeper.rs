@@ -3,6 +3,7 @@
 use crate::protocols::NodeSettings;
 use clap::Args;
 use std::time::Duration;
+use synod_cli::size::parse_size;
 use synod_zookeeper_rules::wire::FRAME_BYTES_MAX;
 use synod_zookeeper_rules::{Options, REQUEST_BYTES_ALLOWED_MAX};
 use synod_zookeeper_server::Zookeeper;
@@ -70,12 +71,15 @@ impl ZookeeperFlags {
 fn request_bytes(text: &str) -> Result<usize, String> {
     let (min, max) = (REQUEST_BYTES_ALLOWED_MIN, REQUEST_BYTES_ALLOWED_MAX);
     // `jute.maxbuffer` is often written in hexadecimal.
-    let bytes = text.strip_prefix("0x").map_or(text.parse(), |hex| usize::from_str_radix(hex, 16));
+    let bytes = match text.strip_prefix("0x") {
+        Some(hex) => usize::from_str_radix(hex, 16).ok(),
+        None => parse_size(text).ok().and_then(|it| it.try_into().ok()),
+    };
     match bytes {
-        Ok(bytes) if bytes > max => {
+        Some(bytes) if bytes > max => {
             Err(format!("a request must fit into one entry of the log: set at most {max}"))
         }
-        Ok(bytes) if bytes >= min => Ok(bytes),
+        Some(bytes) if bytes >= min => Ok(bytes),
         _ => Err(format!("write a number of bytes from {min} to {max}")),
     }
 }

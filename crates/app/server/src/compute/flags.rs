@@ -1,6 +1,7 @@
 //! The flags of the engine. A binary without it accepts them too, so that both packages use the same configuration.
 
 use clap::{Args, value_parser};
+use synod_cli::size::size_between;
 use synod_memory::Budget;
 
 /// The least memory for jobs, in bytes. Each operator that spills needs room for a few batches.
@@ -17,11 +18,11 @@ const DISK_BYTES_MIN: u64 = 1 << 20;
 pub(crate) struct ComputeFlags {
     /// Memory, in bytes, that SQL and MapReduce use on this node before they spill to disk or fail
     /// [default: 1 GiB, or half of a smaller --memory-bytes]
-    #[arg(long, value_name = "BYTES", value_parser = value_parser!(u64).range(MEMORY_BYTES_MIN..))]
+    #[arg(long, value_name = "BYTES", value_parser = size_between::<u64>(MEMORY_BYTES_MIN, u64::MAX))]
     pub(super) compute_memory_bytes: Option<u64>,
 
     /// Disk space, in bytes, for the temporary data of SQL and MapReduce on this node [default: 100 GiB]
-    #[arg(long, value_name = "BYTES", value_parser = value_parser!(u64).range(DISK_BYTES_MIN..))]
+    #[arg(long, value_name = "BYTES", value_parser = size_between::<u64>(DISK_BYTES_MIN, u64::MAX))]
     pub(super) compute_disk_bytes: Option<u64>,
 
     /// Tasks of SQL and MapReduce that this node runs at once [default: its number of cores]
