@@ -67,6 +67,12 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
         Ok(plan) => Plan { services: services.to_vec(), ..plan },
         Err(text) => return fail(Exit::Usage, &text),
     };
+    if let Some(limit_bytes) = plan.memory.exceeded_limit() {
+        tracing::warn!(
+            limit_bytes,
+            "--memory-bytes is above the memory of this machine or container, so the kernel may kill the node under load"
+        );
+    }
     if let Err(serve::Failed { exit, text }) = directory::check(&plan) {
         return fail(exit, &text);
     }

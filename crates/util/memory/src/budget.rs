@@ -55,6 +55,12 @@ impl Budget {
         self.bytes
     }
 
+    /// The memory of this machine or cgroup, if the budget is larger.
+    #[must_use]
+    pub fn exceeded_limit(self) -> Option<u64> {
+        cgroup_bytes().into_iter().chain(machine_bytes()).min().filter(|it| *it < self.bytes)
+    }
+
     /// What is left beside a part that has a limit of its own.
     #[must_use]
     pub fn without(self, bytes: u64) -> Self {
