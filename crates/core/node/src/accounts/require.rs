@@ -156,6 +156,8 @@ pub(crate) async fn require_rights(node: NodeHandle, group: GroupId) {
         }
         if shared.leader() == Some(node.store())
             && let Err(failure) = node.require_in(group, required).await
+            // A new group has a leader before it serves requests.
+            && !matches!(failure, Failure::Refused(Refused::UnknownGroup))
         {
             warn!(%group, "changed rights are not in force everywhere yet: {failure}");
         }
