@@ -1,17 +1,19 @@
 """Topics and consumer groups through backups, restores and forced recoveries."""
 
+import subprocess
 import time
 
-from tests.harness.checks import eventually, expect
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import Cluster
 from tests.harness.paths import ROOT
 from tests.harness.run import Run
-from tests.harness.s3 import MIB
+from tests.harness.s3 import MIB, Content
 from tests.streams.audit import expect_exactly, in_log_order, numbered
 from tests.streams.clients import Target, consume, consumer, produce
 from tests.streams.nodes import streams_cluster, streams_nodes
 from tests.streams.test_cluster import CLIENT, apply_plan, data_groups, fill, findings, remove
 from tests.streams.test_kills import fed
+from tests.streams.test_topics import LARGEST_BATCH, append
 from tests.streams.wire import Batch, batch, connect, coordinator, create_topic, leader, leaders
 
 PARTITIONS = 10
@@ -179,3 +181,33 @@ def test_lost_replicas(run: Run) -> None:
                                   "replicas are missing"))
         produce(CLIENT, Target(cluster.brokers(), run.directory), CLIENT, numbered(1000, 100))
         expect_all(run, cluster, 1100)
+
+
+def test_largest_batches(run: Run) -> None:
+    """With the least memory, batches of 8 MiB go through the log, a snapshot, a restart, a backup and a restore."""
+    contents = [Content(f"message {it}", LARGEST_BATCH - 100).whole() for it in range(8)]
+
+    def expect_contents() -> None:
+        reader = Target(cluster.brokers(), run.directory).kcat("-Ceq", "-t", "large", "-D", "", "-Xcheck.crcs=true")
+        assert subprocess.check_output(reader, timeout=TIMEOUT_SECONDS) == b"".join(contents)
+
+    with streams_cluster(run, "--memory-bytes=256MiB") as cluster:
+        create_topic(cluster.brokers(), "large", 1, {"max.message.bytes": str(LARGEST_BATCH)})
+        first = cluster.name_of(leaders(cluster.brokers(), "large")[0])
+        late, other = (it for it in cluster.members if it != first)
+        cluster.stop(late)
+        append(cluster.brokers(), "large", [batch([it]) for it in contents[:-1]])
+        # Only a stop of both makes sure that neither has the first entries.
+        for name in (first, other):
+            cluster.stop(name)
+        cluster.start(*cluster.members)
+        cluster.kill(other)
+        append(cluster.brokers(), "large", [batch([contents[-1]])])
+        assert "receiving a snapshot" in (cluster.directory / f"{late}.log").read_text()
+        cluster.kill(first)
+        cluster.start(other)
+        expect_contents()
+        cluster.start(first)
+        eventually(lambda: cluster.run("backup", "create", "backups"))
+        restore(cluster, "backups")
+        expect_contents()

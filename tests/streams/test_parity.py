@@ -5,12 +5,26 @@ from collections.abc import Mapping
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.run import Run
 from tests.streams.installs import library
-from tests.streams.nodes import streams_cluster
+from tests.streams.kafka import real_kafka
+from tests.streams.nodes import streams_cluster, streams_nodes
 from tests.streams.test_quirks import same
-from tests.streams.wire import Connection, array, batch, create_topic, leader, pack, string
+from tests.streams.test_topics import UNKNOWN_TOPIC
+from tests.streams.wire import (
+    Connection,
+    array,
+    batch,
+    connect,
+    create_topic,
+    leader,
+    leaders,
+    of_partition,
+    pack,
+    string,
+)
 
 DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS = 32, 44
-TOPIC, BROKER = 2, 4
+DELETE_RECORDS, DESCRIBE_ACLS, CREATE_ACLS, DELETE_ACLS = 21, 29, 30, 31
+TOPIC, BROKER, LITERAL = 2, 4, 3
 SET, DELETE = 0, 1
 INVALID_TOPIC, NOT_ENOUGH_REPLICAS, EXISTS, INVALID_CONFIG, INVALID_REQUEST, UNKNOWN_PRODUCER = 17, 19, 36, 40, 42, 59
 
@@ -71,7 +85,7 @@ def test_known_results(run: Run) -> None:
         for topic in ("a.b", "__consumer_offsets"):
             create_topic(cluster.brokers(), topic)
         with leader(cluster.brokers(), "a.b") as connection:
-            cases = [("a.b", 0, "compact"), ("new", 1, "compact"), ("a_b", 1, ""), ("__cluster_metadata", 1, "")]
+            cases = [("a.b", 0, "wrong"), ("new", 1, "wrong"), ("a_b", 1, ""), ("__cluster_metadata", 1, "")]
             errors = [connection.create_topic(name, count, {"cleanup.policy": it})[0] for name, count, it in cases]
             same(errors, [EXISTS, INVALID_CONFIG, INVALID_TOPIC, INVALID_REQUEST])
             defaults = settings(connection, TOPIC, "a.b")
@@ -80,9 +94,54 @@ def test_known_results(run: Run) -> None:
             same(settings(connection, TOPIC, "a.b"), defaults | {"min.insync.replicas": "3"})
             for value, error, shown in (("0", INVALID_CONFIG, "10080"), ("-1", 0, "-1"), (None, 0, "10080")):
                 same(alter(connection, BROKER, "", {"offsets.retention.minutes": value}), error)
-                same(settings(connection, BROKER, "1"), {"offsets.retention.minutes": shown})
+                same(settings(connection, BROKER, "1")["offsets.retention.minutes"], shown)
         with leader(cluster.brokers(), "__consumer_offsets") as connection:
             same({connection.produce("__consumer_offsets", batch([b"x"]))[0] for _ in range(5)}, {INVALID_TOPIC})
         log = cluster.directory / "n1.log"
-        for words in ("does not compact", "min.insync.replicas is above 2", "clients cannot change its messages"):
+        for words in ("cannot be 'wrong'", "min.insync.replicas is above 2", "clients cannot change its messages"):
             eventually(lambda: expect(log.read_text().count(words) == 1, f"the log does not have '{words}' once"), 10)
+
+
+def compaction_results(brokers: str) -> list[object]:
+    found: list[object] = []
+    for topic, policy in {"compact": "compact", "both": "compact,delete", "neither": ""}.items():
+        create_topic(brokers, topic, 1, {"cleanup.policy": policy})
+        with leader(brokers, topic) as connection:
+            found += [connection.produce(topic, batch([b"x"], key=it)) for it in (None, b"", b"key")]
+            trim = of_partition(topic, 0, pack("q", 1)) + pack("i", 30_000)
+            trimmed = connection.call(DELETE_RECORDS, 1, trim)
+            trimmed.take(4)
+            found.append(trimmed.only_partition().numbers("qh"))
+    return found
+
+
+def acl_results(brokers: str) -> list[object]:
+    acl = pack("b", TOPIC) + string("t") + pack("b", LITERAL) + string("User:ann") + string("*") + pack("bb", 3, 3)
+    with connect(brokers) as connection:
+        return [connection.call(DESCRIBE_ACLS, 1, acl).number("ih"),
+                *(connection.call(it, 1, array([acl] * 2)).numbers("iih")[1:] for it in (CREATE_ACLS, DELETE_ACLS))]
+
+
+def test_beside_kafka(run: Run) -> None:
+    """Compacted topics, ACLs and the settings of brokers give the results of a real Kafka."""
+    with streams_cluster(run, size=1) as cluster, real_kafka(run.directory) as kafka:
+        for results in (compaction_results, acl_results):
+            same(results(cluster.brokers()), results(kafka))
+        with connect(cluster.brokers()) as one, connect(kafka) as other:
+            ours, theirs = settings(one, BROKER, "1"), settings(other, BROKER, "1")
+    same({name for name, value in ours.items() if theirs.get(name) != value},
+         {"inter.broker.protocol.version", "log.dirs", "log.retention.ms"})
+
+
+def test_creation_flags(run: Run) -> None:
+    """Topics get the partitions of a flag, and another flag forbids their creation on first use."""
+    with streams_nodes(run, "--kafka-num-partitions=4", size=2) as cluster:
+        cluster.own_flags["n2"] = ["--kafka-auto-create-topics=false"]
+        cluster.start(*cluster.members)
+        cluster.run("topic", "create", "by-command")
+        create_topic(cluster.brokers(), "by-call", -1)
+        with Connection(cluster.broker("n1")) as allowing, Connection(cluster.broker("n2")) as forbidding:
+            same(forbidding.metadata("used", may_create=True)[0], UNKNOWN_TOPIC)
+            eventually(lambda: same(allowing.metadata("used", may_create=True)[0], 0))
+        same([len(leaders(cluster.brokers(), it)) for it in ("by-command", "by-call", "used")], [4] * 3)
+        eventually(lambda: expect("--kafka-auto-create-topics" in (cluster.directory / "n2.log").read_text(), "no log"))

@@ -77,7 +77,7 @@ def bad_topics(brokers: str) -> None:
     cases: list[tuple[str, dict[str, str], int, str]] = [
         ("a b", {}, 17, "letters|alphanumerics"), ("..", {}, 17, r"\.\."), ("x" * 250, {}, 17, "249"),
         ("t", {}, 36, "exists"), ("u", {"retention.mss": "1"}, 40, r"retention\.ms\b"),
-        ("u", {"retention.ms": "soon"}, 40, "number"), ("u", {"cleanup.policy": "compact"}, 40, "delete"),
+        ("u", {"retention.ms": "soon"}, 40, "number"), ("u", {"cleanup.policy": "compress"}, 40, "compact"),
     ]
     with leader(brokers, "t") as connection:
         for name, settings, wanted, pattern in cases:

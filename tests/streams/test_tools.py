@@ -97,7 +97,7 @@ DIFFERENCES = {
     "topics --describe --topic plain": "`Elr: N/A`",
     "topics --describe --topics-with-overrides": "`min.insync.replicas` only if it was set",
     "configs --describe --topic plain --all": "other sources for `min.insync.replicas`",
-    "configs --describe --entity-type brokers": "only one setting of brokers",
+    "configs --describe --entity-type brokers": "fewer settings of brokers",
 }
 UNSUPPORTED = "does not support"
 # Each command, and a pattern in its output.
@@ -108,9 +108,9 @@ OTHERS = {
     "cluster cluster-id": r"Cluster ID: \w+",
     "groups --list": r"\ng ",
     "configs --describe --entity-type users": UNSUPPORTED,
-    "acls --list": UNSUPPORTED,
+    "acls --list": "roles in place of ACLs",
     "leader-election --election-type preferred --all-topic-partitions": UNSUPPORTED,
-    "log-dirs --describe": UNSUPPORTED,
+    "log-dirs --describe": r'(?s)("partition":"t-0","size":[1-9].*){3}',
     "metadata-quorum describe --status": UNSUPPORTED,
     "reassign-partitions --list": UNSUPPORTED,
     "transactions list": UNSUPPORTED,

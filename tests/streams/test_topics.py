@@ -20,6 +20,7 @@ from tests.streams.test_cluster import findings
 from tests.streams.wire import EARLIEST, Connection, batch, create_topic, leader, leaders, now_ms
 
 HOUR_MS = 3_600_000
+LARGEST_BATCH = 8 << 20
 OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE = 1, 3, 5
 # Half of it is several times the interval at which leaders apply it.
 RETENTION_SECONDS = 12
@@ -52,10 +53,12 @@ def test_retention(run: Run) -> None:
     with streams_cluster(run) as cluster:
         brokers, calls = cluster.brokers(), library("confluent_kafka.admin")
         settings = {"size": {"retention.bytes": str(10 * size)}, "forever": {"retention.ms": "-1"}, "default": {},
-                    "age": {"retention.ms": str(RETENTION_SECONDS * 1000)}}
+                    "age": {"retention.ms": str(RETENTION_SECONDS * 1000)},
+                    "compact": {"cleanup.policy": "compact", "retention.ms": "1", "retention.bytes": "1"},
+                    "both": {"cleanup.policy": "compact,delete", "retention.ms": "1"}}
         for topic, given in settings.items():
             create_topic(brokers, topic, 1, given)
-            append(brokers, topic, [batch([bytes(size)], [old])] * (20 if topic == "age" else 50))
+            append(brokers, topic, [batch([bytes(size)], [old], key=b"")] * (20 if topic == "age" else 50))
         time.sleep(RETENTION_SECONDS / 2)
         expect(bounds(brokers, "age") == (0, 20), "messages leave too early")
         append(brokers, "age", [batch([b"x"] * 30)])
@@ -64,7 +67,7 @@ def test_retention(run: Run) -> None:
             found = {topic: bounds(brokers, topic) for topic in starts}
             expect(found == {topic: (start, 50) for topic, start in starts.items()}, f"bounds: {found}")
 
-        eventually(lambda: expect_bounds(age=20, size=40, forever=0, default=0))
+        eventually(lambda: expect_bounds(age=20, size=40, forever=0, default=0, compact=0, both=50))
         client = admin(brokers)
         entry = calls.ConfigEntry("retention.ms", "1", incremental_operation=calls.AlterConfigOpType.SET)
         only_result(client.incremental_alter_configs([calls.ConfigResource("topic", "forever",
@@ -72,7 +75,7 @@ def test_retention(run: Run) -> None:
         eventually(lambda: expect_bounds(forever=50, age=50))
         cluster.kill(*cluster.members)
         cluster.start(*cluster.members)
-        expect_bounds(age=50, size=40, forever=50, default=0)
+        expect_bounds(age=50, size=40, forever=50, default=0, compact=0)
         with leader(brokers, "forever") as connection:
             expect(connection.fetch("forever", 49)[0] == OFFSET_OUT_OF_RANGE, "an expired message is not refused")
             expect(connection.produce("forever", batch([b"next"])) == (0, 50), "an emptied partition begins anew")
@@ -84,7 +87,9 @@ def test_topic_settings(run: Run) -> None:
     with streams_cluster(run) as cluster:
         brokers, now = cluster.brokers(), now_ms()
         cases = [
-            ({"max.message.bytes": "2000000"}, batch([bytes(1_999_900)]), 0),
+            ({"max.message.bytes": str(LARGEST_BATCH)}, batch([bytes(LARGEST_BATCH - 100)]), 0),
+            ({"cleanup.policy": "compact"}, batch([b"x"]), 87),
+            ({"cleanup.policy": "compact"}, batch([b"x"], key=b"key"), 0),
             ({"max.message.bytes": "1000"}, batch([bytes(1000)]), 10),
             ({"message.timestamp.after.max.ms": str(3 * HOUR_MS)}, batch([b"x"], [now + 2 * HOUR_MS]), 0),
             ({"message.timestamp.before.max.ms": str(HOUR_MS)}, batch([b"x"], [now - 2 * HOUR_MS]), 32),

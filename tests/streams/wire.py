@@ -57,11 +57,12 @@ def now_ms() -> int:
 
 def batch(values: Sequence[bytes], times: Sequence[int] = (), producer: tuple[int, int, int] = NOT_IDEMPOTENT,
           attributes: int = 0, count: int | None = None, largest_time: int | None = None,
-          compress: Callable[[bytes], bytes] = bytes) -> bytes:
+          compress: Callable[[bytes], bytes] = bytes, key: bytes | None = None) -> bytes:
     """`producer` is an id, an epoch and a sequence. `count` and `largest_time` replace the true ones in the header.
     `attributes` names the codec of `compress`."""
     times = times or [now_ms()] * len(values)
-    records = [b"\0" + varint(at - times[0]) + varint(place) + varint(-1) + varint(len(value)) + value + varint(0)
+    keyed = varint(-1) if key is None else varint(len(key)) + key
+    records = [b"\0" + varint(at - times[0]) + varint(place) + keyed + varint(len(value)) + value + varint(0)
                for place, (value, at) in enumerate(zip(values, times, strict=True))]
     checked = pack("hiqqqhii", attributes, len(values) - 1, times[0], largest_time or max(times), *producer,
                    len(values) if count is None else count)

@@ -25,7 +25,7 @@ pub enum Topic {
     Create {
         /// Its name
         name: String,
-        /// How many partitions it has [default: 1]
+        /// How many partitions it has [default: the node's --kafka-num-partitions]
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         partitions: Option<u32>,
         /// A setting by Kafka's name, such as retention.ms; can be repeated

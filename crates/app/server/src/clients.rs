@@ -112,7 +112,13 @@ pub(crate) async fn serve_clients(
         tasks.spawn(tls.watch_files("sagas"));
     }
     let kafka_addresses = kafka_addresses(&ports.advertised);
-    let parts = NodeParts { node: node.clone(), files, sagas: ports.sagas, kafka_addresses };
+    let parts = NodeParts {
+        node: node.clone(),
+        files,
+        sagas: ports.sagas,
+        streams: plan.streams,
+        kafka_addresses,
+    };
     let services = plan.services.iter().map(|it| (it.start)(&parts, &mut frontend)).collect();
     for task in RunningServices::install(&mut frontend, services) {
         tasks.spawn(task);

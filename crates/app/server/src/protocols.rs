@@ -7,11 +7,13 @@ mod tests;
 use crate::threads::KafkaOnOwnThreads;
 use crate::timing::Timing;
 use crate::zookeeper::ZookeeperFlags;
-use clap::Args;
+use clap::{ArgAction, Args, value_parser};
 use std::path::Path;
 use std::sync::Arc;
 use synod_cli::url::HostPort;
 use synod_frontend::Protocol;
+use synod_kafka_rules::limits::PARTITIONS_MAX;
+use synod_kafka_server::StreamsOptions;
 use synod_s3_server::{Domain, S3};
 
 /// The flags of all such protocols.
@@ -65,6 +67,15 @@ pub(crate) struct ProtocolFlags {
     /// Enable authentication first, or anyone who can connect can read and write all topics
     #[arg(long)]
     kafka_without_client_certs: bool,
+
+    /// The partitions of a topic that is created on first use, or without a number
+    #[arg(long, default_value_t = 1, value_name = "COUNT")]
+    #[arg(value_parser = value_parser!(i32).range(1..=PARTITIONS_MAX as i64))]
+    kafka_num_partitions: i32,
+
+    /// Create a topic on first use, if the client allows that
+    #[arg(long, default_value_t = true, action = ArgAction::Set, value_name = "BOOL")]
+    kafka_auto_create_topics: bool,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -121,6 +132,13 @@ impl ProtocolFlags {
                 ..Offer::new("listen-kafka-urls", &self.listen_kafka_urls, KafkaOnOwnThreads)
             },
         ])
+    }
+
+    pub(crate) fn streams(&self) -> StreamsOptions {
+        StreamsOptions {
+            num_partitions: self.kafka_num_partitions,
+            auto_create_topics: self.kafka_auto_create_topics,
+        }
     }
 
     fn s3(&self, node: &NodeSettings<'_>) -> S3 {

@@ -7,7 +7,7 @@ use synod_files_server::{FILES, Files};
 use synod_frontend::Frontend;
 use synod_kafka_rules::STREAMS;
 use synod_kafka_rules::brokers::Address;
-use synod_kafka_server::Streams;
+use synod_kafka_server::{Streams, StreamsOptions};
 use synod_node::NodeHandle;
 use synod_saga_rules::SAGAS;
 use synod_saga_server::{Sagas, SagasOptions};
@@ -26,6 +26,7 @@ pub struct NodeParts {
     pub(crate) node: NodeHandle,
     pub(crate) files: Files,
     pub(crate) sagas: SagasOptions,
+    pub(crate) streams: StreamsOptions,
     pub(crate) kafka_addresses: Vec<Address>,
 }
 
@@ -52,7 +53,8 @@ fn start_sagas(parts: &NodeParts, frontend: &mut Frontend) -> Arc<dyn RunningSer
 }
 
 fn start_streams(parts: &NodeParts, frontend: &mut Frontend) -> Arc<dyn RunningService> {
-    let streams = Streams::new(&frontend.access_control, parts.kafka_addresses.clone());
+    let streams =
+        Streams::new(&frontend.access_control, parts.kafka_addresses.clone(), parts.streams);
     Arc::new(StreamsMonitor::new(frontend, streams, Arc::new(parts.node.clone())))
 }
 

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_access::{CallFuture, Context, Failure, Refused, Unknown, adds_data};
 use synod_consensus::{Change, GroupId, Instant, StoreId};
+use synod_group::limits::PAYLOAD_BYTES_MAX;
 use synod_group::{Input, Proposal, RequestId};
 use synod_mvcc::{
     Applied, Command, LeaseId, LeaseQuestion, LeaseTime, RenewAll, Renewals, RightsCheck,
@@ -57,6 +58,10 @@ impl HostHandle {
             return Err(Failure::Refused(Refused::DiskFull));
         }
         let payload = command.encode_checked(check_to_state(context, &hosted));
+        // The settings of its topic bound a batch of messages.
+        if payload.len() > PAYLOAD_BYTES_MAX && !matches!(command, Command::Partitions(_)) {
+            return Err(Failure::Refused(Refused::TooLarge));
+        }
         let is_large = payload.len() >= BULK_BYTES;
         if self.shared.log.bytes() > self.shared.config.tuning.log_queue_bytes_max(is_large) {
             return Err(Failure::Refused(Refused::TooManyRequests));

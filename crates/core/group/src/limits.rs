@@ -20,8 +20,11 @@ pub const REQUESTS_MAX: usize = 65_536;
 /// Leadership transfers without an outcome. Operators request one at a time.
 pub const TRANSFERS_MAX: usize = 16;
 
-/// The largest payload of an entry: etcd's 1.5 MiB for a request, with room for the encoding.
+/// The largest payload of an ordinary command: etcd's 1.5 MiB for a request, plus its encoding.
 pub const PAYLOAD_BYTES_MAX: usize = 2 << 20;
+
+/// The largest payload of any entry: a batch of messages of 8 MiB, plus its encoding. It must fit into a frame beside other entries.
+pub const LARGE_PAYLOAD_BYTES_MAX: usize = (8 << 20) + (64 << 10);
 
 /// Approximate size limit of a message with forwarded proposals.
 pub const FORWARD_BYTES_MAX: usize = 1 << 20;

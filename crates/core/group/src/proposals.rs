@@ -7,7 +7,7 @@
 //!   unknown.
 //! - A proposal goes to a second leader only if the first reported that it did not take it.
 
-use crate::limits::{HELD_BYTES_MAX, PAYLOAD_BYTES_MAX, PROPOSALS_MAX};
+use crate::limits::{HELD_BYTES_MAX, LARGE_PAYLOAD_BYTES_MAX, PROPOSALS_MAX};
 use crate::{Outcome, Proposal, RefusedReason, RequestId, UnknownReason};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,7 +68,7 @@ impl Proposals {
 
     /// Accepts a new proposal, or refuses it.
     pub(crate) fn accept(&mut self, proposal: Proposal, outcomes: &mut Outcomes) {
-        let refused = if proposal.payload.len() > PAYLOAD_BYTES_MAX {
+        let refused = if proposal.payload.len() > LARGE_PAYLOAD_BYTES_MAX {
             Some(RefusedReason::TooLarge)
         } else if self.pending.len() >= PROPOSALS_MAX || self.held_bytes >= HELD_BYTES_MAX {
             Some(RefusedReason::Overloaded)
@@ -308,7 +308,7 @@ mod tests {
 
     /// Forwards a proposal of the maximum size to the leader. Returns the outcome if it is refused.
     fn forward(proposals: &mut Proposals) -> Option<Outcome> {
-        let payload = Bytes::from(vec![0; PAYLOAD_BYTES_MAX]);
+        let payload = Bytes::from(vec![0; LARGE_PAYLOAD_BYTES_MAX]);
         let proposal = Proposal { request: RequestId(1), payload, deadline: Instant::NEVER };
         let mut outcomes = Outcomes::new();
         proposals.accept(proposal, &mut outcomes);
@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn a_committed_proposal_makes_space_for_another() {
         let mut proposals = Proposals::new(StoreId(1), 1, 0);
-        for _ in 0..HELD_BYTES_MAX / PAYLOAD_BYTES_MAX {
+        for _ in 0..HELD_BYTES_MAX.div_ceil(LARGE_PAYLOAD_BYTES_MAX) {
             assert_eq!(forward(&mut proposals), None);
         }
         let overloaded = Outcome::Refused(RefusedReason::Overloaded);

@@ -105,7 +105,7 @@ fn without_length(parts: &[Bytes]) -> Bytes {
 
 fn read_all(batch: &Bytes) -> Option<Vec<Record>> {
     let read = records::read(batch, 1 << 20).and_then(Iterator::collect).ok();
-    let is_scanned = records::scan(batch, 1 << 20, |_, _| {}).is_ok();
+    let is_scanned = records::scan(batch, 1 << 20, drop).is_ok();
     assert_eq!(is_scanned, read.is_some(), "a node accepts exactly what consumers can read");
     read
 }

@@ -20,7 +20,6 @@ use synod_etcd_server::extension::{Call, ServiceBase, header};
 use synod_frontend::grpc::status;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::settings::Settings;
-use synod_kafka_server::PARTITIONS_DEFAULT;
 use synod_kafka_wire::ErrorCode;
 use tonic::{Code, Request, Response, Status};
 
@@ -90,7 +89,7 @@ impl pb::streams_server::Streams for Streams {
             self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
         let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)));
         let partitions = match partitions {
-            0 => PARTITIONS_DEFAULT,
+            0 => streams.options().num_partitions,
             count => count.try_into().unwrap_or(i32::MAX),
         };
         streams

@@ -5,7 +5,7 @@ use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::settings::Settings;
 use bytes::Bytes;
 use synod_kafka_wire::ErrorCode;
-use synod_kafka_wire::records::{self, BadBatch};
+use synod_kafka_wire::records::{self, BadBatch, Scanned};
 use synod_mvcc::{Reader, StoredBatch};
 use synod_partitions::{Batch, InvalidBatch, PartitionId};
 
@@ -24,7 +24,7 @@ pub fn is_compressed(bytes: &Bytes) -> bool {
 /// Checks a batch that has arrived at `now_ms`, and returns it as it is stored.
 ///
 /// # Errors
-/// It is too large or damaged, or a timestamp is not allowed.
+/// It is too large or damaged, a timestamp is not allowed, or a record for a compacted topic has no key.
 pub fn accept(bytes: Bytes, settings: &Settings, now_ms: i64) -> Result<Batch, Error> {
     let (length, bytes_max) = (bytes.len(), settings.batch_bytes_max());
     if length as u64 > bytes_max {
@@ -67,22 +67,27 @@ fn unreadable(reason: BadBatch) -> Error {
     }
 }
 
-/// Calls `visit` with the offset delta and the timestamp of each record. Returns the size of the largest one.
-fn scan(batch: &Batch, visit: impl FnMut(i32, i64)) -> Result<usize, Error> {
+/// Calls `visit` for each record. Returns the size of the largest one.
+fn scan(batch: &Batch, visit: impl FnMut(Scanned)) -> Result<usize, Error> {
     records::scan(batch.bytes(), DECOMPRESSED_BYTES_MAX, visit).map_err(unreadable)
 }
 
 /// Returns the smallest and the largest timestamp. A record that consumers cannot read would stop all of them.
 fn check_records(batch: &Batch, settings: &Settings) -> Result<(i64, i64), Error> {
     let (mut oldest, mut newest) = (i64::MAX, NO_TIMESTAMP);
-    let (mut expected, mut is_consecutive) = (0, true);
-    let largest = scan(batch, |offset_delta, timestamp| {
+    let (mut expected, mut is_consecutive, mut have_keys) = (0, true, true);
+    let largest = scan(batch, |Scanned { offset_delta, timestamp, has_key }| {
+        have_keys &= has_key;
         is_consecutive &= offset_delta == expected;
         expected += 1;
         (oldest, newest) = (oldest.min(timestamp), newest.max(timestamp));
     })?;
     if !is_consecutive {
         let text = "the offsets of the batch's records are not consecutive";
+        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
+    }
+    if !have_keys && settings.compacts() {
+        let text = "a message has no key, which a topic with cleanup.policy=compact requires";
         return Err(Error::new(ErrorCode::INVALID_RECORD, text));
     }
     let bytes_max = settings.record_bytes_max();
@@ -150,7 +155,7 @@ fn first_within(
         return Ok(Some((stored.first_offset.max(from), stored.batch.max_timestamp_ms())));
     }
     let mut first = None;
-    scan(&stored.batch, |offset_delta, timestamp| {
+    scan(&stored.batch, |Scanned { offset_delta, timestamp, .. }| {
         let offset = stored.first_offset + i64::from(offset_delta);
         if offset >= from && timestamp >= time_ms {
             first.get_or_insert((offset, timestamp));

@@ -5,7 +5,7 @@ mod table;
 pub use table::SETTINGS;
 
 use crate::Error;
-use crate::limits::SETTING_BYTES_MAX;
+use crate::limits::{SETTING_BYTES_MAX, VERSION_3_BATCH_BYTES_MAX};
 use std::collections::BTreeMap;
 use synod_kafka_wire::ErrorCode;
 use table::{
@@ -129,10 +129,10 @@ impl Settings {
 
     /// The settings with a value that members below cluster version 4 would ignore.
     pub fn of_version_4(&self) -> impl Iterator<Item = &'static str> {
-        [CLEANUP_POLICY, RECORD_BYTES]
-            .into_iter()
-            .filter(|it| self.value(it) != it.default)
-            .map(|it| it.name)
+        let changed =
+            [CLEANUP_POLICY, RECORD_BYTES].into_iter().filter(|it| self.value(it) != it.default);
+        let is_large = self.batch_bytes_max() > VERSION_3_BATCH_BYTES_MAX as u64;
+        changed.chain(is_large.then_some(BATCH_BYTES)).map(|it| it.name)
     }
 
     /// What these settings would bring about in Kafka, and do not here.
@@ -142,7 +142,10 @@ impl Settings {
         );
         let codec = (self.value(&CODEC) != CODEC.default)
             .then_some("compression.type is set, but batches keep the codec of their producer");
-        replicas.into_iter().chain(codec)
+        let policy = self.compacts().then_some(
+            "cleanup.policy has compact, but older messages with the same key are not removed",
+        );
+        replicas.into_iter().chain(codec).chain(policy)
     }
 
     /// Every setting with its value, and whether that is the default.
@@ -171,9 +174,20 @@ impl Settings {
         self.number(&RETENTION_BYTES).filter(|_| self.deletes())
     }
 
-    /// A topic without a cleanup policy keeps everything.
-    fn deletes(&self) -> bool {
-        !self.value(&CLEANUP_POLICY).is_empty()
+    /// Whether retention applies. Otherwise the topic keeps its messages, whatever their age and size.
+    #[must_use]
+    pub fn deletes(&self) -> bool {
+        self.has_policy("delete")
+    }
+
+    /// Whether the topic stands for the newest value of each key.
+    #[must_use]
+    pub fn compacts(&self) -> bool {
+        self.has_policy("compact")
+    }
+
+    fn has_policy(&self, policy: &str) -> bool {
+        self.value(&CLEANUP_POLICY).split(',').any(|it| it == policy)
     }
 
     /// The largest record in a compressed batch.
@@ -181,7 +195,9 @@ impl Settings {
         self.number(&RECORD_BYTES).unwrap_or(0)
     }
 
-    pub(crate) fn batch_bytes_max(&self) -> u64 {
+    /// The largest batch that producers may send.
+    #[must_use]
+    pub fn batch_bytes_max(&self) -> u64 {
         self.number(&BATCH_BYTES).unwrap_or(0)
     }
 
@@ -198,6 +214,14 @@ impl Settings {
 }
 
 impl Setting {
+    /// The name under which brokers report its default.
+    #[must_use]
+    pub fn broker_name(&self) -> Option<&'static str> {
+        // Kafka leaves this one unset, so it is no synonym.
+        let name = if *self == RETENTION_MS { "log.retention.ms" } else { self.synonym };
+        Some(name).filter(|it| !it.is_empty())
+    }
+
     /// The type that the broker reports to tools.
     #[must_use]
     pub fn value_type(&self) -> Type {
@@ -229,9 +253,9 @@ impl Setting {
                 value.parse().is_ok_and(|it| (0.0..=1.0).contains(&it)).then(|| value.to_owned())?
             }
             Values::Word(words) => words.contains(&value).then(|| value.to_owned())?,
-            Values::Policies => {
-                Some(items(value)).filter(|it| it.iter().all(|it| *it == "delete"))?.join(",")
-            }
+            Values::Policies => Some(items(value))
+                .filter(|it| it.iter().all(|it| matches!(*it, "compact" | "delete")))?
+                .join(","),
             Values::Replicas => Some(items(value))
                 .filter(|it| *it == ["*"] || it.iter().all(|it| is_replica(it)))?
                 .join(","),
@@ -251,7 +275,7 @@ impl Setting {
             Values::Long(least) => format!("a whole number from {least}"),
             Values::Ratio => "a number from 0 to 1".to_owned(),
             Values::Word(words) => words.join(" or "),
-            Values::Policies => "delete or empty; Synod does not compact topics by key".to_owned(),
+            Values::Policies => "delete, compact, both, or empty".to_owned(),
             Values::Replicas => {
                 format!("* or a list of PARTITION:BROKER, of at most {SETTING_BYTES_MAX} bytes")
             }
@@ -317,14 +341,28 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_without_a_policy_keeps_everything_and_none_is_compacted() {
+    fn only_the_policy_delete_applies_retention() {
         let mut settings = Settings::parse([("retention.bytes", "1")]).unwrap();
-        assert!(settings.change_list("cleanup.policy", "compact", true).is_err());
         assert!(settings.change_list("retention.ms", "1", true).is_err());
         settings.change_list("cleanup.policy", "compact,delete", false).unwrap();
         assert_eq!((settings.retention_ms(), settings.retention_bytes()), (None, None));
         assert!(settings.of_version_4().eq(["cleanup.policy"]));
+        settings.change_list("cleanup.policy", "compact", true).unwrap();
+        assert_eq!((settings.retention_ms(), settings.retention_bytes()), (None, None));
         settings.change_list("cleanup.policy", "delete", true).unwrap();
+        assert_eq!((settings.retention_bytes(), settings.compacts()), (Some(1), true));
+        assert!(settings.of_version_4().eq(["cleanup.policy"]));
+        settings.change_list("cleanup.policy", "compact", false).unwrap();
         assert_eq!((settings.retention_bytes(), settings.of_version_4().count()), (Some(1), 0));
+    }
+
+    #[test]
+    fn large_batches_need_version_4() {
+        let needs = |bytes| {
+            let settings = Settings::parse([("max.message.bytes", bytes)]).ok()?;
+            Some(settings.of_version_4().count())
+        };
+        let found = ["2000000", "2000001", "8388608", "8388609"].map(needs);
+        assert_eq!(found, [Some(0), Some(1), Some(1), None]);
     }
 }

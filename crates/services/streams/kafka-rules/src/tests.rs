@@ -135,7 +135,7 @@ fn invalid_topics_are_refused() {
         ("nonsense", "1"),
         ("retention.ms", "soon"),
         ("retention.ms", "-2"),
-        ("cleanup.policy", "compact"),
+        ("cleanup.policy", "compress"),
     ];
     assert!(
         settings

@@ -12,6 +12,7 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         request,
         Request::Metadata(_)
             | Request::DescribeConfigs(_)
+            | Request::DescribeLogDirs(_)
             | Request::ListGroups(_)
             | Request::DescribeGroups(_)
             | Request::OffsetFetch(_)
@@ -37,6 +38,10 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::IncrementalAlterConfigs(request) => {
             admin::alter_configs(call, request).await.into()
         }
+        Request::DescribeLogDirs(request) => admin::describe_log_dirs(call, request).await.into(),
+        Request::DescribeAcls(_) => admin::describe_acls().into(),
+        Request::CreateAcls(request) => admin::create_acls(&request).into(),
+        Request::DeleteAcls(request) => admin::delete_acls(&request).into(),
         Request::FindCoordinator(request) => groups::find_coordinator(call, request).await.into(),
         Request::JoinGroup(request) => groups::join_group(call, request).await.into(),
         Request::SyncGroup(request) => groups::sync_group(call, request).await.into(),

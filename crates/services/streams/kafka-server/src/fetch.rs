@@ -26,6 +26,8 @@ struct Wanted {
     index: i32,
     offset: i64,
     bytes_max: usize,
+    /// Its topic's `max.message.bytes`.
+    batch_bytes_max: usize,
     place: Result<(PartitionId, GroupId), ErrorCode>,
 }
 
@@ -84,11 +86,13 @@ async fn resolve(call: &Call, request: &FetchRequest) -> Arc<[Wanted]> {
     let (mut wanted, mut is_current) = (Vec::new(), false);
     for (at, asked) in request.topics.iter().enumerate() {
         let topic = call.topic(&asked.topic, TopicUse::Read, &mut is_current).await;
+        let batch_bytes_max = topic.as_ref().map_or(0, |it| it.settings.batch_bytes_max() as usize);
         wanted.extend(asked.partitions.iter().map(|partition| Wanted {
             topic: at,
             index: partition.partition,
             offset: partition.fetch_offset,
             bytes_max: size(partition.partition_max_bytes),
+            batch_bytes_max,
             place:
                 call.partition(&topic, partition.partition).map_err(|error| retriable(error.code)),
         }));
@@ -147,9 +151,10 @@ async fn read(
         return attempt.run(pool.charge(0));
     }
     // The first batch may exceed any limit.
-    let mut memory = pool.reserve(APPEND_BYTES_MAX).await;
+    let first_bytes = wanted.iter().map(|it| it.batch_bytes_max).fold(APPEND_BYTES_MAX, usize::max);
+    let mut memory = pool.reserve(first_bytes).await;
     // The batches and their copy in the response exist at the same time.
-    let whole = APPEND_BYTES_MAX.max(2 * bytes_max);
+    let whole = first_bytes.max(2 * bytes_max);
     if pool.used_bytes() > pool.limit_bytes() / 2 || !memory.try_resize(whole) {
         attempt.bytes_max = bytes_max.min(CROWDED_FETCH_BYTES_MAX);
     }

@@ -38,9 +38,8 @@ mod streams;
 mod topic_changes;
 mod wakeups;
 
-pub use metadata::PARTITIONS_DEFAULT;
 pub use server::Kafka;
-pub use streams::Streams;
+pub use streams::{Streams, StreamsOptions};
 
 use call::Call;
 use std::sync::{Mutex, MutexGuard, PoisonError};

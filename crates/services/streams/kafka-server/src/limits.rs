@@ -24,7 +24,7 @@ pub(crate) const CLOSED_GRACE: Duration = Duration::from_secs(5);
 /// What a connection reads and writes at a time. Larger parts are not copied.
 pub(crate) const BUFFER_BYTES: usize = 16 << 10;
 
-/// The batches of one append with their fields: just below the limit of a log entry.
+/// The batches of one append with their fields: just below the limit of an ordinary log entry. A larger batch has an append of its own.
 pub(crate) const APPEND_BYTES_MAX: usize = 2_090_000;
 
 /// What the fields around a batch take at most.

@@ -1,7 +1,7 @@
 //! Metadata and `DescribeCluster`: the brokers, the topics, and who serves each partition.
 
 use crate::limits::ELECTION_WAIT;
-use crate::{Call, Streams};
+use crate::{Call, Streams, StreamsOptions};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,9 +21,6 @@ use synod_kafka_wire::metadata::{
 };
 use synod_partitions::TopicId;
 use tokio::time::timeout;
-
-/// The partitions of a topic that is created on first use, as in Kafka.
-pub const PARTITIONS_DEFAULT: i32 = 1;
 
 /// The endpoint type of brokers; the other one is that of Kafka's controllers.
 const BROKERS: i8 = 1;
@@ -132,12 +129,13 @@ async fn find(
     let right = [TopicUse::Write, TopicUse::Manage]
         .into_iter()
         .find(|it| call.access.allows(&Need::topic(name, *it)));
-    let Some(right) = right.filter(|_| may_create && is_current) else {
+    let StreamsOptions { num_partitions, auto_create_topics } = call.streams.options();
+    let Some(right) = right.filter(|_| may_create && auto_create_topics && is_current) else {
         return Err(missing(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     };
     match call
         .streams
-        .create(&call.access, (name, right), Ok((PARTITIONS_DEFAULT, Settings::default())), false)
+        .create(&call.access, (name, right), Ok((num_partitions, Settings::default())), false)
         .await
     {
         Ok(topic) => {
@@ -221,7 +219,7 @@ fn cluster_id(call: &Call) -> String {
 }
 
 /// Any node does a controller's work, so each names itself.
-fn own_id(call: &Call, brokers: &Brokers) -> i32 {
+pub(crate) fn own_id(call: &Call, brokers: &Brokers) -> i32 {
     brokers.records.get(&call.streams.0.store).map_or(-1, |record| record.id)
 }
 

@@ -1,5 +1,6 @@
 //! Logs the refusals that a client's user must act on. Many responses have no text, and many clients print none, or nothing.
 
+use crate::admin::ONLY_COMPACTED;
 use crate::groups::NO_TRANSACTIONS;
 use crate::limits::{REFUSAL_LOG_INTERVAL, REFUSALS_LOGGED_MAX};
 use crate::{Call, lock};
@@ -71,7 +72,7 @@ fn is_routine(code: ErrorCode) -> bool {
 fn reason(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
-            "the topic or partition does not exist, and the request cannot create it"
+            "the topic or partition does not exist, and the request, the user's rights or --kafka-auto-create-topics forbid its creation"
         }
         ErrorCode::INVALID_TOPIC_EXCEPTION => {
             "the topic is internal, or its name is invalid or differs from another one only in '.' and '_'"
@@ -96,6 +97,7 @@ fn reason(code: ErrorCode) -> &'static str {
         ErrorCode::UNSUPPORTED_COMPRESSION_TYPE => {
             "the partition has zstd batches, which need a newer client"
         }
+        ErrorCode::POLICY_VIOLATION => ONLY_COMPACTED,
         ErrorCode::INVALID_REQUEST => "a field of the request is invalid or too long",
         ErrorCode::KAFKA_STORAGE_ERROR => "this node cannot read its replica",
         other => other.name(),

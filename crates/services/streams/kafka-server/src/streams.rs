@@ -24,7 +24,17 @@ use tokio::time::{Instant, sleep};
 #[derive(Clone)]
 pub struct Streams(pub(crate) Arc<Shared>);
 
+/// The settings of one node that are flags.
+#[derive(Clone, Copy, Debug)]
+pub struct StreamsOptions {
+    /// The partitions of a topic whose creator names no number.
+    pub num_partitions: i32,
+    /// Whether a topic is created on first use.
+    pub auto_create_topics: bool,
+}
+
 pub(crate) struct Shared {
+    options: StreamsOptions,
     /// The node's own access to group 0.
     pub(crate) meta: Access,
     pub(crate) store: StoreId,
@@ -67,9 +77,14 @@ impl std::fmt::Debug for Streams {
 impl Streams {
     /// `addresses` are where clients reach this node; none if it has no port for them. Call [`Streams::run`].
     #[must_use]
-    pub fn new(access_control: &AccessControl, addresses: Vec<Address>) -> Self {
+    pub fn new(
+        access_control: &AccessControl,
+        addresses: Vec<Address>,
+        options: StreamsOptions,
+    ) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
         Self(Arc::new(Shared {
+            options,
             store: StoreId(meta.identity().member_id),
             producers: crate::producers::Producers::new(meta.environment().clock.now_ms()),
             refusals: Mutex::default(),
@@ -88,6 +103,12 @@ impl Streams {
             disk_reads: BlockingWork::new(DISK_READS_MAX),
             decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
         }))
+    }
+
+    /// The settings of this node.
+    #[must_use]
+    pub fn options(&self) -> StreamsOptions {
+        self.0.options
     }
 
     /// The groups that run, as far as this node knows.

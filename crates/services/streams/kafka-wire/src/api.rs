@@ -135,8 +135,12 @@ calls! {
     21 DeleteRecords 0..=2, 2, delete_records::{DeleteRecordsRequest, DeleteRecordsResponse};
     22 InitProducerId 0..=4, 2, init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
     23 OffsetForLeaderEpoch 2..=4, 4, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+    29 DescribeAcls 1..=2, 2, describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
+    30 CreateAcls 1..=2, 2, create_acls::{CreateAclsRequest, CreateAclsResponse};
+    31 DeleteAcls 1..=2, 2, delete_acls::{DeleteAclsRequest, DeleteAclsResponse};
     32 DescribeConfigs 1..=4, 4, describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
     33 AlterConfigs 0..=2, 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
+    35 DescribeLogDirs 1..=2, 2, describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
     36 SaslAuthenticate 0..=2, 2, sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     37 CreatePartitions 0..=3, 2, create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
     42 DeleteGroups 0..=2, 2, delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};

@@ -14,7 +14,7 @@ use bytes::Bytes;
 pub use builder::{BatchBuilder, Sequence, set_sequence};
 pub use codec::Codec;
 pub use reading::{Records, next_offset, read, split_batch};
-pub use scanning::scan;
+pub use scanning::{Scanned, scan};
 
 /// The length of a batch's header.
 pub const HEADER_BYTES: usize = 61;

@@ -1,13 +1,16 @@
-//! The one setting of brokers, the retention of offsets. It holds for the whole cluster, whichever broker a client names.
+//! The settings of brokers. Clients can change only the retention of offsets, which holds for the whole cluster.
 
 use super::configs::{DELETE, SET, source};
+use super::log_dirs::LOG_DIRECTORY;
+use super::topics::replication_factor;
 use crate::Call;
 use crate::errors::of_topics;
+use crate::metadata::own_id;
 use synod_access::{Failure, Refused};
 use synod_auth::Need;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::groups::OffsetRetention;
-use synod_kafka_rules::settings::Type;
+use synod_kafka_rules::settings::{SETTINGS, Type};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::describe_configs::{
     DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsSynonym,
@@ -17,7 +20,14 @@ use synod_kafka_wire::incremental_alter_configs::AlterableConfig;
 /// The source of a value that was set for all brokers.
 const SET_FOR_ALL: i8 = 3;
 
-/// The resource without a name stands for what was set for all brokers, so it has no defaults.
+/// The source of a value that a node has had since its start.
+const STATIC: i8 = 4;
+
+/// A setting with its values and their sources, of which the first counts.
+type Described = (&'static str, Type, Vec<(String, i8)>);
+
+/// The resource without a name stands for what was set for all brokers, so it has no defaults. As in Kafka, a node knows only its
+/// own flags.
 pub(super) fn describe(
     call: &Call,
     asked: &DescribeConfigsResource,
@@ -25,27 +35,60 @@ pub(super) fn describe(
 ) -> Result<Vec<DescribeConfigsResourceResult>, Error> {
     let state = call.access.as_node().reader_now().map_err(failed)?;
     let set = OffsetRetention::read(&state).map_err(|it| failed(Failure::Fatal(it.to_string())))?;
-    let default =
-        (!asked.resource_name.is_empty()).then(|| call.streams.default_offset_retention());
-    let values =
-        set.map(|it| (it, SET_FOR_ALL)).into_iter().chain(default.map(|it| (it, source(true))));
-    let synonym = |(value, source): (OffsetRetention, i8)| DescribeConfigsSynonym {
-        name: OffsetRetention::NAME.to_owned(),
-        value: Some(value.to_string()),
+    let is_named = !asked.resource_name.is_empty();
+    let default = is_named.then(|| (call.streams.default_offset_retention(), source(true)));
+    let values = set.map(|it| (it, SET_FOR_ALL)).into_iter().chain(default);
+    let values = values.map(|(value, source)| (value.to_string(), source)).collect();
+    let id = own_id(call, &call.streams.brokers().unwrap_or_default()).to_string();
+    let mut all = if asked.resource_name == id { read_only(call, id) } else { Vec::new() };
+    all.push((OffsetRetention::NAME, Type::Int, values));
+    let names = asked.configuration_keys.as_deref().unwrap_or_default();
+    all.retain(|(name, ..)| names.is_empty() || names.iter().any(|it| it == name));
+    Ok(all.into_iter().filter_map(|it| result(it, with_synonyms)).collect())
+}
+
+/// What applications and consoles ask a broker for.
+fn read_only(call: &Call, id: String) -> Vec<Described> {
+    let (options, replicas) = (call.streams.options(), replication_factor(call).to_string());
+    let own = [
+        ("auto.create.topics.enable", Type::Boolean, options.auto_create_topics.to_string()),
+        ("broker.id", Type::Int, id.clone()),
+        ("default.replication.factor", Type::Int, replicas.clone()),
+        ("delete.topic.enable", Type::Boolean, true.to_string()),
+        // The release whose versions of calls are offered. Consoles assume 1.0 without it.
+        ("inter.broker.protocol.version", Type::String, "3.0".to_owned()),
+        ("log.dirs", Type::List, LOG_DIRECTORY.to_owned()),
+        ("node.id", Type::Int, id),
+        ("num.partitions", Type::Int, options.num_partitions.to_string()),
+        ("offsets.topic.replication.factor", Type::Int, replicas),
+    ];
+    let own = own.map(|(name, kind, value)| (name, kind, vec![(value, STATIC)]));
+    let defaults = SETTINGS.iter().filter_map(|it| {
+        Some((it.broker_name()?, it.value_type(), vec![(it.default.to_owned(), source(true))]))
+    });
+    own.into_iter().chain(defaults).collect()
+}
+
+fn result(
+    (name, kind, values): Described,
+    with_synonyms: bool,
+) -> Option<DescribeConfigsResourceResult> {
+    let (value, config_source) = values.first()?.clone();
+    let synonym = |(value, source)| DescribeConfigsSynonym {
+        name: name.to_owned(),
+        value: Some(value),
         source,
     };
-    let synonyms: Vec<_> = values.map(synonym).collect();
-    let names = asked.configuration_keys.as_deref().unwrap_or_default();
-    let first = synonyms.first().filter(|it| names.is_empty() || names.contains(&it.name)).cloned();
-    Ok(Vec::from_iter(first.map(|it| DescribeConfigsResourceResult {
-        name: it.name,
-        value: it.value,
-        config_source: it.source,
-        synonyms: if with_synonyms { synonyms } else { Vec::new() },
-        config_type: Type::Int as i8,
+    Some(DescribeConfigsResourceResult {
+        name: name.to_owned(),
+        value: Some(value),
+        read_only: name != OffsetRetention::NAME,
+        config_source,
+        synonyms: values.into_iter().filter(|_| with_synonyms).map(synonym).collect(),
+        config_type: kind as i8,
         documentation: None,
-        ..DescribeConfigsResourceResult::default()
-    })))
+        is_sensitive: false,
+    })
 }
 
 pub(super) async fn alter(

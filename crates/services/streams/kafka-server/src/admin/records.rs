@@ -5,7 +5,7 @@ use crate::errors::{not_leader, of_partition};
 use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
-use synod_kafka_rules::topics::check_writable;
+use synod_kafka_rules::topics::{Topic, check_writable};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::delete_records::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
@@ -16,6 +16,10 @@ use synod_partitions::PartitionId;
 
 /// The offset that stands for a partition's end.
 const END: i64 = -1;
+
+/// Why a topic refuses the call.
+pub(crate) const ONLY_COMPACTED: &str =
+    "the topic's cleanup.policy is compact: add delete to it, or write tombstones";
 
 pub(crate) async fn delete_records(
     call: &Call,
@@ -28,8 +32,8 @@ pub(crate) async fn delete_records(
         for partition in asked.partitions {
             let partition_index = partition.partition_index;
             let start = async {
-                trim(call, &asked.name, call.partition(&topic, partition_index)?, partition.offset)
-                    .await
+                let place = call.partition(&topic, partition_index)?;
+                trim(call, &*topic.clone()?, place, partition.offset).await
             }
             .await;
             let (low_watermark, error_code) =
@@ -47,11 +51,14 @@ pub(crate) async fn delete_records(
 
 async fn trim(
     call: &Call,
-    name: &str,
+    Topic { name, settings, .. }: &Topic,
     (id, group): (PartitionId, GroupId),
     offset: i64,
 ) -> Result<i64, Error> {
     check_writable(name)?;
+    if settings.compacts() && !settings.deletes() {
+        return Err(Error::new(ErrorCode::POLICY_VIOLATION, ONLY_COMPACTED));
+    }
     let (access, failed) =
         (call.access.in_group(group).about(format!("topic={name}")), |it| of_partition(&it));
     access.linearize().await.map_err(failed)?;

@@ -3,7 +3,6 @@
 use super::configs::source;
 use crate::Call;
 use crate::errors::{fields, of_topics};
-use crate::metadata::PARTITIONS_DEFAULT;
 use std::collections::BTreeMap;
 use synod_auth::TopicUse;
 use synod_catalog::REPLICAS;
@@ -39,7 +38,9 @@ pub(crate) async fn create_topics(
         let created = match counts.remove(&asked.name) {
             Some(1) => {
                 let name = (&*asked.name, TopicUse::Manage);
-                call.streams.create(&call.access, name, parse(&asked), request.validate_only).await
+                call.streams
+                    .create(&call.access, name, parse(call, &asked), request.validate_only)
+                    .await
             }
             Some(_) => Err(Error::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")),
             None => continue,
@@ -54,8 +55,7 @@ pub(crate) async fn create_topics(
         if let Ok(topic) = created {
             result.topic_id = topic.id.0;
             result.num_partitions = topic.partitions.len().try_into().unwrap_or(i32::MAX);
-            result.replication_factor =
-                call.access.members().len().min(REPLICAS).try_into().unwrap_or(DEFAULT);
+            result.replication_factor = replication_factor(call);
             let configs =
                 topic.settings.iter().map(|(setting, value, is_default)| CreatableTopicConfigs {
                     name: setting.name.to_owned(),
@@ -70,8 +70,12 @@ pub(crate) async fn create_topics(
     response
 }
 
+pub(super) fn replication_factor(call: &Call) -> i16 {
+    call.access.members().len().min(REPLICAS).try_into().unwrap_or(DEFAULT)
+}
+
 /// Every topic has the replicas of its groups, whatever smaller number or places a program asks for.
-fn parse(asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
+fn parse(call: &Call, asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
     if let Some(it) = asked.configs.iter().find(|it| it.value.is_none()) {
         let text = format!("Null value not supported for topic configs: {:.64}", it.name);
         return Err(Error::new(ErrorCode::INVALID_CONFIG, text));
@@ -90,7 +94,7 @@ fn parse(asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
     }
     let partitions = match asked.num_partitions {
         count if count != i32::from(DEFAULT) => count,
-        _ if asked.assignments.is_empty() => PARTITIONS_DEFAULT,
+        _ if asked.assignments.is_empty() => call.streams.options().num_partitions,
         _ => asked.assignments.len().try_into().unwrap_or(i32::MAX),
     };
     Ok((partitions, settings))

@@ -10,8 +10,19 @@ use super::{BadBatch, Codec, HEADER_BYTES, MAX_HEADERS};
 /// What is decompressed at a time: the window of gzip.
 const BUFFER_BYTES: usize = 32 << 10;
 
-/// Verifies one whole batch as [`read`](super::read) does, and calls `visit` with the offset delta and
-/// the timestamp of each record. It needs memory only for the codec: zstd's window, or all of snappy's
+/// What [`scan`] keeps of a record.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Scanned {
+    /// Its offset, relative to the batch's first one.
+    pub offset_delta: i32,
+    /// In milliseconds since 1970.
+    pub timestamp: i64,
+    /// An empty key counts.
+    pub has_key: bool,
+}
+
+/// Verifies one whole batch as [`read`](super::read) does, and calls `visit` for
+/// each record. It needs memory only for the codec: zstd's window, or all of snappy's
 /// output, which is at most 22 times the batch. Returns the size of the largest record.
 ///
 /// # Errors
@@ -19,7 +30,7 @@ const BUFFER_BYTES: usize = 32 << 10;
 pub fn scan(
     batch: &Bytes,
     max_bytes: usize,
-    visit: impl FnMut(i32, i64),
+    visit: impl FnMut(Scanned),
 ) -> Result<usize, BadBatch> {
     let fields = Fields::verified(batch)?;
     let (codec, packed) = (fields.codec, &batch[HEADER_BYTES..]);
@@ -48,7 +59,7 @@ impl<R: BufRead> Scanner<R> {
         mut self,
         fields: &Fields,
         max_bytes: usize,
-        mut visit: impl FnMut(i32, i64),
+        mut visit: impl FnMut(Scanned),
     ) -> Result<usize, BadBatch> {
         let mut largest = 0;
         for _ in 0..fields.count {
@@ -58,25 +69,23 @@ impl<R: BufRead> Scanner<R> {
             if self.end > max_bytes {
                 return Err(BadBatch::TooLarge(max_bytes));
             }
-            let (offset_delta, timestamp_delta) = self.record()?;
-            visit(offset_delta, fields.timestamp(timestamp_delta));
+            visit(self.record(fields)?);
         }
         if self.buffer()?.is_empty() { Ok(largest) } else { Err(BadBatch::Record) }
     }
 
-    /// Returns the deltas of the offset and of the timestamp.
-    fn record(&mut self) -> Result<(i32, i64), BadBatch> {
+    fn record(&mut self, fields: &Fields) -> Result<Scanned, BadBatch> {
         let _attributes = self.byte()?;
-        let timestamp_delta = self.varint()?;
+        let timestamp = fields.timestamp(self.varint()?);
         let offset_delta = i32::try_from(self.varint()?).map_err(|_| BadBatch::Record)?;
-        let (_key, _value) = (self.skip_nullable()?, self.skip_nullable()?);
+        let (has_key, _value) = (self.skip_nullable()?.is_some(), self.skip_nullable()?);
         let headers = self.length()?.filter(|&n| n <= MAX_HEADERS).ok_or(BadBatch::Record)?;
         for _ in 0..headers {
             let _key = self.skip_nullable()?.ok_or(BadBatch::Record)?;
             let _value = self.skip_nullable()?;
         }
         let is_whole = self.position == self.end;
-        is_whole.then_some((offset_delta, timestamp_delta)).ok_or(BadBatch::Record)
+        is_whole.then_some(Scanned { offset_delta, timestamp, has_key }).ok_or(BadBatch::Record)
     }
 
     /// Returns the length of the field.

@@ -119,8 +119,12 @@ agree! {
     DeleteRecords delete_records DeleteRecordsRequest DeleteRecordsResponse
     InitProducerId init_producer_id InitProducerIdRequest InitProducerIdResponse
     OffsetForLeaderEpoch offset_for_leader_epoch OffsetForLeaderEpochRequest OffsetForLeaderEpochResponse
+    DescribeAcls describe_acls DescribeAclsRequest DescribeAclsResponse
+    CreateAcls create_acls CreateAclsRequest CreateAclsResponse
+    DeleteAcls delete_acls DeleteAclsRequest DeleteAclsResponse
     DescribeConfigs describe_configs DescribeConfigsRequest DescribeConfigsResponse
     AlterConfigs alter_configs AlterConfigsRequest AlterConfigsResponse
+    DescribeLogDirs describe_log_dirs DescribeLogDirsRequest DescribeLogDirsResponse
     SaslAuthenticate sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse
     CreatePartitions create_partitions CreatePartitionsRequest CreatePartitionsResponse
     DeleteGroups delete_groups DeleteGroupsRequest DeleteGroupsResponse

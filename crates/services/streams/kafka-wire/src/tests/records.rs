@@ -41,13 +41,13 @@ fn batch(records: &[Record], codec: Codec) -> Bytes {
     builder.finish(codec, SEQUENCE)
 }
 
-fn positions(records: &[Record]) -> Vec<(i32, i64)> {
-    records.iter().map(|it| (it.offset_delta, it.timestamp)).collect()
+fn positions(records: &[Record]) -> Vec<(i32, i64, bool)> {
+    records.iter().map(|it| (it.offset_delta, it.timestamp, it.key.is_some())).collect()
 }
 
-fn scanned(batch: &Bytes, max_bytes: usize) -> Result<Vec<(i32, i64)>, BadBatch> {
+fn scanned(batch: &Bytes, max_bytes: usize) -> Result<Vec<(i32, i64, bool)>, BadBatch> {
     let mut found = Vec::new();
-    scan(batch, max_bytes, |offset_delta, timestamp| found.push((offset_delta, timestamp)))?;
+    scan(batch, max_bytes, |it| found.push((it.offset_delta, it.timestamp, it.has_key)))?;
     Ok(found)
 }
 
