@@ -54,7 +54,7 @@ def leader(cluster: Cluster) -> str:
 
 
 @contextlib.contextmanager
-def postgresql(directory: pathlib.Path) -> Iterator[str]:
+def postgresql(directory: pathlib.Path, *flags: str) -> Iterator[str]:
     """Yields its URL. As root it sees itself as the user `postgres`, because it refuses to run as root."""
     need("pg_config")
     programs = pathlib.Path(subprocess.check_output(["pg_config", "--bindir"], text=True).strip())
@@ -72,7 +72,7 @@ def postgresql(directory: pathlib.Path) -> Iterator[str]:
             raise Failed(f"PostgreSQL has not started: {error}") from error
 
     with started([*isolated, programs / "postgres", "-D", data, "-p", str(port), "--listen-addresses=127.0.0.1",
-                  "--unix-socket-directories=", "--max-prepared-transactions=10", "--max-connections=200"],
+                  "--unix-socket-directories=", "--max-prepared-transactions=10", "--max-connections=200", *flags],
                  directory / "postgresql.log"):
         eventually(accepts)
         yield url

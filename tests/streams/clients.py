@@ -50,6 +50,18 @@ class Target:
                  "sasl.mechanism": self.mechanism, "sasl.username": self.user, "sasl.password": self.password}
         return {name: str(value) for name, value in given.items() if value}
 
+    def java(self) -> dict[str, str]:
+        """The settings for Kafka's own clients."""
+        found = {name: self.librdkafka()[name] for name in ("bootstrap.servers", "security.protocol")}
+        if self.ca:
+            found |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": str(self.ca)}
+        if self.mechanism:
+            module = "plain.PlainLoginModule" if self.mechanism == "PLAIN" else "scram.ScramLoginModule"
+            found |= {"sasl.mechanism": self.mechanism,
+                      "sasl.jaas.config": f"org.apache.kafka.common.security.{module} required "
+                                          f'username="{self.user}" password="{self.password}";'}
+        return found
+
     def kcat(self, *words: str) -> Command:
         return [installed.kcat(), *(f"-X{name}={value}" for name, value in self.librdkafka().items()), *words]
 

@@ -12,6 +12,7 @@ from tests.harness.installs import (
     conda_program,
     go_program,
     java_programs,
+    maven_libraries,
     npm_program,
     python_module,
     python_packages,
@@ -20,6 +21,7 @@ from tests.harness.paths import INSTALLS, TESTS
 from tests.harness.processes import Command
 
 BUILD, SOURCES = INSTALLS / "streams", TESTS / "streams" / "programs"
+APPLICATIONS = SOURCES / "applications"
 # `@platformatic/kafka` needs at least 22.
 NODE_VERSION = "24.16.0"
 LIBRDKAFKA_VERSION = "2.14.1"
@@ -63,7 +65,17 @@ def rust() -> pathlib.Path:
                          RUSTFLAGS=f"-Clink-arg=-Wl,-rpath,{prefix}/lib") / "synod-clients-streams"
 
 
-def java(*words: str | pathlib.Path, options: Sequence[str] = JAVA_OPTIONS) -> Command:
+def java(*words: str | pathlib.Path, options: Sequence[str] = JAVA_OPTIONS, classes: str = "") -> Command:
     """The words are flags of the JVM, a class, and its arguments."""
     return ["java", *options, f"-Dlog4j2.configurationFile={SOURCES / 'log4j2.properties'}",
-            "--class-path", java_programs(BUILD, SOURCES), *words]
+            "--class-path", classes or java_programs(BUILD, SOURCES), *words]
+
+
+def java_application(*words: str | pathlib.Path) -> Command:
+    """Like `java`, with Kafka Connect, MirrorMaker, Kafka Streams and Debezium."""
+    return java(*words, classes=maven_libraries(BUILD / "application-jars", APPLICATIONS / "pom.xml"))
+
+
+def python_application(name: str) -> Command:
+    programs = python_packages(BUILD / "application-python", APPLICATIONS / "requirements.txt")
+    return [programs / "python", APPLICATIONS / name]

@@ -1,0 +1,175 @@
+"""Programs that keep their state in compacted topics, with TLS and SASL, while nodes are killed."""
+
+import collections
+import contextlib
+import json
+import pathlib
+import shutil
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
+from tests.harness.cluster import Cluster
+from tests.harness.processes import Command, clean_environment, started
+from tests.harness.run import Run
+from tests.sagas.api import send
+from tests.sagas.tools import postgresql, psycopg
+from tests.streams.clients import Target, produce
+from tests.streams.installs import java_application, library, python_application
+from tests.streams.nodes import streams_cluster
+from tests.streams.test_rights import add_user, target
+from tests.streams.test_topics import only_result
+
+USER = ("application", "its password")
+# The topics of Kafka's word count.
+INPUT, OUTPUT = "streams-plaintext-input", "streams-wordcount-output"
+# Faust's tables have so many, and need as many in their input.
+PARTITIONS = 8
+WORDS = [f"word{number}" for number in range(50)]
+CONNECT = "http://127.0.0.1:8083"
+
+
+@contextlib.contextmanager
+def secure_cluster(run: Run) -> Iterator[tuple[Cluster, Target]]:
+    with streams_cluster(run, has_tls=True) as cluster:
+        add_user(cluster, USER, "manage --topic=*", "readwrite --consumer-group=*")
+        cluster.enable_authentication()
+        yield cluster, target(cluster, USER, "SCRAM-SHA-256")
+
+
+def properties(path: pathlib.Path, settings: Mapping[str, object]) -> pathlib.Path:
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    return path
+
+
+def prefixed(prefix: str, settings: Mapping[str, str]) -> dict[str, str]:
+    return {f"{prefix}.{name}": value for name, value in settings.items()}
+
+
+def admin(client: Target) -> Any:
+    return library("confluent_kafka.admin").AdminClient(client.librdkafka() | {"log_level": 0})
+
+
+def own_settings(client: Target, topic: str) -> dict[str, str]:
+    connected, resource = admin(client), library("confluent_kafka.admin").ConfigResource("topic", topic)
+    return {it.name: it.value for it in only_result(connected.describe_configs([resource])).values() if it.source == 1}
+
+
+@contextlib.contextmanager
+def following(client: Target, topic: str) -> Iterator[Callable[[], list[Any]]]:
+    """Yields a function that returns all messages so far."""
+    settings = {"group.id": "follower", "auto.offset.reset": "earliest", "enable.auto.commit": False, "log_level": 0,
+                "topic.metadata.refresh.interval.ms": 1000}
+    found: list[Any] = []
+
+    def so_far() -> list[Any]:
+        found.extend(it for it in consumer.consume(10_000, 0.1) if not it.error())
+        return found
+
+    with contextlib.closing(library("confluent_kafka").Consumer(client.librdkafka() | settings)) as consumer:
+        consumer.subscribe([topic])
+        yield so_far
+
+
+def kill_each(cluster: Cluster, work: Callable[[], None], check: Callable[[], None]) -> None:
+    """Kills each node in turn, right after some work. The program must finish more work without that node."""
+    for name in cluster.members:
+        work()
+        cluster.kill(name)
+        work()
+        eventually(check, TIMEOUT_SECONDS)
+        cluster.start(name)
+
+
+def kafka_streams(client: Target, home: pathlib.Path) -> Command:
+    # An instance that stops keeps its partitions for its session, which is 45 s by default.
+    own = {"state.dir": home, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
+    return java_application("org.apache.kafka.streams.examples.wordcount.WordCountDemo",
+                            properties(home.parent / "streams.properties", {**client.java(), **own}))
+
+
+def in_python(name: str) -> Callable[[Target, pathlib.Path], Command]:
+    return lambda client, _: [*python_application(name), json.dumps(client.librdkafka()), INPUT, OUTPUT]
+
+
+COUNTERS = {"kafka-streams": kafka_streams, "quix": in_python("count_quix.py"), "faust": in_python("count_faust.py")}
+
+
+@pytest.mark.parametrize("name", COUNTERS)
+def test_word_count(run: Run, name: str) -> None:
+    """No word is missed, and an instance without its local state continues from its changelog."""
+    home, sent = run.directory / "state", collections.Counter[bytes]()
+
+    def write() -> None:
+        produce("confluent-kafka", client, INPUT, [f"{it}:{it}" for it in WORDS])
+        sent.update(it.encode() for it in WORDS)
+
+    def is_counted() -> None:
+        counts = collections.Counter({it.key(): int.from_bytes(it.value()) for it in output()})
+        # These programs process a message at least once.
+        expect(counts >= sent, f"{name} has not counted {sent - counts}")
+
+    @contextlib.contextmanager
+    def instance() -> Iterator[None]:
+        home.mkdir()
+        with started(COUNTERS[name](client, home), run.directory / f"{name}.log", cwd=home,
+                     env=clean_environment(home)) as process:
+            yield
+            process.terminate()
+            process.wait(TIMEOUT_SECONDS)
+        shutil.rmtree(home)
+
+    with secure_cluster(run) as (cluster, client), following(client, OUTPUT) as output:
+        for topic in (INPUT, OUTPUT):
+            cluster.run("topic", "create", topic, f"--partitions={PARTITIONS}")
+        with instance():
+            write()
+            eventually(is_counted)
+            kill_each(cluster, write, is_counted)
+        with instance():
+            before = len(output())
+            write()
+            eventually(is_counted)
+        expect(len(output()) - before < sent.total() // 2, "it has counted the input again")
+        [changelog] = [it for it in admin(client).list_topics(timeout=TIMEOUT_SECONDS).topics if "changelog" in it]
+        assert "compact" in own_settings(client, changelog)["cleanup.policy"]
+
+
+def test_debezium(run: Run) -> None:
+    """Distributed Connect copies every row of PostgreSQL, and its next worker finds the connector and its position."""
+    rows: set[int] = set()
+
+    def insert() -> None:
+        added = connection.execute("INSERT INTO orders SELECT FROM generate_series(1, 200) RETURNING id")
+        rows.update(it for it, in added)
+
+    def are_copied() -> None:
+        missing = rows - {json.loads(it.key())["payload"]["id"] for it in changes()}
+        expect(not missing, f"{len(missing)} of {len(rows)} rows are missing")
+
+    with (secure_cluster(run) as (cluster, client), postgresql(run.directory, "--wal-level=logical") as url,
+          psycopg().connect(url, autocommit=True) as connection, following(client, "shop.public.orders") as changes):
+        connection.execute("CREATE TABLE orders (id serial PRIMARY KEY)")
+        settings = {**client.java(), **prefixed("producer", client.java()), "group.id": "connect", "listeners": CONNECT,
+                    **{f"{it}.converter": "org.apache.kafka.connect.json.JsonConverter" for it in ("key", "value")},
+                    **{f"{it}.storage.topic": f"connect-{it}" for it in ("config", "offset", "status")},
+                    # Saves a scan of all classes.
+                    "plugin.discovery": "service_load"}
+        worker = java_application("org.apache.kafka.connect.cli.ConnectDistributed",
+                                  properties(run.directory / "connect.properties", settings))
+        connector = {"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": "shop",
+                     "plugin.name": "pgoutput", "database.hostname": "127.0.0.1", "database.port": connection.info.port,
+                     "database.user": "postgres", "database.dbname": "postgres"}
+        with started(worker, run.directory / "connect.log"):
+            insert()
+            wait_for("Connect accepts the connector", lambda: send(
+                f"{CONNECT}/connectors", {"name": "shop", "config": connector}, {"Content-Type": "application/json"},
+            )[0] == 201)
+            eventually(are_copied)
+            kill_each(cluster, insert, are_copied)
+            insert()
+        with started(worker, run.directory / "connect.log"):
+            insert()
+            eventually(are_copied, TIMEOUT_SECONDS)
