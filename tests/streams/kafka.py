@@ -35,6 +35,11 @@ TOOLS = {
 CLUSTER_ID = "c3lub2QgY29tcGFyaXNvbg"
 
 
+def properties(path: pathlib.Path, settings: Mapping[str, object]) -> pathlib.Path:
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()), encoding="latin-1")
+    return path
+
+
 class Kafka:
     """Nodes `n1` and so on, each broker and controller, on free ports."""
 
@@ -55,7 +60,7 @@ class Kafka:
         for at, name in enumerate(self.members):
             own = {"node.id": at + 1, "log.dirs": directory / f"kafka-{name}",
                    "listeners": f"PLAINTEXT://{self.broker(name)},CONTROLLER://{controllers[at]}"}
-            self.file(name, "properties").write_text("".join(f"{key}={it}\n" for key, it in (common | own).items()))
+            properties(self.file(name, "properties"), common | own)
             subprocess.run(java("kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config",
                                 self.file(name, "properties")), check=True, stdout=subprocess.DEVNULL)
 

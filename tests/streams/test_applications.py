@@ -18,6 +18,7 @@ from tests.sagas.api import send
 from tests.sagas.tools import postgresql, psycopg
 from tests.streams.clients import Target, produce
 from tests.streams.installs import java_application, library, python_application
+from tests.streams.kafka import properties
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_rights import add_user, target
 from tests.streams.test_topics import only_result
@@ -37,11 +38,6 @@ def secure_cluster(run: Run) -> Iterator[tuple[Cluster, Target]]:
         add_user(cluster, USER, "manage --topic=*", "readwrite --consumer-group=*")
         cluster.enable_authentication()
         yield cluster, target(cluster, USER, "SCRAM-SHA-256")
-
-
-def properties(path: pathlib.Path, settings: Mapping[str, object]) -> pathlib.Path:
-    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    return path
 
 
 def prefixed(prefix: str, settings: Mapping[str, str]) -> dict[str, str]:

@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import json
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -16,6 +17,7 @@ from tests.harness.run import Run
 from tests.streams import wire
 from tests.streams.clients import Target, consume, consumer, produce
 from tests.streams.installs import library
+from tests.streams.kafka import kafka_tools, properties
 from tests.streams.nodes import streams_cluster
 
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256")
@@ -241,6 +243,10 @@ def test_rights(run: Run) -> None:
 
         visible = ["readable", "shared", "writable"]
         expect(sorted(it["topic"] for it in json.loads(kcat(ann, "-LJ").stdout)["topics"]) == visible, "kcat sees more")
+        with kafka_tools(run.directory) as tools:
+            login = properties(run.directory / "ann.properties", ann.java())
+            sizes = tools.run("log-dirs", cluster.brokers(), "--describe", "--command-config", str(login))
+        assert sorted(set(re.findall(r'"partition":"(\w+)-0"', sizes))) == visible
         errors = {json.loads(kcat(ann, "-LJ", "-t", it).stdout)["topics"][0]["error"] for it in ("secret", "missing")}
         expect(len(errors) == 1, f"the errors tell whether a topic exists: {errors}")
         expect([it["name"] for it in cluster.read("topic", "list", user=ANN)] == visible, "`topic list` shows more")
