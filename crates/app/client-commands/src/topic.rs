@@ -7,6 +7,7 @@ use synod_api::synod::streams::v1::streams_client::StreamsClient;
 use synod_cli::connection::Cluster;
 use synod_cli::output::{Report, table};
 use synod_cli::problem::Problem;
+use synod_cli::text::readable;
 use synod_client::{Kind, UserChannel};
 
 const CREATE_HELP: &str = "\
@@ -41,6 +42,12 @@ pub enum Topic {
     Delete {
         /// Its name
         name: String,
+    },
+    /// List the open transactions of producers with their age and what they hold back, or abort one
+    Transactions {
+        /// Abort the open transaction of this transactional id, and fence its producer
+        #[arg(long, value_name = "ID")]
+        abort: Option<String>,
     },
 }
 
@@ -78,6 +85,19 @@ impl Topic {
                     |channel| async { client(channel).delete_topic(request.clone()).await };
                 let deleted = cluster.call(Kind::Once, delete).await?.deleted;
                 Ok(if deleted { Report::default() } else { not_found("topic") })
+            }
+            Self::Transactions { abort: None } => transactions(cluster).await,
+            Self::Transactions { abort: Some(transactional_id) } => {
+                let request = pb::AbortTransactionRequest { transactional_id };
+                let abort =
+                    |channel| async { client(channel).abort_transaction(request.clone()).await };
+                let negative = !cluster.call(Kind::Once, abort).await?.aborted;
+                if negative {
+                    eprintln!(
+                        "synod: this id has no open transaction: `synod topic transactions` shows those that have"
+                    );
+                }
+                Ok(Report { negative, ..Report::default() })
             }
         }
     }
@@ -129,6 +149,37 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
     };
     let columns = ["topic", "partitions", "messages", "bytes"];
     Ok(listing(&columns, all.iter().map(row).collect(), all.iter().map(summary).collect()))
+}
+
+async fn transactions(cluster: &Cluster) -> Result<Report, Problem> {
+    let list =
+        |channel| async { client(channel).list_transactions(pb::ListTransactionsRequest {}).await };
+    let pb::ListTransactionsResponse { transactions, more, .. } =
+        cluster.call(Kind::Read, list).await?;
+    if more {
+        eprintln!("synod: these are only the {} oldest transactions", transactions.len());
+    }
+    let names = |names: &[String]| or_dash(Some(readable(names.join(",").as_bytes())));
+    let row = |it: &pb::Transaction| {
+        let (id, age) =
+            (readable(it.transactional_id.as_bytes()), format!("{}s", it.age_ms / 1000));
+        vec![id, it.state.clone(), age, names(&it.partitions), names(&it.consumer_groups)]
+    };
+    let object = |it: &pb::Transaction| {
+        json!({
+            "transactional_id": it.transactional_id,
+            "state": it.state,
+            "age_ms": it.age_ms,
+            "partitions": it.partitions,
+            "consumer_groups": it.consumer_groups,
+        })
+    };
+    let columns = ["transactional id", "state", "age", "partitions", "consumer groups"];
+    Ok(listing(
+        &columns,
+        transactions.iter().map(row).collect(),
+        transactions.iter().map(object).collect(),
+    ))
 }
 
 fn summary(topic: &pb::Topic) -> Value {

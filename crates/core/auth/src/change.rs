@@ -206,15 +206,25 @@ impl Change {
         )
     }
 
-    /// Whether the change is about rights to topics or consumer groups, which need cluster version 3.
+    /// Whether the change is about rights to topics, consumer groups or transactional ids, which need cluster version 3.
     #[must_use]
     pub fn is_about_streams(&self) -> bool {
-        let (Self::GrantRight { grant: Grant { resource, .. }, .. }
-        | Self::RevokeRight { resource, .. }) = self
-        else {
-            return false;
-        };
-        matches!(resource, Resource::Topics { .. } | Resource::ConsumerGroups { .. })
+        matches!(self.resource(), Some(Resource::Topics { .. } | Resource::ConsumerGroups { .. }))
+            || self.is_about_transactional_ids()
+    }
+
+    /// Whether the change is about rights to transactional ids, which need cluster version 4.
+    #[must_use]
+    pub fn is_about_transactional_ids(&self) -> bool {
+        matches!(self.resource(), Some(Resource::TransactionalIds { .. }))
+    }
+
+    fn resource(&self) -> Option<&Resource> {
+        match self {
+            Self::GrantRight { grant: Grant { resource, .. }, .. }
+            | Self::RevokeRight { resource, .. } => Some(resource),
+            _ => None,
+        }
     }
 
     /// Whether the change withdraws a right.

@@ -24,6 +24,7 @@ const KEYS: u8 = 1;
 const FILES: u8 = 2;
 const TOPICS: u8 = 3;
 const CONSUMER_GROUPS: u8 = 4;
+const TRANSACTIONAL_IDS: u8 = 5;
 
 /// A record that was written; `None` if it was deleted.
 pub(crate) enum Record {
@@ -140,6 +141,7 @@ pub(crate) fn encode_role(role: &Role) -> Bytes {
             Resource::Files { bucket, prefix } => out.u8(FILES).string(bucket).string(prefix),
             Resource::Topics { pattern } => out.u8(TOPICS).string(pattern),
             Resource::ConsumerGroups { pattern } => out.u8(CONSUMER_GROUPS).string(pattern),
+            Resource::TransactionalIds { pattern } => out.u8(TRANSACTIONAL_IDS).string(pattern),
         };
         out.u8(match permission {
             Permission::Read => 1,
@@ -160,6 +162,7 @@ fn decode_role(mut fields: Reader) -> Result<Role, DecodeError> {
             FILES => Resource::Files { bucket: fields.string()?, prefix: fields.string()? },
             TOPICS => Resource::Topics { pattern: fields.string()? },
             CONSUMER_GROUPS => Resource::ConsumerGroups { pattern: fields.string()? },
+            TRANSACTIONAL_IDS => Resource::TransactionalIds { pattern: fields.string()? },
             other => return Err(DecodeError::UnknownTag("resource", other.into())),
         };
         let permission = match fields.u8()? {
@@ -256,10 +259,15 @@ mod tests {
     fn rights_to_streams_keep_their_format() {
         let topics = Resource::Topics { pattern: "t*".into() };
         let groups = Resource::ConsumerGroups { pattern: "g".into() };
-        let grants = [(topics, Permission::Manage), (groups, Permission::Write)];
+        let ids = Resource::TransactionalIds { pattern: "x".into() };
+        let grants =
+            [(topics, Permission::Manage), (groups, Permission::Write), (ids, Permission::Read)];
         let grants = grants.map(|(resource, permission)| Grant { resource, permission }).into();
         let role = Role { since: 9, grants };
-        assert_eq!(encode_role(&role), b"\x01\x09\x02\x03\x02t*\x04\x04\x01g\x02".as_slice());
+        assert_eq!(
+            encode_role(&role),
+            b"\x01\x09\x03\x03\x02t*\x04\x04\x01g\x02\x05\x01x\x01".as_slice()
+        );
         assert_eq!(decode_role(Reader::new(encode_role(&role).slice(1..))), Ok(role));
     }
 

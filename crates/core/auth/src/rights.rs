@@ -59,6 +59,11 @@ pub enum Resource {
         /// A name, or a prefix followed by `*`.
         pattern: String,
     },
+    /// The transactional ids of Kafka's producers. Needs cluster version 4.
+    TransactionalIds {
+        /// A name, or a prefix followed by `*`.
+        pattern: String,
+    },
 }
 
 impl Resource {
@@ -75,7 +80,7 @@ impl Resource {
             Self::Topics { pattern } => {
                 streams::check_topics(pattern).map_err(ChangeRefusal::Streams)
             }
-            Self::ConsumerGroups { pattern } => {
+            Self::ConsumerGroups { pattern } | Self::TransactionalIds { pattern } => {
                 streams::check_groups(pattern).map_err(ChangeRefusal::Streams)
             }
         }
@@ -164,6 +169,8 @@ pub enum Need {
     Topic(String, TopicUse),
     /// A right to the consumer group with this name.
     ConsumerGroup(String, GroupUse),
+    /// A right to the transactional id with this name.
+    TransactionalId(String, GroupUse),
 }
 
 /// The rights of one user.
@@ -180,6 +187,7 @@ struct Granted {
     files: FileRights,
     topics: Patterns,
     consumer_groups: Patterns,
+    transactional_ids: Patterns,
 }
 
 impl Rights {
@@ -192,7 +200,8 @@ impl Rights {
     pub(crate) fn of<'a>(grants: impl Iterator<Item = &'a Grant>) -> Self {
         let (mut readable, mut writable) = (Vec::new(), Vec::new());
         let mut files = FileRights::default();
-        let (mut topics, mut consumer_groups) = (Patterns::default(), Patterns::default());
+        let [mut topics, mut consumer_groups, mut transactional_ids]: [Patterns; 3] =
+            Default::default();
         for Grant { resource, permission } in grants {
             match resource {
                 Resource::Keys { key, range_end } => {
@@ -202,10 +211,22 @@ impl Rights {
                 Resource::Files { bucket, prefix } => files.add(bucket, prefix, *permission),
                 Resource::Topics { pattern } => topics.add(pattern, *permission),
                 Resource::ConsumerGroups { pattern } => consumer_groups.add(pattern, *permission),
+                Resource::TransactionalIds { pattern } => {
+                    transactional_ids.add(pattern, *permission)
+                }
             }
         }
         let (readable, writable) = (Arc::new(readable.iter().collect()), writable.iter().collect());
-        Self { granted: Some(Granted { readable, writable, files, topics, consumer_groups }) }
+        Self {
+            granted: Some(Granted {
+                readable,
+                writable,
+                files,
+                topics,
+                consumer_groups,
+                transactional_ids,
+            }),
+        }
     }
 
     /// Whether the user may do everything.
@@ -231,6 +252,9 @@ impl Rights {
             Need::Files(need) => granted.files.meet(need),
             Need::Topic(name, used) => {
                 granted.topics.covering(name).any(|it| used.is_allowed_by(it))
+            }
+            Need::TransactionalId(name, used) => {
+                granted.transactional_ids.covering(name).any(|it| used.is_allowed_by(it))
             }
             Need::ConsumerGroup(name, used) => {
                 granted.consumer_groups.covering(name).any(|it| used.is_allowed_by(it))

@@ -1,4 +1,4 @@
-//! Rights to topics and consumer groups, by name and by prefix.
+//! Rights to topics, consumer groups and transactional ids, by name and by prefix.
 //!
 //! A grant has a *pattern*: a name, or a prefix followed by `*`.
 
@@ -20,12 +20,12 @@ pub enum TopicUse {
     Manage,
 }
 
-/// What a request does with a consumer group.
+/// What a request does with a consumer group or a transactional id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum GroupUse {
-    /// Learn of its members and offsets. Every right allows that.
+    /// Learn of its members and offsets, or of its transaction. Every right allows that.
     See,
-    /// Join it, commit or delete its offsets, or delete it. Needs the right to write.
+    /// Join it, commit or delete its offsets, or delete it; run or abort its transactions. Needs the right to write.
     Use,
 }
 
@@ -40,6 +40,12 @@ impl Need {
     #[must_use]
     pub fn consumer_group(name: &str, used: GroupUse) -> Self {
         Self::ConsumerGroup(name.to_owned(), used)
+    }
+
+    /// The right to use a transactional id in this way.
+    #[must_use]
+    pub fn transactional_id(name: &str, used: GroupUse) -> Self {
+        Self::TransactionalId(name.to_owned(), used)
     }
 }
 
@@ -65,6 +71,8 @@ impl GroupUse {
 pub enum StreamsRefusal {
     /// Members may run a release that would stop at the records.
     OldCluster,
+    /// The same for a right to transactional ids.
+    NoTransactions,
     /// Streams belong to the cluster, and the change is about the users of a team's key space.
     KeySpace,
     /// No topic's name can match the pattern.
@@ -82,6 +90,7 @@ impl fmt::Display for StreamsRefusal {
             Self::OldCluster => f.write_str(
                 "rights to topics and consumer groups need cluster version 3: run `synod cluster upgrade`",
             ),
+            Self::NoTransactions => f.write_str("rights to transactional ids need cluster version 4: run `synod cluster upgrade`"),
             Self::KeySpace => f.write_str(
                 "the users of a team's key space have no access to streams: use the cluster's own port",
             ),
@@ -92,7 +101,7 @@ impl fmt::Display for StreamsRefusal {
             ),
             Self::InvalidGroup => write!(
                 f,
-                "a right names a consumer group by 1 to {GROUP_PATTERN_BYTES_MAX} bytes other than `*`; {WILDCARD}"
+                "a right names a consumer group or a transactional id by 1 to {GROUP_PATTERN_BYTES_MAX} bytes other than `*`; {WILDCARD}"
             ),
             Self::ManageNeedsTopics => f.write_str(MANAGE_NEEDS_TOPICS),
         }
@@ -114,7 +123,7 @@ pub(crate) fn check_groups(pattern: &str) -> Result<(), StreamsRefusal> {
     if is_name && !pattern.is_empty() { Ok(()) } else { Err(StreamsRefusal::InvalidGroup) }
 }
 
-/// The rights of one user to topics, or to consumer groups.
+/// The rights of one user to topics, to consumer groups, or to transactional ids.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Patterns(Vec<(String, Permission)>);
 

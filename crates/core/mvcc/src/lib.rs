@@ -109,7 +109,8 @@ pub use limits::{
 };
 pub use options::{KeySpaceFault, KeySpaceOptions};
 pub use partitions::{
-    Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply, StoredBatch,
+    AbortedTransaction, Append, AppendOutcome, AppendRefusal, Compaction, DatedBatch, Marker,
+    PartitionCommand, PartitionReply, StoredBatch,
 };
 pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,

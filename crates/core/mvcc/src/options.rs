@@ -108,4 +108,8 @@ pub enum KeySpaceFault {
     ForgetProducersOnRestart,
     /// An import leaves out the last batch of each chunk.
     SkipBatchInSnapshot,
+    /// A compaction of a partition is applied although another one came first.
+    ApplyStaleCompaction,
+    /// A partition takes the batches of a transaction after its marker.
+    AcceptFencedProducer,
 }

@@ -136,6 +136,9 @@ pub const PIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// one or two attempts.
 pub const PIN_ATTEMPTS_MAX: u32 = 4;
 
+/// How long a service holds its changes back for a backup whose node has failed. It exceeds two [`PIN_TIMEOUT`]s.
+pub const SERVICE_PAUSE_SECONDS: i64 = 5;
+
 /// The time between two such pauses, in which the commits that waited can finish.
 pub const PIN_RETRY_DELAY: Duration = Duration::from_millis(500);
 

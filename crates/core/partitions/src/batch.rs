@@ -52,8 +52,8 @@ pub enum InvalidBatch {
     Several,
     /// The number of records, the codec or the producer's fields cannot be.
     Inconsistent,
-    /// It belongs to a transaction.
-    Transactional,
+    /// It is a marker, which only a partition itself writes.
+    Control,
 }
 
 impl fmt::Display for InvalidBatch {
@@ -63,7 +63,7 @@ impl fmt::Display for InvalidBatch {
             Self::OldFormat => "the batch is not in format 2: use a client for Kafka 0.11 or later",
             Self::Several => "a request may have only one batch for each partition",
             Self::Inconsistent => "the batch has an invalid count, codec, epoch or sequence",
-            Self::Transactional => "transactions are not supported: unset transactional.id",
+            Self::Control => "clients cannot write control batches",
         })
     }
 }
@@ -80,10 +80,14 @@ impl Batch {
         if u32::from_be_bytes(batch.field(at::CHECKSUM)) != checksum(&batch.0[at::ATTRIBUTES..]) {
             return Err(InvalidBatch::Damaged);
         }
-        batch.consistent()
+        if batch.is_marker() {
+            return Err(InvalidBatch::Control);
+        }
+        let batch = batch.consistent()?;
+        if batch.records() == batch.offsets() { Ok(batch) } else { Err(InvalidBatch::Inconsistent) }
     }
 
-    /// The same without the checksum, for bytes from the log or the engine, which have checksums of their own.
+    /// Checks bytes from the log or the engine, which have checksums of their own. They may be a marker, or have gaps.
     ///
     /// # Errors
     /// See [`InvalidBatch`].
@@ -107,12 +111,12 @@ impl Batch {
     }
 
     fn consistent(self) -> Result<Self, InvalidBatch> {
-        if self.attributes() & (TRANSACTIONAL | CONTROL) != 0 {
-            return Err(InvalidBatch::Transactional);
-        }
         let last_delta = u32::from_be_bytes(self.field(at::LAST_OFFSET_DELTA));
-        let is_counted = last_delta < RECORDS_MAX && self.records() == last_delta + 1;
-        let is_numbered = self.sequence().is_none_or(|it| it.epoch >= 0 && it.first >= 0);
+        let is_counted = last_delta < RECORDS_MAX && (1..=last_delta + 1).contains(&self.records());
+        let is_numbered = match self.sequence() {
+            Some(it) => it.epoch >= 0 && (it.first >= 0 || self.is_marker()),
+            None => !self.is_transactional(),
+        };
         let is_valid = is_counted && is_numbered && self.attributes() & CODEC <= ZSTD;
         if is_valid { Ok(self) } else { Err(InvalidBatch::Inconsistent) }
     }
@@ -131,10 +135,45 @@ impl Batch {
         &self.0
     }
 
-    /// The number of its records, and so of its offsets; at least 1.
+    /// The number of its records; at least 1.
     #[must_use]
     pub fn records(&self) -> u32 {
         u32::from_be_bytes(self.field(at::RECORDS))
+    }
+
+    /// The number of offsets from its first record through its last one. It exceeds that of the records only after compaction.
+    #[must_use]
+    pub fn offsets(&self) -> u32 {
+        u32::from_be_bytes(self.field(at::LAST_OFFSET_DELTA)) + 1
+    }
+
+    /// Whether it belongs to a transaction. Markers do.
+    #[must_use]
+    pub fn is_transactional(&self) -> bool {
+        self.attributes() & TRANSACTIONAL != 0
+    }
+
+    /// Whether it ends a transaction.
+    #[must_use]
+    pub fn is_marker(&self) -> bool {
+        self.attributes() & CONTROL != 0
+    }
+
+    /// The control batch that ends a producer's transaction.
+    #[must_use]
+    pub fn marker(producer: i64, epoch: i16, commits: bool, timestamp_ms: i64) -> Self {
+        // One record. Its key is version 0 and the outcome, its value version 0 and a coordinator's epoch of 0.
+        let body = &[32, 0, 0, 0, 8, 0, 0, 0, commits.into(), 12, 0, 0, 0, 0, 0, 0, 0];
+        let sequence = Some(Sequence { producer, epoch, first: -1 });
+        BatchRecipe { records: 1, timestamp_ms, sequence, body }.sealed(TRANSACTIONAL | CONTROL)
+    }
+
+    /// A copy that belongs to its producer's transaction; for tests and the simulator.
+    #[must_use]
+    pub fn transactional(&self) -> Self {
+        let mut bytes = self.0.to_vec();
+        bytes[at::ATTRIBUTES + 1] |= TRANSACTIONAL;
+        Self::sealed(bytes)
     }
 
     /// Whether its records are compressed.
@@ -208,7 +247,7 @@ impl fmt::Debug for Batch {
     }
 }
 
-/// The fields of a batch for tests and the simulator, whose records need not be readable.
+/// The fields of a batch. In tests and the simulator, its records need not be readable.
 #[derive(Clone, Copy, Debug)]
 pub struct BatchRecipe<'a> {
     /// The number of records, from 1 to [`RECORDS_MAX`].
@@ -228,6 +267,10 @@ impl BatchRecipe<'_> {
     /// If a field is out of its range.
     #[must_use]
     pub fn batch(&self) -> Batch {
+        self.sealed(0).consistent().expect("the fields are within their ranges")
+    }
+
+    fn sealed(&self, attributes: u8) -> Batch {
         let Sequence { producer, epoch, first } =
             self.sequence.unwrap_or(Sequence { producer: -1, epoch: -1, first: -1 });
         let length = BATCH_HEADER_BYTES - at::LEADER_EPOCH + self.body.len();
@@ -235,7 +278,8 @@ impl BatchRecipe<'_> {
         out.put_u32(length.try_into().expect("the body is short"));
         out.put_i32(-1);
         out.put_u8(MAGIC);
-        out.put_bytes(0, at::LAST_OFFSET_DELTA - at::CHECKSUM);
+        out.put_bytes(0, at::ATTRIBUTES + 1 - at::CHECKSUM);
+        out.put_u8(attributes);
         out.put_u32(self.records - 1);
         out.put_i64(self.timestamp_ms);
         out.put_i64(self.timestamp_ms);
@@ -244,7 +288,7 @@ impl BatchRecipe<'_> {
         out.put_i32(first);
         out.put_u32(self.records);
         out.extend_from_slice(self.body);
-        Batch::sealed(out).consistent().expect("the fields are within their ranges")
+        Batch::sealed(out)
     }
 }
 
@@ -279,8 +323,11 @@ mod tests {
     #[test]
     fn each_kind_of_invalid_batch_is_named() {
         assert_eq!(changed(at::MAGIC, 1), Err(InvalidBatch::OldFormat));
-        assert_eq!(changed(at::ATTRIBUTES + 1, TRANSACTIONAL), Err(InvalidBatch::Transactional));
-        assert_eq!(changed(at::ATTRIBUTES + 1, CONTROL), Err(InvalidBatch::Transactional));
+        assert_eq!(changed(at::ATTRIBUTES + 1, CONTROL), Err(InvalidBatch::Control));
+        let anonymous = BatchRecipe { records: 1, timestamp_ms: 1, sequence: None, body: b"" };
+        let anonymous = anonymous.batch().transactional();
+        assert_eq!(Batch::verify(anonymous.0), Err(InvalidBatch::Inconsistent));
+        assert_eq!(changed(at::RECORDS + 3, 2), Err(InvalidBatch::Inconsistent));
         assert_eq!(changed(at::ATTRIBUTES + 1, ZSTD + 1), Err(InvalidBatch::Inconsistent));
         assert_eq!(changed(at::RECORDS + 3, 4), Err(InvalidBatch::Inconsistent));
         assert_eq!(changed(at::FIRST_SEQUENCE, 0x80), Err(InvalidBatch::Inconsistent));

@@ -4,8 +4,9 @@
 //! recognizes one that was sent twice or out of order.
 //!
 //! # Invariants
-//! - The offsets of a partition have no gaps, and none is given twice.
+//! - A partition gives consecutive offsets, and none twice. Only compaction leaves gaps.
 //! - The batches of an idempotent producer are appended in the order of their sequences, each once.
+//! - No batch joins a transaction after its marker.
 //!
 //! # Tests
 //! Unit tests are beside each module. `synod-mvcc` compares the stored partitions with a reference model.
@@ -17,5 +18,5 @@ mod producer;
 
 pub use batch::{BATCH_HEADER_BYTES, Batch, BatchRecipe, InvalidBatch, RECORDS_MAX};
 pub use ids::{PartitionId, TopicId};
-pub use partition::{Partition, Place};
-pub use producer::{Admission, OutOfSequence, Producer, Sequence};
+pub use partition::{CleanSection, Partition, Place};
+pub use producer::{Admission, OutOfSequence, Producer, Sequence, Serial, Transaction};

@@ -1,4 +1,4 @@
-//! The sequences of an idempotent producer in one partition.
+//! The sequences and the transaction of an idempotent producer in one partition.
 
 /// Clients have at most so many batches in flight, and may send any of them again.
 const RECENT_BATCHES: usize = 5;
@@ -14,6 +14,24 @@ pub struct Sequence {
     pub first: i32,
 }
 
+/// Tells the transactions of one producer apart. Later ones are greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Serial {
+    /// The producer's epoch when the transaction began.
+    pub epoch: i16,
+    /// The coordinator's count of the producer's transactions.
+    pub number: u64,
+}
+
+/// A producer's newest transaction in a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Transaction {
+    /// Which one.
+    pub serial: Serial,
+    /// The offset of its first batch; `None` once its marker is written.
+    pub open_at: Option<i64>,
+}
+
 /// What a partition knows of a producer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Producer {
@@ -23,6 +41,8 @@ pub struct Producer {
     pub arrival_ms: i64,
     /// Its last batches in this epoch, oldest first: first sequence, number of records, first offset.
     pub recent: Vec<(i32, u32, i64)>,
+    /// Its newest transaction.
+    pub transaction: Option<Transaction>,
 }
 
 /// What to do with a batch that is in order.
@@ -60,6 +80,8 @@ impl Producer {
     ) -> Result<Admission, OutOfSequence> {
         let begins =
             |otherwise| if sequence.first == 0 { Ok(Admission::Next) } else { Err(otherwise) };
+        // A marker may be all that the partition has of it.
+        let known = known.filter(|known| !known.recent.is_empty());
         let Some(known) = known else { return begins(OutOfSequence::UnknownProducer) };
         if sequence.epoch < known.epoch {
             return Err(OutOfSequence::OldEpoch);
@@ -72,6 +94,30 @@ impl Producer {
             None if sequence.first == known.next_sequence() => Ok(Admission::Next),
             None => Err(OutOfSequence::Gap),
         }
+    }
+
+    /// Whether a batch or a marker of the transaction `serial` may be appended, or with `None` a batch outside of transactions.
+    #[must_use]
+    pub fn is_current(known: Option<&Self>, serial: Option<Serial>) -> bool {
+        match known.and_then(|known| known.transaction) {
+            Some(Transaction { serial: open, open_at: Some(_) }) => serial == Some(open),
+            Some(Transaction { serial: ended, open_at: None }) => {
+                serial.is_none_or(|it| it > ended)
+            }
+            None => true,
+        }
+    }
+
+    /// The offset of the first batch of its open transaction.
+    #[must_use]
+    pub fn open_at(&self) -> Option<i64> {
+        self.transaction?.open_at
+    }
+
+    /// Whether a partition may forget it, if that is due for those without a batch since `time_ms`.
+    #[must_use]
+    pub fn is_idle_since(&self, time_ms: i64) -> bool {
+        self.arrival_ms < time_ms && self.open_at().is_none()
     }
 
     /// Sequences wrap to 0 after 2³¹−1.
@@ -89,13 +135,14 @@ impl Producer {
         (records, first_offset): (u32, i64),
         arrival_ms: i64,
     ) -> Self {
+        let transaction = known.as_ref().and_then(|known| known.transaction);
         let same_epoch = known.filter(|known| known.epoch == sequence.epoch);
         let mut recent = same_epoch.map(|known| known.recent).unwrap_or_default();
         if recent.len() >= RECENT_BATCHES {
             recent.remove(0);
         }
         recent.push((sequence.first, records, first_offset));
-        Self { epoch: sequence.epoch, arrival_ms, recent }
+        Self { epoch: sequence.epoch, arrival_ms, recent, transaction }
     }
 }
 

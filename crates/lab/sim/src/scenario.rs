@@ -54,6 +54,8 @@ pub struct Scenario {
     pub producers: usize,
     /// Number of members of the consumer group; zero in most runs.
     pub consumers: usize,
+    /// Number of transactional producers, which write to a compacted topic; zero in most runs.
+    pub transactional_producers: usize,
     /// Maximum number of groups that exist at once of those that are created during the run; zero in most runs.
     pub created_groups: usize,
     /// Number of watchers.
@@ -147,7 +149,7 @@ impl Scenario {
     /// Returns whether clients use streams.
     #[must_use]
     pub fn has_streams(&self) -> bool {
-        self.producers + self.consumers > 0
+        self.producers + self.consumers + self.transactional_producers > 0
     }
 
     /// Returns the groups that every store hosts.

@@ -6,12 +6,14 @@
 mod commands;
 mod consumer;
 mod group_log;
+mod keyed_log;
 mod partition_log;
 mod producer;
 
 pub(crate) use commands::{Change, Contents, is_of_unknown_producer, offset_in};
 pub(crate) use consumer::{CONSUMER_GROUP, Consumer, Phase};
 pub(crate) use group_log::GroupLog;
+pub(crate) use keyed_log::{KEYED_GROUP, KeyedLog, Meaning, Message, TOMBSTONE_MS, keyed};
 pub(crate) use partition_log::PartitionLog;
 pub(crate) use producer::{Batch, Producer};
 
@@ -46,4 +48,10 @@ pub struct StreamCounters {
     pub assignments: u64,
     /// Commits of offsets that took effect.
     pub commits: u64,
+    /// Transactions whose producer learnt of their commit.
+    pub transactions: u64,
+    /// Producers that learnt that they were fenced.
+    pub fenced: u64,
+    /// Commands of compaction that were proposed.
+    pub compactions: u64,
 }

@@ -85,6 +85,9 @@ pub enum Property {
     /// A generation of a consumer group is decided once, and gives each partition to one member. Only its members commit offsets,
     /// and no member is rejected as unknown.
     ConsumerGroups,
+    /// A `read_committed` consumer of a compacted topic gets only committed messages, and the newest one of each key. Offsets are
+    /// published by the commit of their transaction, and by nothing else.
+    CommittedMessages,
     /// No planned move takes a copy of a group from it before another store has one.
     Copies,
     /// Clients are sent only to stores that have the data of the group.

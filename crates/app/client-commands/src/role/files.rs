@@ -22,7 +22,12 @@ pub struct Files {
 
 fn key_is_optional(argument: Arg) -> Arg {
     if argument.get_id() == "key" {
-        argument.required_unless_present_any(["files", "topic", "consumer_group"])
+        argument.required_unless_present_any([
+            "files",
+            "topic",
+            "consumer_group",
+            "transactional_id",
+        ])
     } else {
         argument
     }

@@ -1,4 +1,4 @@
-//! The rights of roles to topics and consumer groups.
+//! The rights of roles to topics, consumer groups and transactional ids.
 
 use super::Allowed;
 use clap::Args;
@@ -12,7 +12,7 @@ use synod_cli::problem::Problem;
 use synod_cli::text::readable;
 use synod_client::Kind;
 
-/// The flags that select topics or consumer groups instead of keys.
+/// The flags that select topics, consumer groups or transactional ids instead of keys.
 #[derive(Args, Clone, Debug)]
 pub struct Streams {
     /// Select a topic, or with 'PREFIX*' all whose names begin with PREFIX
@@ -24,13 +24,21 @@ pub struct Streams {
     #[arg(long, value_name = "NAME")]
     #[arg(conflicts_with_all = ["key", "prefix", "from_key", "all", "files"])]
     consumer_group: Option<String>,
+
+    /// Select a producer's transactional id, or with 'PREFIX*' all that begin with PREFIX
+    #[arg(long, value_name = "NAME")]
+    #[arg(conflicts_with_all = ["key", "prefix", "from_key", "all", "files", "topic", "consumer_group"])]
+    transactional_id: Option<String>,
 }
 
 impl Streams {
     /// What is selected, and its pattern.
     pub(super) fn selected(self) -> Option<(Selected, String)> {
         let topics = self.topic.map(|pattern| (Selected::Topics, pattern));
-        topics.or(self.consumer_group.map(|pattern| (Selected::ConsumerGroups, pattern)))
+        let groups = self.consumer_group.map(|pattern| (Selected::ConsumerGroups, pattern));
+        topics
+            .or(groups)
+            .or(self.transactional_id.map(|pattern| (Selected::TransactionalIds, pattern)))
     }
 }
 
@@ -84,6 +92,7 @@ pub(super) fn row(right: &pb::StreamRight) -> Vec<String> {
     let kind = match right.kind() {
         Selected::Topics => "(topic)",
         Selected::ConsumerGroups => "(consumer group)",
+        Selected::TransactionalIds => "(transactional id)",
     };
     vec![allowed(right), readable(right.pattern.as_bytes()), kind.to_owned()]
 }
@@ -92,6 +101,7 @@ pub(super) fn object(right: &pb::StreamRight) -> Value {
     let kind = match right.kind() {
         Selected::Topics => "topic",
         Selected::ConsumerGroups => "consumer_group",
+        Selected::TransactionalIds => "transactional_id",
     };
     json!({ "allowed": allowed(right), kind: right.pattern })
 }

@@ -153,7 +153,7 @@ impl KeySpace {
         self.commit_tree(index, services.tree)?;
         self.commit_leases(services.leases);
         self.recent_partitions.push(index, &services.partitions);
-        self.batch_garbage.add(services.partitions);
+        self.batch_garbage.add(services.partitions.garbage);
         Ok(())
     }
 }

@@ -51,12 +51,19 @@ pub(crate) enum Kind {
     TreeTotals = 0x62,
     /// (path) → nothing. A container, or a znode with a time to live.
     SweptZnode = 0x63,
+    /// (topic, partition, place) → a batch of the clean section. This kind and the next can have many records, so they come before
+    /// the partitions: the receiver of a snapshot names its batches only from those on.
+    CleanBatch = 0x6e,
+    /// (topic, partition, offset of the marker) → an aborted transaction.
+    AbortedTransaction = 0x6f,
     /// (topic, partition) → its offsets, size and times.
     Partition = 0x70,
     /// (topic, partition, producer) → the sequences of its last batches.
     Producer = 0x71,
     /// (topic) → a mark that it was dropped.
     DroppedTopic = 0x72,
+    /// (topic, partition, first offset) → the producer of an open transaction.
+    OpenTransaction = 0x73,
     /// (topic, partition, place) → a batch. These belong to no generation.
     Batch = 0x78,
     /// () → applied index, revisions, lessor.

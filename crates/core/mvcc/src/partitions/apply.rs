@@ -1,18 +1,21 @@
 //! Applies the commands of partitions.
 
+mod compaction;
+mod markers;
+
+use super::garbage::{self, BatchGarbage};
 use super::layout::{
-    decode_mark, decode_producer, first_place, mark_record, missing_batch, partition_record,
-    producer_record, read_partition, split_partition, split_producer,
+    clean_keys, decode_mark, decode_producer, mark_record, missing_batch, partition_record,
+    place_from, producer_record, read_partition, split_partition, split_producer,
 };
-use super::{Append, AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
-use crate::Fatal;
+use super::{AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
 use crate::keyspace::Draft;
 use crate::layout::Kind;
-use std::collections::BTreeMap;
+use crate::{Fatal, KeySpaceFault};
+use std::collections::{BTreeMap, BTreeSet};
 use synod_partitions::{
-    Admission, Batch, OutOfSequence, Partition, PartitionId, Producer, TopicId,
+    Admission, Batch, OutOfSequence, Partition, PartitionId, Place, Producer, Serial, TopicId,
 };
-use synod_storage::KeyBounds;
 
 /// What an entry has done to partitions.
 #[derive(Default)]
@@ -21,11 +24,10 @@ pub(crate) struct PartitionChanges {
     producers: BTreeMap<(PartitionId, i64), Producer>,
     /// The partitions that were removed.
     pub(super) dropped: Vec<PartitionId>,
-    /// The batches that no state needs from now on.
-    pub(super) garbage: Vec<KeyBounds>,
-    pub(super) appended: usize,
-    /// The size of the garbage.
-    pub(super) removed_bytes: u64,
+    /// The transactions that it has ended, by their first offsets.
+    ended: BTreeSet<(PartitionId, i64)>,
+    /// What no state needs from now on.
+    pub(crate) garbage: BatchGarbage,
 }
 
 impl PartitionChanges {
@@ -35,13 +37,21 @@ impl PartitionChanges {
         draft: &mut Draft<'_>,
     ) -> Result<PartitionReply, Fatal> {
         let reply = match command {
-            PartitionCommand::Append(Append { time_ms, batches })
-            | PartitionCommand::Resume(Append { time_ms, batches }) => {
+            PartitionCommand::Append(append) | PartitionCommand::Resume(append) => {
                 let resumes = matches!(command, PartitionCommand::Resume(_));
-                let each = batches
-                    .iter()
-                    .map(|(id, batch)| self.append(draft, *id, batch, *time_ms, resumes));
+                let each = append.each().map(|it| self.append(draft, it, append.time_ms, resumes));
                 PartitionReply::Appended(each.collect::<Result<_, _>>()?)
+            }
+            PartitionCommand::EndTransactions { time_ms, markers } => {
+                for marker in markers {
+                    for id in &marker.partitions {
+                        self.end_transaction(draft, *id, marker, *time_ms)?;
+                    }
+                }
+                PartitionReply::Done
+            }
+            PartitionCommand::Compact(compaction) => {
+                PartitionReply::Compacted(self.compact(draft, compaction)?)
             }
             PartitionCommand::Trim(starts) => {
                 let each = starts.iter().map(|(id, start)| self.trim(draft, *id, *start));
@@ -101,8 +111,7 @@ impl PartitionChanges {
     fn append(
         &mut self,
         draft: &mut Draft<'_>,
-        id: PartitionId,
-        batch: &Batch,
+        (id, batch, serial): (PartitionId, &Batch, Option<Serial>),
         time_ms: i64,
         resumes: bool,
     ) -> Result<AppendOutcome, Fatal> {
@@ -114,37 +123,63 @@ impl PartitionChanges {
         let place = partition.append(batch, time_ms);
         if let Some(sequence) = batch.sequence() {
             let known = self.producer(draft, id, sequence.producer)?;
-            match Producer::admit(known.as_ref(), sequence, batch.records()) {
+            match Producer::admit(known.as_ref(), sequence, batch.offsets()) {
                 Ok(Admission::Next) => {}
                 Err(OutOfSequence::UnknownProducer) if resumes => {}
                 Ok(Admission::Duplicate(original)) => return outcome(Ok(original)),
                 Err(reason) => return outcome(Err(AppendRefusal::Sequence(reason))),
             }
-            let after =
-                Producer::after(known, sequence, (batch.records(), offset), place.arrival_ms);
+            if !Producer::is_current(known.as_ref(), serial)
+                && !draft.has_fault(KeySpaceFault::AcceptFencedProducer)
+            {
+                return outcome(Err(AppendRefusal::OtherTransaction));
+            }
+            let mut after =
+                Producer::after(known, sequence, (batch.offsets(), offset), place.arrival_ms);
+            if let Some(serial) = serial.filter(|_| after.open_at().is_none()) {
+                after.transaction =
+                    Some(markers::open(draft, (id, offset), sequence.producer, serial));
+                partition.first_open.get_or_insert(offset);
+            }
             self.producers.insert((id, sequence.producer), after);
         }
-        let key = draft.layout().batch(id, &place);
-        draft.batch_mut().put(key, batch.bytes().clone());
-        self.partitions.insert(id, partition);
-        self.appended += 1;
+        self.store(draft, (id, partition), &place, batch);
         outcome(Ok(offset))
     }
 
+    fn store(
+        &mut self,
+        draft: &mut Draft<'_>,
+        (id, partition): (PartitionId, Partition),
+        place: &Place,
+        batch: &Batch,
+    ) {
+        let key = draft.layout().batch(id, place);
+        draft.batch_mut().put(key, batch.bytes().clone());
+        self.partitions.insert(id, partition);
+        self.garbage.appended += 1;
+    }
+
     fn trim(&mut self, draft: &mut Draft<'_>, id: PartitionId, start: i64) -> Result<i64, Fatal> {
-        let mut partition = self.partition(draft, id)?.unwrap_or(Partition::NEW);
-        let (before, start) = (partition.start, start.clamp(partition.start, partition.end));
-        if start > before {
-            let layout = draft.layout();
-            let first = first_place(draft.view(), layout, id, start..partition.end)?;
-            if first.is_none() && start < partition.end {
+        let before = self.partition(draft, id)?.unwrap_or(Partition::NEW);
+        let start = start.clamp(before.start, before.end);
+        if start > before.start {
+            let (layout, view) = (draft.layout(), draft.view());
+            let first = place_from(view, layout, (id, &before), start)?;
+            if first.is_none() && start < before.end {
                 return Err(missing_batch());
             }
-            self.removed_bytes += partition.bytes;
-            partition.trim(start, first);
-            self.removed_bytes -= partition.bytes;
-            self.partitions.insert(id, partition);
-            self.garbage.push(layout.batches(id, before..start));
+            let mut clean_bytes = 0;
+            if start < before.clean.end {
+                let removed = clean_keys(view, layout, id, before.start..start);
+                clean_bytes = before.clean.bytes
+                    - removed.map(|it| Ok(it?.bytes)).sum::<Result<u64, Fatal>>()?;
+            }
+            let mut after = before;
+            after.trim(start, first, clean_bytes);
+            self.partitions.insert(id, after);
+            self.garbage.removed_bytes += before.bytes - after.bytes;
+            self.garbage.ranges.extend(garbage::released(layout, id, &before, &after));
         }
         Ok(start)
     }
@@ -177,12 +212,12 @@ impl PartitionChanges {
         topic: TopicId,
     ) -> Result<PartitionReply, Fatal> {
         let layout = draft.layout();
-        for kind in [Kind::Partition, Kind::Producer] {
+        for kind in [Kind::Partition, Kind::Producer, Kind::OpenTransaction] {
             let keys = draft.view().scan_keys(layout.of_topic(kind, topic));
             for key in keys.collect::<Result<Vec<_>, _>>()? {
                 if kind == Kind::Partition {
                     let id = split_partition(&key)?;
-                    self.removed_bytes +=
+                    self.garbage.removed_bytes +=
                         read_partition(draft.view(), layout, id)?.map_or(0, |it| it.bytes);
                     self.dropped.push(id);
                 }
@@ -191,7 +226,7 @@ impl PartitionChanges {
         }
         // The mark refuses late batches, and tells a replica that restarts which of its batches are garbage.
         draft.batch_mut().put(layout.dropped_topic(topic), mark_record(None));
-        self.garbage.push(layout.of_topic(Kind::Batch, topic));
+        self.garbage.ranges.extend(garbage::of_topic(layout, topic));
         Ok(PartitionReply::Done)
     }
 
@@ -202,7 +237,7 @@ impl PartitionChanges {
         idle_since_ms: i64,
     ) -> Result<PartitionReply, Fatal> {
         for &(id, number) in producers {
-            if self.producer(draft, id, number)?.is_some_and(|it| it.arrival_ms < idle_since_ms) {
+            if self.producer(draft, id, number)?.is_some_and(|it| it.is_idle_since(idle_since_ms)) {
                 let key = draft.layout().producer(id, number);
                 draft.batch_mut().remove(key);
             }

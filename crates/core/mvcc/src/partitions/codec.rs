@@ -1,9 +1,9 @@
 //! Encodes the commands of partitions. `docs/format/streams.md` has the byte tables.
 
-use super::{Append, PartitionCommand};
+use super::{Append, Compaction, DatedBatch, Marker, PartitionCommand};
 use crate::codec::{read_all, write_all};
 use synod_codec::{DecodeError, Reader, Writer};
-use synod_partitions::{Batch, PartitionId, TopicId};
+use synod_partitions::{Batch, PartitionId, Serial, TopicId};
 
 /// Which command: the byte after the service's tag.
 mod tag {
@@ -14,6 +14,8 @@ mod tag {
     pub(super) const AGE_MARKS: u8 = 5;
     pub(super) const RESUME: u8 = 6;
     pub(super) const REWIND_ARRIVALS: u8 = 7;
+    pub(super) const END_TRANSACTIONS: u8 = 8;
+    pub(super) const COMPACT: u8 = 9;
 }
 
 pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
@@ -36,6 +38,12 @@ pub(crate) fn write_command(out: &mut Writer, command: &PartitionCommand) {
             out.u8(tag::AGE_MARKS).signed(*now_ms).signed(*oldest_ms);
             write_all(out, topics, |out, topic| _ = out.raw(&topic.0));
         }
+        PartitionCommand::EndTransactions { time_ms, markers } => {
+            write_all(out.u8(tag::END_TRANSACTIONS).signed(*time_ms), markers, |out, it| {
+                it.write(out)
+            });
+        }
+        PartitionCommand::Compact(compaction) => write_compaction(out.u8(tag::COMPACT), compaction),
     }
 }
 
@@ -57,18 +65,109 @@ pub(crate) fn read_command(input: &mut Reader) -> Result<PartitionCommand, Decod
             oldest_ms: input.signed()?,
             topics: read_all(input, "topics", read_topic)?,
         },
+        tag::END_TRANSACTIONS => PartitionCommand::EndTransactions {
+            time_ms: input.signed()?,
+            markers: read_all(input, "markers", Marker::read)?,
+        },
+        tag::COMPACT => PartitionCommand::Compact(Box::new(read_compaction(input)?)),
         other => return Err(DecodeError::UnknownTag("command of partitions", other.into())),
     })
 }
 
-fn write_append(out: &mut Writer, Append { time_ms, batches }: &Append) {
+/// Without a transactional batch, it has the form of cluster version 3.
+fn write_append(out: &mut Writer, Append { time_ms, batches, transactions }: &Append) {
     write_all(out.signed(*time_ms), batches, |out, (partition, batch)| {
         write_partition(out, *partition).bytes(batch.bytes());
     });
+    if batches.iter().any(|(_, batch)| batch.is_transactional()) {
+        write_all(out, transactions, |out, number| _ = out.varint(*number));
+    }
 }
 
 fn read_append(input: &mut Reader) -> Result<Append, DecodeError> {
-    Ok(Append { time_ms: input.signed()?, batches: read_all(input, "batches", read_batch)? })
+    let time_ms = input.signed()?;
+    let batches =
+        read_all(input, "batches", |input| Ok((read_partition(input)?, read_batch(input)?)))?;
+    let mut append = Append::new(time_ms, batches);
+    if append.batches.iter().any(|(_, batch)| batch.is_transactional()) {
+        append.transactions = read_all(input, "transactions", Reader::varint)?;
+    }
+    Ok(append)
+}
+
+impl Marker {
+    /// Writes it as in a command.
+    pub fn write(&self, out: &mut Writer) {
+        write_serial(out.signed(self.producer), self.serial).bool(self.commits);
+        write_all(out, &self.partitions, |out, partition| _ = write_partition(out, *partition));
+    }
+
+    /// Reads what [`Marker::write`] has written.
+    ///
+    /// # Errors
+    /// The bytes are no marker.
+    pub fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        let (producer, serial) = (input.signed()?, read_serial(input)?);
+        if producer < 0 || serial.epoch < 0 {
+            return Err(DecodeError::Invalid("a marker has no producer"));
+        }
+        let commits = input.bool()?;
+        Ok(Self {
+            producer,
+            serial,
+            commits,
+            partitions: read_all(input, "partitions", read_partition)?,
+        })
+    }
+}
+
+pub(super) fn write_serial(out: &mut Writer, serial: Serial) -> &mut Writer {
+    out.u16(serial.epoch.cast_unsigned()).varint(serial.number)
+}
+
+pub(super) fn read_serial(input: &mut Reader) -> Result<Serial, DecodeError> {
+    Ok(Serial { epoch: input.u16()?.cast_signed(), number: input.varint()? })
+}
+
+/// Writes an offset or a time, which is not negative.
+pub(super) fn write_optional(out: &mut Writer, number: Option<i64>) -> &mut Writer {
+    out.signed(number.unwrap_or(-1))
+}
+
+pub(super) fn read_optional(input: &mut Reader) -> Result<Option<i64>, DecodeError> {
+    match input.signed()? {
+        -1 => Ok(None),
+        number @ 0.. => Ok(Some(number)),
+        _ => Err(DecodeError::Invalid("a negative offset or time")),
+    }
+}
+
+fn write_compaction(out: &mut Writer, it: &Compaction) {
+    write_partition(out, it.partition).varint(it.version);
+    write_optional(out.signed(it.offsets.start).signed(it.offsets.end), it.tombstones_since_ms);
+    write_all(out, &it.batches, |out, it| {
+        out.signed(it.first_offset).signed(it.arrival_ms).signed(it.max_timestamp_ms);
+        write_optional(out, it.tombstones_since_ms).bytes(it.batch.bytes());
+    });
+}
+
+fn read_compaction(input: &mut Reader) -> Result<Compaction, DecodeError> {
+    let read_dated = |input: &mut Reader| {
+        Ok(DatedBatch {
+            first_offset: input.signed()?,
+            arrival_ms: input.signed()?,
+            max_timestamp_ms: input.signed()?,
+            tombstones_since_ms: read_optional(input)?,
+            batch: read_batch(input)?,
+        })
+    };
+    Ok(Compaction {
+        partition: read_partition(input)?,
+        version: input.varint()?,
+        offsets: input.signed()?..input.signed()?,
+        tombstones_since_ms: read_optional(input)?,
+        batches: read_all(input, "batches", read_dated)?,
+    })
 }
 
 pub(super) fn write_partition(out: &mut Writer, partition: PartitionId) -> &mut Writer {
@@ -91,8 +190,7 @@ pub(super) fn read_number(input: &mut Reader) -> Result<(PartitionId, i64), Deco
     Ok((read_partition(input)?, input.signed()?))
 }
 
-fn read_batch(input: &mut Reader) -> Result<(PartitionId, Batch), DecodeError> {
-    let partition = read_partition(input)?;
-    let batch = Batch::stored(input.bytes()?);
-    Ok((partition, batch.map_err(|_| DecodeError::Invalid("the header of a batch is invalid"))?))
+fn read_batch(input: &mut Reader) -> Result<Batch, DecodeError> {
+    Batch::stored(input.bytes()?)
+        .map_err(|_| DecodeError::Invalid("the header of a batch is invalid"))
 }

@@ -1,27 +1,56 @@
-//! Removes, in steps, the batches below the start of their partitions, and those of dropped topics.
+//! Removes, in steps, the batches and aborted transactions that were trimmed or compacted, and those of dropped topics.
 //!
 //! # Invariants
 //! - Only what the applied state calls garbage is removed. A batch that it does not know may belong to an arriving snapshot.
 //! - Steps are not in the log, and a crash may undo them.
 
-use super::PartitionChanges;
 use super::holdings::GENERATIONS_SEARCHED;
 use super::layout::{read_partition, read_partitions, split_batch, split_dropped_topic};
 use crate::layout::{Kind, Layout, State};
 use crate::{Fatal, GarbageCollection};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
-use synod_partitions::TopicId;
+use synod_partitions::{Partition, PartitionId, TopicId};
 use synod_storage::{Engine, Generation, KeyBounds, View, WriteBatch};
 
-/// The batches that are left to remove.
+/// The kinds of records that can be garbage, with the offset from which a partition needs them.
+fn starts(partition: &Partition) -> [(Kind, i64); 3] {
+    let dirty = partition.dirty_start();
+    [(Kind::CleanBatch, partition.start), (Kind::AbortedTransaction, dirty), (Kind::Batch, dirty)]
+}
+
+/// The records that a partition needed `before` a change, and does not need `after` it.
+pub(super) fn released(
+    layout: &Layout,
+    id: PartitionId,
+    before: &Partition,
+    after: &Partition,
+) -> Vec<KeyBounds> {
+    let moved = starts(before).into_iter().zip(starts(after)).filter(|(from, to)| from.1 < to.1);
+    moved.map(|((kind, from), (_, to))| layout.between(kind, id, from..to)).collect()
+}
+
+/// The records of a dropped topic.
+pub(super) fn of_topic(layout: &Layout, topic: TopicId) -> [KeyBounds; 3] {
+    starts(&Partition::NEW).map(|(kind, _)| layout.of_topic(kind, topic))
+}
+
+/// The records of these kinds that are no garbage.
+pub(crate) fn live_ranges(view: &dyn View, layout: &Layout) -> Result<Vec<KeyBounds>, Fatal> {
+    let live = |(id, it): (PartitionId, Partition)| {
+        starts(&it).map(|(kind, start)| layout.between(kind, id, start..it.end))
+    };
+    Ok(read_partitions(view, layout)?.into_iter().flat_map(live).collect())
+}
+
+/// The records that are left to remove.
 #[derive(Default)]
 pub(crate) struct BatchGarbage {
-    ranges: VecDeque<KeyBounds>,
+    pub(super) ranges: VecDeque<KeyBounds>,
     /// The batches that were appended since the last step.
-    appended: usize,
+    pub(super) appended: usize,
     /// The size of the garbage since the engine last reclaimed space.
-    removed_bytes: u64,
+    pub(super) removed_bytes: u64,
 }
 
 impl BatchGarbage {
@@ -32,23 +61,24 @@ impl BatchGarbage {
         generation: Generation,
     ) -> Result<Self, Fatal> {
         let partitions = read_partitions(view, layout)?;
-        let trimmed = partitions.iter().filter(|(_, it)| it.start > 0);
-        let mut ranges: VecDeque<_> =
-            trimmed.map(|(id, it)| layout.batches(*id, 0..it.start)).collect();
+        let mut ranges: VecDeque<_> = partitions
+            .iter()
+            .flat_map(|(id, it)| released(layout, *id, &Partition::NEW, it))
+            .collect();
         // A topic may have been dropped, and its mark removed, in the entries that a snapshot has replaced.
         let mut dropped = topics_before_snapshot(view, layout, generation)?;
         for (id, _) in &partitions {
             dropped.remove(&id.topic);
         }
         dropped.extend(marked_topics(view, layout)?);
-        ranges.extend(dropped.into_iter().map(|topic| layout.of_topic(Kind::Batch, topic)));
+        ranges.extend(dropped.into_iter().flat_map(|topic| of_topic(layout, topic)));
         // The engine knows how much of it is left.
         let removed_bytes = if ranges.is_empty() { 0 } else { u64::MAX };
         Ok(Self { ranges, appended: 0, removed_bytes })
     }
 
-    pub(crate) fn add(&mut self, changes: PartitionChanges) {
-        self.ranges.extend(changes.garbage);
+    pub(crate) fn add(&mut self, changes: Self) {
+        self.ranges.extend(changes.ranges);
         self.appended += changes.appended;
         self.removed_bytes = self.removed_bytes.saturating_add(changes.removed_bytes);
     }

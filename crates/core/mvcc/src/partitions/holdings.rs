@@ -19,7 +19,7 @@ pub(super) const GENERATIONS_SEARCHED: Generation = 4;
 /// The first byte of a request with holdings. No key begins with it, so any other request is only a key.
 const WITH_HOLDINGS: u8 = 0xff;
 
-/// For each partition, the offset up to which a replica has all batches from the start on.
+/// For each partition, the offset up to which a replica has all appended batches that a state needs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Holdings(BTreeMap<PartitionId, i64>);
 
@@ -38,17 +38,18 @@ impl Holdings {
         }
         let mut held = BTreeMap::new();
         for (id, wanted) in read_partitions(view, arriving)? {
+            let start = wanted.dirty_start();
             let own =
                 complete.as_ref().map(|it| read_partition(view, it, id)).transpose()?.flatten();
-            let own = own.filter(|own| own.start <= wanted.start);
-            let mut next = own.map_or(wanted.start, |own| own.end.max(wanted.start));
+            let own = own.filter(|own| own.dirty_start() <= start);
+            let mut next = own.map_or(start, |own| own.end.max(start));
             for key in view.scan_keys(arriving.batches(id, next..wanted.end)) {
                 match split_batch(&key?)?.1 {
                     place if place.first_offset() <= next => next = place.last_offset + 1,
                     _ => break,
                 }
             }
-            if next > wanted.start {
+            if next > start {
                 held.insert(id, next);
             }
         }
@@ -66,7 +67,7 @@ impl Holdings {
         let resumed = resumed.map(|key| Ok::<_, Fatal>((split_batch(&key)?.0, key))).transpose()?;
         let mut ranges = Vec::new();
         for (id, partition) in read_partitions(view, layout)? {
-            let first = self.0.get(&id).map_or(partition.start, |held| partition.start.max(*held));
+            let first = partition.dirty_start().max(self.0.get(&id).copied().unwrap_or(0));
             let (first_key, end) = layout.batches(id, first..partition.end);
             match &resumed {
                 _ if first >= partition.end => {}

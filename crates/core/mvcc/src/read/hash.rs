@@ -5,7 +5,7 @@
 
 use super::{ReadError, Reader};
 use crate::layout::{Kind, Layout, VersionRecord};
-use crate::partitions::{self, Holdings};
+use crate::partitions;
 use crate::{Fatal, Revision, leases, transactions, znodes};
 use bytes::Bytes;
 use synod_codec::{checksum, extend_checksum};
@@ -63,8 +63,8 @@ impl Reader {
         {
             hash = self.hash_records(hash, self.layout().all_of(kind))?;
         }
-        for batches in Holdings::default().lacking(self.view(), self.layout(), &[])? {
-            hash = self.hash_records(hash, batches)?;
+        for records in partitions::live_ranges(self.view(), self.layout())? {
+            hash = self.hash_records(hash, records)?;
         }
         Ok(hash)
     }

@@ -5,13 +5,13 @@
 use crate::common::rig::{GROUP, Rig, Step, Verdict, same};
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 use synod_mvcc::{
-    Append, Command, KeySpace, KeySpaceFault, KeySpaceOptions, KeySpaceStore, PartitionCommand,
-    Reader, SnapshotChunk,
+    Append, Command, Compaction, DatedBatch, KeySpace, KeySpaceFault, KeySpaceOptions,
+    KeySpaceStore, Marker, PartitionCommand, Reader, SnapshotChunk,
 };
-use synod_partitions::{Batch, BatchRecipe, PartitionId, Sequence, TopicId};
+use synod_partitions::{Batch, BatchRecipe, PartitionId, Sequence, Serial, TopicId};
 use synod_storage::{Engine, Generation, MemoryEngine, StateStore, StateView};
 
 /// The size of the batches of [`append`].
@@ -27,7 +27,39 @@ fn batch(records: u32, sequence: Option<Sequence>, body: &[u8]) -> Batch {
 
 fn append(rig: &mut Rig, partition: u8, count: usize) {
     let batches = vec![(id(partition), batch(2, None, &[partition; 1000])); count];
-    rig.apply(&PartitionCommand::Append(Append { time_ms: 1, batches }).into()).unwrap();
+    rig.apply(&PartitionCommand::Append(Append::new(1, batches)).into()).unwrap();
+}
+
+/// Keeps those of the first eight offsets of a range whose bits are set.
+fn compaction(
+    partition: PartitionId,
+    version: u64,
+    offsets: Range<i64>,
+    kept: u8,
+) -> PartitionCommand {
+    let dated = |first_offset| {
+        let batch = batch(1, None, &[2; 30]);
+        DatedBatch {
+            first_offset,
+            arrival_ms: 1,
+            max_timestamp_ms: 1,
+            tombstones_since_ms: None,
+            batch,
+        }
+    };
+    let batches = offsets
+        .clone()
+        .take(8)
+        .filter(|it| kept >> (it - offsets.start) & 1 == 1)
+        .map(dated)
+        .collect();
+    PartitionCommand::Compact(Box::new(Compaction {
+        partition,
+        version,
+        offsets,
+        batches,
+        tombstones_since_ms: None,
+    }))
 }
 
 fn command() -> impl Strategy<Value = PartitionCommand> {
@@ -41,9 +73,29 @@ fn command() -> impl Strategy<Value = PartitionCommand> {
     let one = one.prop_map(|(records, sequence, bytes)| batch(records, sequence, &vec![1; bytes]));
     let batches = prop::collection::vec((partition(), one), 1..5);
     let numbers = |most: i64| prop::collection::vec((partition(), -1..most), 1..3);
+    let within =
+        (partition(), 0..2_i64, 0..3, 1..4_u64).prop_map(|(id, producer, first, number)| {
+            let batches = vec![(
+                id,
+                batch(1, Some(Sequence { producer, epoch: 0, first }), b"").transactional(),
+            )];
+            PartitionCommand::Resume(Append { time_ms: 1, batches, transactions: vec![number] })
+        });
+    let marker = (0..2_i64, 1..4_u64, any::<bool>(), prop::collection::vec(partition(), 1..4))
+        .prop_map(|(producer, number, commits, partitions)| Marker {
+            producer,
+            serial: Serial { epoch: 0, number },
+            commits,
+            partitions,
+        });
     prop_oneof![
-        5 => (0..9_i64, batches.clone()).prop_map(|(time_ms, batches)| PartitionCommand::Resume(Append { time_ms, batches })),
-        30 => (0..9_i64, batches).prop_map(|(time_ms, batches)| PartitionCommand::Append(Append { time_ms, batches })),
+        20 => within,
+        10 => (0..9_i64, prop::collection::vec(marker, 1..3))
+            .prop_map(|(time_ms, markers)| PartitionCommand::EndTransactions { time_ms, markers }),
+        15 => (partition(), 0..2_u64, 0..4_i64, 0..8_i64, any::<u8>())
+            .prop_map(|(id, version, start, length, kept)| compaction(id, version, start..start + length, kept)),
+        5 => (0..9_i64, batches.clone()).prop_map(|(time_ms, batches)| PartitionCommand::Resume(Append::new(time_ms, batches))),
+        30 => (0..9_i64, batches).prop_map(|(time_ms, batches)| PartitionCommand::Append(Append::new(time_ms, batches))),
         6 => numbers(12).prop_map(PartitionCommand::Trim),
         3 => (0..12_i64, numbers(2))
             .prop_map(|(idle_since_ms, producers)| PartitionCommand::ForgetProducers { idle_since_ms, producers }),
@@ -65,10 +117,24 @@ fn compare(rig: &Rig) -> Verdict {
             batches.iter().map(|it| it.batch.bytes().len()).sum::<usize>()
         };
         same("the size", &(partition.bytes as usize), &size(&batches))?;
+        let (stable_end, aborted) = rig.model.transactions_in(id);
+        same("the last stable offset", &partition.stable_end(), &stable_end)?;
+        for offset in partition.dirty_start()..stable_end {
+            let overlap =
+                aborted.iter().filter(|it| (it.first_offset..=it.marker_offset).contains(&offset));
+            same(
+                "aborts",
+                &reader.aborted_transactions(id, offset..offset + 1),
+                &Ok(overlap.copied().collect()),
+            )?;
+        }
         for offset in start..end {
             batches.retain(|it| it.first_offset + i64::from(it.batch.records()) > offset);
+            let is_clean = |at: usize| batches[at].first_offset < partition.clean.end;
             let fitting = (2..=batches.len())
-                .take_while(|count| size(&batches[..*count]) <= 250)
+                .take_while(|count| {
+                    size(&batches[..*count]) <= 250 && is_clean(count - 1) == is_clean(0)
+                })
                 .last()
                 .unwrap_or(1);
             same("a read", &reader.batches(id, offset, 250), &Ok(batches[..fitting].to_vec()))?;
@@ -88,8 +154,12 @@ fn stored_batches(engine: &MemoryEngine) -> usize {
     engine.view().scan((Bound::Included(first.into()), Bound::Unbounded)).count()
 }
 
+fn records_of_kind(reader: &Reader, kind: &str) -> usize {
+    reader.count_records().unwrap().get(kind).map_or(0, |count| *count as usize)
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 200, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn partitions_agree_with_their_model(steps in prop::collection::vec((command(), 0..16), 1..40)) {
@@ -107,7 +177,12 @@ proptest! {
         }
         rig.collect_all_garbage();
         let kept: usize = (0..4).map(|it| rig.model.partition(id(it)).2.len()).sum();
-        prop_assert_eq!(stored_batches(&rig.engine), kept);
+        prop_assert_eq!(stored_batches(&rig.engine) + records_of_kind(&rig.reader(), "0x6e"), kept);
+        let needed = |it| {
+            let dirty_start = rig.reader().partition(id(it)).unwrap().dirty_start();
+            rig.model.transactions_in(id(it)).1.iter().filter(|it| it.marker_offset >= dirty_start).count()
+        };
+        prop_assert_eq!(records_of_kind(&rig.reader(), "0x6f"), (0..4).map(needed).sum::<usize>());
     }
 }
 
@@ -161,6 +236,26 @@ fn a_snapshot_sends_only_the_batches_that_its_receiver_lacks() {
 }
 
 #[test]
+fn a_snapshot_replaces_the_clean_section_also_after_one_that_broke_off() {
+    let (mut leader, (engine, store)) = (Rig::new(KeySpaceOptions::default()), follower());
+    append(&mut leader, 0, 20);
+    leader.apply(&compaction(id(0), 0, 0..8, 0xff).into()).unwrap();
+    assert_eq!(
+        transfer(&leader.reader(), &store, 1, usize::MAX),
+        16,
+        "no batch that was compacted"
+    );
+    append(&mut leader, 0, 10);
+    transfer(&leader.reader(), &store, 2, 2);
+    leader.apply(&compaction(id(0), 1, 0..50, 0b101).into()).unwrap();
+    assert_eq!(transfer(&leader.reader(), &store, 2, usize::MAX), 5);
+    let mut installed = open(&engine, 2);
+    assert_eq!(hash(&installed.reader()), hash(&leader.reader()));
+    installed.collect_garbage(usize::MAX).unwrap();
+    assert_eq!((stored_batches(&engine), records_of_kind(&installed.reader(), "0x6e")), (5, 2));
+}
+
+#[test]
 fn an_old_mark_is_removed_and_a_replica_that_never_saw_it_frees_the_batches() {
     let (mut leader, (engine, store)) = (Rig::new(KeySpaceOptions::default()), follower());
     (0..4).for_each(|partition| append(&mut leader, partition, 5));
@@ -210,7 +305,7 @@ fn a_batch_that_a_snapshot_has_lost_is_an_error_and_no_gap() {
 fn the_model_notices_a_producer_that_a_restart_has_forgotten() {
     let mut rig = Rig::with_fault(KeySpaceFault::ForgetProducersOnRestart);
     let batches = vec![(id(0), batch(1, Some(Sequence { producer: 1, epoch: 0, first: 0 }), b""))];
-    let command = PartitionCommand::Append(Append { time_ms: 1, batches }).into();
+    let command = PartitionCommand::Append(Append::new(1, batches)).into();
     rig.apply(&command).unwrap();
     rig.engine.flush().unwrap();
     rig.take(&Step::Crash).unwrap();
@@ -222,7 +317,7 @@ fn only_a_resumption_admits_an_unknown_producer_and_it_duplicates_nothing() {
     let mut rig = Rig::new(KeySpaceOptions::default());
     let mut end_after = |command: fn(Append) -> PartitionCommand, first| {
         let batches = vec![(id(0), batch(1, Some(Sequence { producer: 1, epoch: 0, first }), b""))];
-        rig.apply(&command(Append { time_ms: 1, batches }).into()).unwrap();
+        rig.apply(&command(Append::new(1, batches)).into()).unwrap();
         rig.reader().partition(id(0)).unwrap().end
     };
     assert_eq!(end_after(PartitionCommand::Append, 7), 0);
@@ -234,25 +329,18 @@ fn only_a_resumption_admits_an_unknown_producer_and_it_duplicates_nothing() {
 
 #[test]
 fn the_commands_of_version_4_keep_their_format() {
-    let resume = PartitionCommand::Resume(Append { time_ms: 5, batches: Vec::new() });
+    let resume = PartitionCommand::Resume(Append::new(5, Vec::new()));
     assert!(Command::from(resume).encode().ends_with(&[21, 6, 10, 0]));
     let age = PartitionCommand::AgeMarks { now_ms: 2, oldest_ms: 1, topics: vec![id(2).topic] };
     assert!(Command::from(age).encode().ends_with(&[&[21, 5, 4, 2, 1][..], &[1; 16]].concat()));
 }
 
-#[test]
-fn commands_and_records_keep_their_format() {
+/// The commands and the records after them, in hexadecimal.
+fn sample(commands: &[PartitionCommand]) -> String {
     let hex =
         |bytes: &[u8]| bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"));
-    let batches = vec![(id(3), batch(2, Some(Sequence { producer: 9, epoch: 1, first: 0 }), b"x"))];
-    let commands = [
-        PartitionCommand::Append(Append { time_ms: 5, batches }),
-        PartitionCommand::Trim(vec![(id(3), 1)]),
-        PartitionCommand::ForgetProducers { idle_since_ms: 4, producers: vec![(id(3), 9)] },
-        PartitionCommand::DropTopic(id(4).topic),
-    ];
     let (mut rig, mut lines) = (Rig::new(KeySpaceOptions::default()), Vec::new());
-    for command in commands.map(Command::from) {
+    for command in commands.iter().cloned().map(Command::from) {
         rig.apply(&command).unwrap();
         lines.push(hex(&command.encode()));
     }
@@ -262,5 +350,38 @@ fn commands_and_records_keep_their_format() {
         .map(|it| SnapshotChunk::decode(it.bytes).unwrap().records);
     lines
         .extend(records.concat().iter().map(|(key, value)| format!("{} {}", hex(key), hex(value))));
-    assert_eq!(lines.join("\n"), include_str!("partitions.golden").trim_end());
+    lines.join("\n")
+}
+
+#[test]
+fn commands_and_records_keep_their_format() {
+    let batches = vec![(id(3), batch(2, Some(Sequence { producer: 9, epoch: 1, first: 0 }), b"x"))];
+    let commands = [
+        PartitionCommand::Append(Append::new(5, batches)),
+        PartitionCommand::Trim(vec![(id(3), 1)]),
+        PartitionCommand::ForgetProducers { idle_since_ms: 4, producers: vec![(id(3), 9)] },
+        PartitionCommand::DropTopic(id(4).topic),
+    ];
+    assert_eq!(sample(&commands), include_str!("partitions.golden").trim_end());
+}
+
+#[test]
+fn transactions_and_compaction_keep_their_format() {
+    let within = |producer| {
+        (id(3), batch(1, Some(Sequence { producer, epoch: 1, first: 0 }), b"x").transactional())
+    };
+    let batches = vec![(id(3), batch(2, None, b"x")), within(8), within(9)];
+    let marker = Marker {
+        producer: 8,
+        serial: Serial { epoch: 1, number: 3 },
+        commits: false,
+        partitions: vec![id(3)],
+    };
+    let commands = [
+        PartitionCommand::Append(Append { time_ms: 5, batches, transactions: vec![3, 4] }),
+        PartitionCommand::EndTransactions { time_ms: 6, markers: vec![marker] },
+        compaction(id(3), 0, 0..2, 0b10),
+    ];
+    let sample = sample(&commands);
+    assert!(sample == include_str!("partitions-4.golden").trim_end(), "\n{sample}\n");
 }

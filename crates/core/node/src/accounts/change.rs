@@ -97,6 +97,9 @@ impl NodeHandle {
         };
         if realm != Realm::Cluster {
             Err(in_key_space)
+        } else if change.is_about_transactional_ids() && self.cluster_version() < ClusterVersion::V4
+        {
+            Err(ChangeRefusal::Streams(StreamsRefusal::NoTransactions))
         } else if self.cluster_version() < ClusterVersion::V3 {
             Err(too_early)
         } else {

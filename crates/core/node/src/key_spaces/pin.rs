@@ -4,6 +4,7 @@
 //! - Every commit has taken effect in all or none of the states that are returned together.
 //! - A pause ends when the states are pinned. Groups that are down are not asked to pause, so they do not prolong it.
 
+mod data_groups;
 mod remote;
 
 use super::META;
@@ -113,9 +114,14 @@ impl NodeHandle {
                 Pinning::InPause => pins.services.remove(&group),
                 Pinning::AfterPause => self.pin_with_retries(group).await,
             };
-            let has_data = state.is_some() && service.data_groups().is_some();
-            let data = if has_data { self.pin_data_groups(service).await? } else { Vec::new() };
-            services.push(PinnedService { service, state: state.ok_or(UNAVAILABLE), data });
+            services.push(match state {
+                Some(state) if service.data_groups().is_some() => {
+                    self.pin_with_data_groups(service, (group, state)).await?
+                }
+                state => {
+                    PinnedService { service, state: state.ok_or(UNAVAILABLE), data: Vec::new() }
+                }
+            });
         }
         Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, services })
     }
@@ -128,26 +134,6 @@ impl NodeHandle {
             sleep(PIN_RETRY_DELAY).await;
         }
         None
-    }
-
-    /// Call it after the service group is pinned.
-    async fn pin_data_groups(
-        &self,
-        service: &Service,
-    ) -> Result<Vec<(GroupId, Option<Box<dyn PinnedState>>)>, Failure> {
-        // Every data group that the service group names runs by now.
-        self.linearize(&META).await?;
-        let groups = service.running_groups(&self.reader(&META)?).map_err(unreadable)?.data;
-        let mut pinned = BTreeMap::new();
-        for attempt in 1..=PIN_ATTEMPTS_MAX {
-            let left = groups.iter().copied().filter(|group| !pinned.contains_key(group));
-            pinned.extend(self.pin_anywhere(left.collect()).await);
-            if pinned.len() == groups.len() || attempt == PIN_ATTEMPTS_MAX {
-                break;
-            }
-            sleep(PIN_RETRY_DELAY).await;
-        }
-        Ok(groups.into_iter().map(|group| (group, pinned.remove(&group))).collect())
     }
 
     /// Returns the groups that respond and can end their transactions. The pause then need not wait for dead coordinators.

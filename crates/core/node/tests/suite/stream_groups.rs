@@ -181,6 +181,7 @@ async fn restored_groups_keep_their_ids_wherever_they_were_hosted() {
             content: "",
             units: "",
             fit: |_, data| Ok(vec![put_command("key", &format!("fits {} groups", data.len()))]),
+            pauses: None,
         }),
         ..STREAMS
     };

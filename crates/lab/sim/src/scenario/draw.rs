@@ -71,6 +71,7 @@ impl Scenario {
             tree_clients: 0,
             producers: 0,
             consumers: 0,
+            transactional_producers: 0,
             created_groups: 0,
             muted: Vec::new(),
             drift_assumed_per_million: drift_per_million,
@@ -274,7 +275,16 @@ impl Scenario {
         let (producers, consumers) = (random.between(2, 4) as usize, random.between(2, 4) as usize);
         // If every entry were slow, so many batches in flight would overload the stores even without faults.
         let apply_max = base.apply_max.min(5_000);
-        Self { producers, consumers, apply_max, clients: 0, watchers: 0, ..base }
+        let transactional_producers = random.between(2, 3) as usize;
+        Self {
+            producers,
+            consumers,
+            transactional_producers,
+            apply_max,
+            clients: 0,
+            watchers: 0,
+            ..base
+        }
     }
 
     /// Draws the scenario of a seed, with two or three more key spaces and clients that commit

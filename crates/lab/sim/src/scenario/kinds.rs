@@ -52,6 +52,14 @@ pub enum SetupFault {
     CommitUnfenced,
     /// An unknown producer continues at any sequence, without a retry.
     ResumeAtOnce,
+    /// Compaction removes tombstones without regard to their retention.
+    DropTombstonesEarly,
+    /// Compaction goes beyond the last stable offset.
+    CompactOpenTransactions,
+    /// The leader of a data group removes the endings of transactions before their markers are committed.
+    FinishBeforeMarkers,
+    /// An abort publishes the offsets of its transaction.
+    PublishOffsetsOnAbort,
     /// Reads return a wrong revision. Every run must detect this; if one does not, the checks are
     /// broken.
     Canary,

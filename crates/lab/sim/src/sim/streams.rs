@@ -1,8 +1,10 @@
 //! Streams in a run: their events, and the requests that stores make for them.
 
+mod compacted;
 mod consumers;
 mod coordinators;
 mod partitions;
+mod transactional;
 
 use super::{Checked, REQUEST_TIMEOUT, Sim, Waiting};
 use crate::history::{ClientRequest, Response};
@@ -10,15 +12,18 @@ use crate::network::StoreIndex;
 use crate::random::Random;
 use crate::scenario::Scenario;
 use crate::schedule::Event;
-use crate::streams::{Batch, Consumer, GroupLog, PartitionLog, Producer};
+use crate::streams::{Batch, Consumer, GroupLog, KeyedLog, PartitionLog, Producer};
 use crate::violation::{Property, Violation};
 use coordinators::{Asked, Term};
 use std::collections::BTreeMap;
 use synod_consensus::GroupId;
 use synod_group::{Input, Proposal};
+use synod_kafka_rules::compaction::Round;
 use synod_kafka_rules::groups;
 use synod_kafka_rules::producers::Resumptions;
-use synod_mvcc::Command;
+use synod_kafka_rules::transactions::{Ending, Holder};
+use synod_mvcc::{Command, Reader};
+use transactional::Transactional;
 
 /// The client that the history names for all requests of streams.
 const CLIENT: usize = 2_000;
@@ -37,6 +42,10 @@ pub(crate) struct Streams {
     numbered: u64,
     partition_logs: BTreeMap<GroupId, PartitionLog>,
     group_log: Option<GroupLog>,
+    transactional: Vec<Transactional>,
+    /// The round of compaction on each store.
+    rounds: BTreeMap<StoreIndex, Round>,
+    keyed_log: Option<KeyedLog>,
 }
 
 impl Streams {
@@ -51,6 +60,9 @@ impl Streams {
             numbered: 1,
             partition_logs: BTreeMap::new(),
             group_log: None,
+            transactional: (0..scenario.transactional_producers).map(Transactional::new).collect(),
+            rounds: BTreeMap::new(),
+            keyed_log: None,
         }
     }
 
@@ -77,6 +89,12 @@ pub enum StreamEvent {
     Response(usize, u64, groups::Response),
     /// A store looks whether it coordinates, and ends sessions.
     Coordinate(StoreIndex),
+    /// A transactional producer takes the step with this number, or gives up waiting for its response.
+    Transactional(usize, u64),
+    /// A store writes markers, aborts transactions, or compacts.
+    Finish,
+    /// A store proposes a command that it has decided on a while ago.
+    Propose(StoreIndex, Waiter, Box<Command>),
     /// A store goes on after a proposal or a linearization. The number is its incarnation.
     Ended(StoreIndex, u64, Waiter, Box<Response>),
 }
@@ -87,8 +105,14 @@ impl StreamEvent {
             Self::Request(place, _)
             | Self::Commit(place, ..)
             | Self::Coordinate(place)
+            | Self::Propose(place, ..)
             | Self::Ended(place, ..) => Some(*place),
-            Self::Producer(_) | Self::Maintain | Self::Consumer(..) | Self::Response(..) => None,
+            Self::Producer(_)
+            | Self::Transactional(..)
+            | Self::Finish
+            | Self::Maintain
+            | Self::Consumer(..)
+            | Self::Response(..) => None,
         }
     }
 }
@@ -96,11 +120,30 @@ impl StreamEvent {
 /// Who waits for a proposal or a linearization.
 #[derive(Clone, Debug)]
 pub enum Waiter {
-    Append { producer: usize, group: GroupId, batch: Batch },
-    Claim { term: u64 },
-    Round { term: u64 },
+    Append {
+        producer: usize,
+        group: GroupId,
+        batch: Batch,
+    },
+    Claim {
+        term: u64,
+    },
+    Round {
+        term: u64,
+    },
     Commit(Box<Asked>),
-    OffsetFetch { consumer: usize, turn: u64 },
+    OffsetFetch {
+        consumer: usize,
+        turn: u64,
+    },
+    /// A step of a transactional producer: for its command with the holder after it, or else for a confirmed state.
+    Transactional {
+        producer: usize,
+        turn: u64,
+        holder: Option<Holder>,
+    },
+    Markers(Vec<Ending>),
+    Compaction(Box<Round>),
     Nobody,
 }
 
@@ -114,6 +157,10 @@ impl Sim {
         let stores = (0..self.stores.len()).map(StreamEvent::Coordinate);
         for event in producers.chain(consumers).chain(stores).chain([StreamEvent::Maintain]) {
             self.stream_event_within(300_000, event);
+        }
+        for producer in 0..self.scenario.transactional_producers {
+            self.stream_event_within(300_000, StreamEvent::Transactional(producer, 0));
+            self.stream_event_within(300_000, StreamEvent::Finish);
         }
     }
 
@@ -137,6 +184,11 @@ impl Sim {
                 Ok(())
             }
             StreamEvent::Coordinate(place) => self.coordinate(place),
+            StreamEvent::Transactional(producer, turn) => self.transactional_acts(producer, turn),
+            StreamEvent::Finish => self.maintain_compacted(),
+            StreamEvent::Propose(place, waiter, command) => {
+                self.propose_for(waiter, (place, GroupId::DEFAULT), *command)
+            }
             StreamEvent::Ended(place, incarnation, ..) if !self.runs(place, incarnation) => Ok(()),
             StreamEvent::Ended(place, _, waiter, response) => match waiter {
                 Waiter::Append { producer, group, batch } => {
@@ -147,6 +199,14 @@ impl Sim {
                 Waiter::Commit(asked) => self.committed(place, *asked, *response),
                 Waiter::OffsetFetch { consumer, turn } => {
                     self.fetch_offsets(place, (consumer, turn), &response)
+                }
+                Waiter::Transactional { producer, turn, holder } => {
+                    self.transactional_receives(place, (producer, turn), holder, &response)
+                }
+                Waiter::Markers(endings) => self.markers_ended(place, &endings, &response),
+                Waiter::Compaction(round) => {
+                    self.streams.rounds.insert(place, *round);
+                    Ok(())
                 }
                 Waiter::Nobody => Ok(()),
             },
@@ -169,6 +229,27 @@ impl Sim {
         let operation = self.history.invoke(CLIENT, group, invoked, self.now);
         self.waiting.insert((place, request), Waiting::Streams(waiter, Some(operation)));
         self.propose(place, group, Proposal { request, payload, deadline }, operation)
+    }
+
+    /// Proposes a command to the default group soon, or during the fault phase after a stall.
+    fn propose_later(&mut self, waiter: Waiter, place: StoreIndex, command: Command) {
+        let delay = if self.stream_fault(12) { 2_000_000 } else { 1 };
+        self.stream_event_within(delay, StreamEvent::Propose(place, waiter, command.into()));
+    }
+
+    /// A store with the default group and its state: mostly a leader, and otherwise any, however far it lags.
+    fn any_replica(&mut self) -> Option<(StoreIndex, Reader)> {
+        let any = self.streams.random.below(self.stores.len() as u64) as StoreIndex;
+        let place = if self.stream_fault(4) { any } else { self.any_leader(GroupId::DEFAULT)? };
+        Some((place, self.member(place, GroupId::DEFAULT)?.published.clone()))
+    }
+
+    fn now_ms(&self) -> i64 {
+        (self.now.0 / 1_000) as i64
+    }
+
+    fn keyed_log(&mut self) -> &mut KeyedLog {
+        self.streams.keyed_log.get_or_insert_default()
     }
 
     fn linearize_for(&mut self, waiter: Waiter, place: StoreIndex) -> Checked {

@@ -1,11 +1,15 @@
 //! What clients do to partitions, as commands of the key space, and what they read there.
 
 use super::Batch;
+use crate::reference_log::Chosen;
+use std::sync::Arc;
+use synod_consensus::{Ballot, Entry, GroupId};
 use synod_mvcc::{
-    Append, AppendRefusal, Applied, Command, Fatal, PartitionCommand, PartitionReply, Reader,
-    Reply, StoredBatch,
+    Append, AppendRefusal, Applied, Command, Fatal, KeySpace, PartitionCommand, PartitionReply,
+    Reader, Reply, StoredBatch,
 };
 use synod_partitions::{BatchRecipe, OutOfSequence, PartitionId, Sequence, TopicId};
+use synod_storage::MemoryEngine;
 
 /// How many bytes a fetch asks for: a few batches, so that most partitions take several.
 const FETCH_BYTES: usize = 500;
@@ -20,7 +24,7 @@ pub(crate) enum Change {
 
 impl Change {
     pub(crate) fn command(self) -> Command {
-        let append = |it: Batch| Append { time_ms: 1, batches: vec![(it.partition, it.encode())] };
+        let append = |it: Batch| Append::new(1, vec![(it.partition, it.encode())]);
         Command::from(match self {
             Self::Append(batch) => PartitionCommand::Append(append(batch)),
             Self::Resume(batch) => PartitionCommand::Resume(append(batch)),
@@ -39,6 +43,19 @@ impl Batch {
         let (records, sequence) = (self.count as u32, Some(self.sequence()));
         BatchRecipe { records, timestamp_ms: 1, sequence, body: b"records" }.batch()
     }
+}
+
+/// An empty replica of the default group, for the reference log.
+pub(super) fn faultless_replica() -> KeySpace {
+    KeySpace::open(Arc::new(MemoryEngine::new()), GroupId::DEFAULT, 0).expect("the engine is empty")
+}
+
+/// Applies the next entry of the reference log.
+pub(super) fn replay(replica: &mut KeySpace, chosen: &Chosen) -> Result<Option<Applied>, String> {
+    let (index, payload) = (replica.applied().next(), chosen.payload.clone());
+    let entry =
+        Entry { index, ballot: Ballot::ZERO, origin: chosen.origin, kind: chosen.kind, payload };
+    replica.apply(&entry).map_err(|it| it.to_string())
 }
 
 /// The offset that an append has returned.

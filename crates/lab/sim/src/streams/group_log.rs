@@ -1,14 +1,12 @@
 //! Follows the consumer group through the reference log, and checks the log and the responses to consumers.
 
 use super::CONSUMER_GROUP;
+use super::commands::{faultless_replica, replay};
 use crate::reference_log::ReferenceLog;
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use synod_consensus::{Ballot, Entry, GroupId};
 use synod_kafka_rules::groups::{self, Identity, Offset, Record, Response, State};
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::KeySpace;
-use synod_storage::MemoryEngine;
 
 /// What is wrong, if anything is.
 type Judged = Result<(), String>;
@@ -25,9 +23,8 @@ pub(crate) struct GroupLog {
 
 impl Default for GroupLog {
     fn default() -> Self {
-        let keyspace = KeySpace::open(Arc::new(MemoryEngine::new()), GroupId::DEFAULT, 0);
         let (record, offsets, owners) = Default::default();
-        Self { keyspace: keyspace.expect("the engine is empty"), record, offsets, owners }
+        Self { keyspace: faultless_replica(), record, offsets, owners }
     }
 }
 
@@ -36,15 +33,7 @@ impl GroupLog {
     pub(crate) fn follow(&mut self, log: &ReferenceLog) -> Judged {
         for chosen in &log.chosen()[self.keyspace.applied().0 as usize..] {
             let before = self.keyspace.reader();
-            let (index, payload) = (before.applied().next(), chosen.payload.clone());
-            let entry = Entry {
-                index,
-                ballot: Ballot::ZERO,
-                origin: chosen.origin,
-                kind: chosen.kind,
-                payload,
-            };
-            self.keyspace.apply(&entry).map_err(|it| it.to_string())?;
+            replay(&mut self.keyspace, chosen)?;
             let state = self.keyspace.reader();
             if state.revision() == before.revision() {
                 continue;

@@ -8,7 +8,7 @@ use synod_mvcc::KeySpaceFault;
 use synod_sim::{InjectedFault, Property, Scenario, SetupFault, run};
 
 fn clients_are_served(protocol: Protocol) {
-    let mut seen = [0; 8];
+    let mut seen = [0; 11];
     for seed in 0..budget(4, 200) {
         let report = run(Scenario::with_streams(seed, protocol, Scenario::stores_of(seed)));
         if let Some(violation) = report.violation {
@@ -23,6 +23,9 @@ fn clients_are_served(protocol: Protocol) {
             streams.coordinators - 1,
             streams.assignments,
             streams.commits,
+            streams.transactions,
+            streams.fenced,
+            streams.compactions,
             report.counters.moved_out,
         ];
         seen = std::array::from_fn(|at| seen[at] + counts[at]);
@@ -59,7 +62,14 @@ fn is_caught(
         let scenario = Scenario::with_streams(seed, protocol, 3);
         // Without producers, consumers take more steps in less time.
         let producers = if property == Property::Partitions { scenario.producers } else { 0 };
-        let report = run(Scenario { injected_fault, setup_fault, producers, ..scenario });
+        let transactional_producers = if property == Property::CommittedMessages { 3 } else { 0 };
+        let report = run(Scenario {
+            injected_fault,
+            setup_fault,
+            producers,
+            transactional_producers,
+            ..scenario
+        });
         if let Some(violation) = report.violation.filter(|it| it.property == property) {
             return println!(
                 "{injected_fault:?} {setup_fault:?} is caught by seed {seed}: {violation}"
@@ -75,6 +85,42 @@ fn breaks_partitions(first: u64, fault: KeySpaceFault) {
 
 fn breaks_consumer_groups(first: u64, fault: SetupFault) {
     is_caught(first, Property::ConsumerGroups, InjectedFault::Nothing, fault);
+}
+
+fn breaks_messages(first: u64, fault: SetupFault) {
+    is_caught(first, Property::CommittedMessages, InjectedFault::Nothing, fault);
+}
+
+#[test]
+fn a_tombstone_that_is_dropped_early_is_caught() {
+    breaks_messages(0, SetupFault::DropTombstonesEarly);
+}
+
+#[test]
+fn an_open_transaction_that_is_compacted_is_caught() {
+    breaks_messages(0, SetupFault::CompactOpenTransactions);
+}
+
+#[test]
+fn a_marker_that_is_lost_is_caught() {
+    breaks_messages(1, SetupFault::FinishBeforeMarkers);
+}
+
+#[test]
+fn an_offset_that_an_abort_publishes_is_caught() {
+    breaks_messages(0, SetupFault::PublishOffsetsOnAbort);
+}
+
+#[test]
+fn a_stale_compaction_and_a_fenced_producer_are_caught() {
+    for fault in [KeySpaceFault::ApplyStaleCompaction, KeySpaceFault::AcceptFencedProducer] {
+        is_caught(
+            0,
+            Property::CommittedMessages,
+            InjectedFault::KeySpace(fault),
+            SetupFault::Nothing,
+        );
+    }
 }
 
 #[test]
@@ -104,7 +150,7 @@ fn a_generation_from_an_old_state_is_caught() {
 
 #[test]
 fn a_deposed_coordinator_that_expels_a_member_is_caught() {
-    breaks_consumer_groups(18, SetupFault::ExpelUnconfirmed);
+    breaks_consumer_groups(121, SetupFault::ExpelUnconfirmed);
 }
 
 #[test]

@@ -47,6 +47,7 @@ pub mod stream_right {
     pub enum Kind {
         Topics = 0,
         ConsumerGroups = 1,
+        TransactionalIds = 2,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -57,6 +58,7 @@ pub mod stream_right {
             match self {
                 Self::Topics => "TOPICS",
                 Self::ConsumerGroups => "CONSUMER_GROUPS",
+                Self::TransactionalIds => "TRANSACTIONAL_IDS",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -64,6 +66,7 @@ pub mod stream_right {
             match value {
                 "TOPICS" => Some(Self::Topics),
                 "CONSUMER_GROUPS" => Some(Self::ConsumerGroups),
+                "TRANSACTIONAL_IDS" => Some(Self::TransactionalIds),
                 _ => None,
             }
         }

@@ -1,10 +1,11 @@
-//! Synod's own Streams service: shows topics and consumer groups with their lag, and creates and deletes topics.
+//! Synod's own Streams service: shows topics, consumer groups and transactions, creates and deletes topics, and aborts transactions.
 
 mod extents;
 mod metrics;
 mod monitor;
 mod progress;
 mod running;
+mod transactions;
 
 pub use monitor::StreamsMonitor;
 pub(crate) use running::add_calls;
@@ -155,6 +156,36 @@ impl pb::streams_server::Streams for Streams {
             header: header_of(&call),
             consumer_group,
         }))
+    }
+
+    async fn list_transactions(
+        &self,
+        request: Request<pb::ListTransactionsRequest>,
+    ) -> Result<Response<pb::ListTransactionsResponse>, Status> {
+        let (call, pb::ListTransactionsRequest {}) = self.0.admit(request)?;
+        let streams = self.monitor_for(&call, Need::Login).await?.streams();
+        streams.current_topics().await.map_err(failure)?;
+        let mut transactions =
+            transactions::unfinished(streams, call.access.clone()).await.map_err(failure)?;
+        let more = transactions.len() > STREAMS_PAGE_MAX;
+        transactions.truncate(STREAMS_PAGE_MAX);
+        Ok(Response::new(pb::ListTransactionsResponse {
+            header: header_of(&call),
+            transactions,
+            more,
+        }))
+    }
+
+    async fn abort_transaction(
+        &self,
+        request: Request<pb::AbortTransactionRequest>,
+    ) -> Result<Response<pb::AbortTransactionResponse>, Status> {
+        let (call, pb::AbortTransactionRequest { transactional_id: name }) =
+            self.0.admit(request)?;
+        let streams =
+            self.monitor_for(&call, Need::transactional_id(&name, GroupUse::Use)).await?.streams();
+        let aborted = streams.abort_transaction(&call.access, &name).await.map_err(failure)?;
+        Ok(Response::new(pb::AbortTransactionResponse { header: header_of(&call), aborted }))
     }
 }
 

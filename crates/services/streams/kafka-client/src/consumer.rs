@@ -1,8 +1,10 @@
 //! Reads given partitions of one topic, with one fetch in flight at each leader.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use synod_kafka_wire::fetch::{
-    FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
+    AbortedTransaction, FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
 use synod_kafka_wire::records::{self, BadBatch, Record};
 use synod_kafka_wire::{ErrorCode, Response};
@@ -10,6 +12,7 @@ use tokio::sync::mpsc;
 
 use crate::client::Retry;
 use crate::connection::{Connection, body};
+use crate::offsets::READ_COMMITTED;
 use crate::{Client, Error, Offsets};
 
 // The defaults of Java's consumer.
@@ -56,7 +59,7 @@ impl Fetched {
     }
 }
 
-/// A consumer of given partitions. It also returns the messages of aborted transactions.
+/// A consumer of given partitions. It waits for open transactions, and skips aborted ones.
 pub struct Consumer {
     client: Client,
     topic: String,
@@ -177,6 +180,7 @@ impl Route {
             max_wait_ms: MAX_WAIT_MS,
             min_bytes: 1,
             max_bytes: MAX_RESPONSE_BYTES,
+            isolation_level: READ_COMMITTED,
             topics: vec![FetchTopic { topic: topic.into(), partitions }],
             ..FetchRequest::default()
         };
@@ -200,5 +204,27 @@ fn new_batches(data: PartitionData, position: i64) -> Result<Option<Fetched>, Er
     let fetched =
         Fetched { partition, next_offset: position, first_offset: position, batches: vec![] };
     let next_offset = records::next_offset(last).map_err(|error| fetched.unreadable(error))?;
+    let batches = without_aborted(batches, data.aborted_transactions.unwrap_or_default());
     Ok(Some(Fetched { next_offset: next_offset.max(position), batches, ..fetched }))
+}
+
+/// A producer's batches are aborted from the first offset that the broker names until its next marker.
+fn without_aborted(mut batches: Vec<Bytes>, mut aborted: Vec<AbortedTransaction>) -> Vec<Bytes> {
+    aborted.sort_by_key(|it| std::cmp::Reverse(it.first_offset));
+    let mut skipped = BTreeSet::new();
+    batches.retain(|batch| {
+        let (Some((producer, is_marker)), Ok(end)) =
+            (records::transaction_of(batch), records::next_offset(batch))
+        else {
+            return true;
+        };
+        while let Some(begun) = aborted.pop_if(|it| it.first_offset < end) {
+            skipped.insert(begun.producer_id);
+        }
+        if is_marker {
+            skipped.remove(&producer);
+        }
+        !skipped.contains(&producer)
+    });
+    batches
 }

@@ -18,6 +18,9 @@ use crate::client::{address, retrying};
 use crate::connection::Connection;
 use crate::{Client, Error};
 
+/// The isolation level of this crate's reads.
+pub(crate) const READ_COMMITTED: i8 = 1;
+
 /// An offset for each of some partitions.
 pub type Offsets = BTreeMap<i32, i64>;
 
@@ -26,7 +29,7 @@ pub type Offsets = BTreeMap<i32, i64>;
 pub enum Edge {
     /// The offset of the oldest message.
     Start = -2,
-    /// The offset of the next message.
+    /// The offset of the next message, or of the first one of an open transaction.
     End = -1,
 }
 
@@ -61,7 +64,8 @@ impl Client {
             };
             let partitions = led.into_iter().map(ask).collect();
             let topics = vec![ListOffsetsTopic { name: topic.into(), partitions }];
-            let request = ListOffsetsRequest { replica_id: -1, isolation_level: 0, topics };
+            let request =
+                ListOffsetsRequest { replica_id: -1, isolation_level: READ_COMMITTED, topics };
             let response: ListOffsetsResponse =
                 self.connection(leader).await?.call(request).await?;
             for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {

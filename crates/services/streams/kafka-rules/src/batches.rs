@@ -48,14 +48,14 @@ fn invalid(reason: InvalidBatch) -> Error {
     let code = match reason {
         InvalidBatch::Damaged => ErrorCode::CORRUPT_MESSAGE,
         InvalidBatch::OldFormat => ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT,
-        InvalidBatch::Several | InvalidBatch::Inconsistent | InvalidBatch::Transactional => {
+        InvalidBatch::Several | InvalidBatch::Inconsistent | InvalidBatch::Control => {
             ErrorCode::INVALID_RECORD
         }
     };
     Error::new(code, reason.to_string())
 }
 
-fn unreadable(reason: BadBatch) -> Error {
+pub(crate) fn unreadable(reason: BadBatch) -> Error {
     match reason {
         BadBatch::TooLarge(_) => {
             Error::new(ErrorCode::MESSAGE_TOO_LARGE, format!("{reason}: send smaller batches"))
@@ -142,7 +142,7 @@ pub fn first_at(
                 return Ok(Some(found));
             }
         }
-        next = last.first_offset + i64::from(last.batch.records());
+        next = last.first_offset + i64::from(last.batch.offsets());
     }
 }
 

@@ -8,10 +8,12 @@
 //! - A partition stays in its group for good, and a topic's id is never used again.
 //!
 //! # Tests
-//! `tests.rs` applies the decisions to a key space without replication. `synod sim` runs partitions and consumer groups under faults.
+//! `tests.rs` applies the decisions to a key space without replication. `synod sim` runs partitions, compaction, consumer groups and
+//! transactions under faults.
 
 pub mod batches;
 pub mod brokers;
+pub mod compaction;
 pub mod deletions;
 mod error;
 pub mod groups;
@@ -25,6 +27,7 @@ pub mod settings;
 #[cfg(test)]
 mod tests;
 pub mod topics;
+pub mod transactions;
 
 pub use error::Error;
 pub use service::STREAMS;

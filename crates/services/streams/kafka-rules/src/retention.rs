@@ -71,10 +71,10 @@ fn start_by_time(
     }
     // The first batches of a rewound partition have times in the future. They expire with the first batch behind them.
     let latest_ms = if is_rewound { partition.newest_arrival_ms } else { i64::MAX };
-    let kept = data.search_batches(id, &|it| (oldest_ms..=latest_ms).contains(&it.arrival_ms))?;
-    let Some(kept) = kept.map(|place| place.first_offset()) else { return Ok(partition.start) };
-    let before = data.search_batches(id, &|place| place.last_offset + 1 >= kept)?;
-    Ok(if before.is_some_and(|it| it.arrival_ms < oldest_ms) { kept } else { partition.start })
+    Ok(match data.split_batches(id, &|it| (oldest_ms..=latest_ms).contains(&it.arrival_ms))? {
+        (Some(before), Some(kept)) if before.arrival_ms < oldest_ms => kept.first_offset(),
+        _ => partition.start,
+    })
 }
 
 /// Keeps at least the limit, as Kafka does.
@@ -86,9 +86,10 @@ fn start_by_size(
     let Some(kept) = settings.retention_bytes().filter(|kept| partition.bytes > *kept) else {
         return Ok(partition.start);
     };
+    if partition.bytes - kept < partition.clean.bytes {
+        return data.start_without_clean(id, partition.bytes - kept);
+    }
     let position = partition.appended_bytes - kept;
-    let within = data.search_batches(id, &|place| place.position_bytes > position)?;
-    let within = within.map_or(partition.end, |place| place.first_offset());
-    let before = data.search_batches(id, &|place| place.last_offset + 1 >= within)?;
+    let (before, _) = data.split_batches(id, &|place| place.position_bytes > position)?;
     Ok(before.map_or(partition.start, |place| place.first_offset()))
 }

@@ -1,6 +1,6 @@
 //! What the cluster must know of streams.
 
-use crate::groups::after_restore;
+use crate::{groups, transactions};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use synod_catalog::{
 use synod_consensus::GroupId;
 use synod_mvcc::{Command, Reader};
 
-/// The declaration of streams: topics, consumer groups and offsets in the service group, and partitions in data groups.
+/// The declaration of streams: topics, consumer groups, offsets and transactional ids in the service group, and partitions in data groups.
 pub static STREAMS: Service = Service {
     name: StreamGroups::SERVICE,
     cluster_version: 3,
@@ -22,6 +22,7 @@ pub static STREAMS: Service = Service {
         content: "messages",
         units: "partitions",
         fit,
+        pauses: Some(transactions::PAUSES),
     }),
     pinning: Pinning::AfterPause,
     restore_advice: Some(
@@ -46,5 +47,8 @@ fn fit(
     for group in data.values() {
         partitions.extend(group.partitions()?);
     }
-    Ok(after_restore(topics, &|id| partitions.get(&id).map_or(0, |it| it.end))?)
+    let mut commands =
+        groups::after_restore(topics, &|id| partitions.get(&id).map_or(0, |it| it.end))?;
+    commands.push(transactions::after_restore());
+    Ok(commands)
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use synod_codec::{DecodeError, Reader as Fields};
 use synod_mvcc::{
     Command, Compare, CompareOperator, CompareTarget, Delete, Fatal, KeyRange, KeyValue, Put,
-    Range, ReadError, Reader, Txn, TxnOperation,
+    Range, ReadError, Reader, Revision, Txn, TxnOperation,
 };
 
 /// The first byte of a record. Later releases may append fields.
@@ -16,6 +16,35 @@ pub(crate) fn get(state: &Reader, key: Bytes) -> Result<Option<KeyValue>, ReadEr
 
 pub(crate) fn list(state: &Reader, prefix: &'static str) -> Result<Vec<KeyValue>, ReadError> {
     Ok(state.range(&Range::of(KeyRange::prefix(prefix)))?.keys)
+}
+
+/// The first `limit` keys of a range; all if it is 0.
+pub(crate) fn page(
+    state: &Reader,
+    range: KeyRange,
+    limit: u64,
+) -> Result<Vec<KeyValue>, ReadError> {
+    Ok(state.page(&Range { limit, ..Range::of(range) }, usize::MAX)?.keys)
+}
+
+/// The first key that follows `key`.
+pub(crate) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+/// Holds if a key was last written at `revision`, or with revision 0 if it does not exist.
+pub(crate) fn written_at(key: Bytes, revision: Revision) -> Compare {
+    let target = CompareTarget::Mod(revision);
+    Compare { range: KeyRange::single(key), operator: CompareOperator::Equal, target }
+}
+
+/// Deletes each key unless it was written after its revision.
+pub(crate) fn delete_unchanged(keys: impl Iterator<Item = (Bytes, Revision)>) -> Command {
+    let one = |(key, revision): (Bytes, _)| {
+        let (compares, success) = (vec![written_at(key.clone(), revision)], vec![delete(key)]);
+        TxnOperation::Txn(Txn { compares, success, failure: Vec::new() })
+    };
+    Command::Txn(Txn { success: keys.map(one).collect(), ..Txn::default() })
 }
 
 /// How often a key was written; 0 if it does not exist.

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use synod_kafka_wire::ErrorCode;
 use table::{
     AHEAD_MS, BATCH_BYTES, BEHIND_MS, CLEANUP_POLICY, CODEC, COMPACTION_LAG_MAX,
-    COMPACTION_LAG_MIN, GZIP_LEVEL, RECORD_BYTES, REMOTE_STORAGE, REPLICAS_MIN, RETENTION_BYTES,
-    RETENTION_MS, TIMESTAMP_TYPE,
+    COMPACTION_LAG_MIN, DIRTY_RATIO, GZIP_LEVEL, RECORD_BYTES, REMOTE_STORAGE, REPLICAS_MIN,
+    RETENTION_BYTES, RETENTION_MS, SEGMENT_MS, TIMESTAMP_TYPE, TOMBSTONE_MS,
 };
 
 /// The values that a setting takes.
@@ -64,6 +64,17 @@ pub struct Setting {
 /// The settings of a topic that differ from their defaults, or were set to them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Settings(pub(crate) BTreeMap<String, String>);
+
+/// The settings that concern compaction.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct CompactionPolicy {
+    /// `min.compaction.lag.ms` and `max.compaction.lag.ms`.
+    pub(crate) lag_ms: (u64, u64),
+    pub(crate) segment_ms: u64,
+    pub(crate) dirty_ratio: f64,
+    pub(crate) tombstone_ms: u64,
+    pub(crate) retention_ms: Option<u64>,
+}
 
 impl Settings {
     /// Checks names and values.
@@ -142,10 +153,7 @@ impl Settings {
         );
         let codec = (self.value(&CODEC) != CODEC.default)
             .then_some("compression.type is set, but batches keep the codec of their producer");
-        let policy = self.compacts().then_some(
-            "cleanup.policy has compact, but older messages with the same key are not removed",
-        );
-        replicas.into_iter().chain(codec).chain(policy)
+        replicas.into_iter().chain(codec)
     }
 
     /// Every setting with its value, and whether that is the default.
@@ -184,6 +192,19 @@ impl Settings {
     #[must_use]
     pub fn compacts(&self) -> bool {
         self.has_policy("compact")
+    }
+
+    /// When and how the topic is compacted, if it is.
+    #[must_use]
+    pub fn compaction(&self) -> Option<CompactionPolicy> {
+        let ms = |setting| self.number(setting).unwrap_or(0);
+        self.compacts().then(|| CompactionPolicy {
+            lag_ms: (ms(&COMPACTION_LAG_MIN), ms(&COMPACTION_LAG_MAX)),
+            segment_ms: ms(&SEGMENT_MS),
+            dirty_ratio: self.value(&DIRTY_RATIO).parse().unwrap_or(0.0),
+            tombstone_ms: ms(&TOMBSTONE_MS),
+            retention_ms: self.retention_ms(),
+        })
     }
 
     fn has_policy(&self, policy: &str) -> bool {

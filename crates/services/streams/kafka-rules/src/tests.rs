@@ -1,5 +1,8 @@
 //! Topics, brokers, batches and retention on a key space without replication.
 
+mod compaction;
+mod transactions;
+
 use crate::brokers::{Address, Brokers};
 use crate::deletions::Deletion;
 use crate::settings::Settings;
@@ -51,9 +54,7 @@ impl Space {
     }
 
     fn append(&mut self, time_ms: i64, batch: Batch) {
-        self.apply(
-            &PartitionCommand::Append(Append { time_ms, batches: vec![(FIRST, batch)] }).into(),
-        );
+        self.apply(&PartitionCommand::Append(Append::new(time_ms, vec![(FIRST, batch)])).into());
     }
 }
 

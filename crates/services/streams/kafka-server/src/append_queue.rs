@@ -30,6 +30,8 @@ pub(crate) struct Queued {
     pub(crate) topic: Arc<Topic>,
     pub(crate) partition: PartitionId,
     pub(crate) batch: Batch,
+    /// The number of its transaction.
+    pub(crate) transaction: Option<u64>,
     /// Whether an earlier batch for this partition was refused before it was queued.
     pub(crate) follows_failure: bool,
     /// Whether it is appended even if the partition does not know its producer. It then has an entry of its own.
@@ -133,7 +135,8 @@ async fn append(items: &[Item]) -> Result<Vec<AppendOutcome>, Failure> {
     let first = &items[0].0;
     let time_ms = first.access.environment().clock.stamp_ms().await.cast_signed();
     let kind = if first.resumes { PartitionCommand::Resume } else { PartitionCommand::Append };
-    let command = kind(Append { time_ms, batches }).into();
+    let transactions = items.iter().filter_map(|(queued, _)| queued.transaction).collect();
+    let command = kind(Append { time_ms, batches, transactions }).into();
     let access = first.access.about(format!("topic={}", first.topic.name));
     match access.propose_needing(&needs, &command).await?.result {
         Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => Ok(outcomes),
@@ -171,6 +174,15 @@ fn refusal(refusal: AppendRefusal, queued: &Queued, follows_failure: bool) -> Er
         AppendRefusal::Sequence(OutOfSequence::UnknownProducer | OutOfSequence::Gap) => Error::new(
             ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
             "the batch does not follow the producer's last one",
+        ),
+        // This node's record of the transaction was old. The retry meets a newer one.
+        AppendRefusal::OtherTransaction if batch.is_transactional() => Error::new(
+            ErrorCode::NOT_ENOUGH_REPLICAS,
+            "the partition is in another transaction of the producer",
+        ),
+        AppendRefusal::OtherTransaction => Error::new(
+            ErrorCode::INVALID_TXN_STATE,
+            "the producer has an open transaction, and the batch is not part of it",
         ),
         AppendRefusal::Sequence(OutOfSequence::OldEpoch) => {
             Error::new(ErrorCode::INVALID_PRODUCER_EPOCH, "the producer has begun a newer epoch")

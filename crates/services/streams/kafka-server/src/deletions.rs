@@ -4,11 +4,10 @@ use crate::Streams;
 use crate::limits::{DELETION_RETRY_DELAY, DELETION_WAIT, RETENTION_INTERVAL};
 use crate::streams::unreadable;
 use futures::future::join_all;
-use synod_access::{Failure, Refused};
+use synod_access::Failure;
 use synod_consensus::GroupId;
 use synod_kafka_rules::deletions::Deletion;
 use synod_mvcc::PartitionCommand;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
@@ -29,20 +28,6 @@ impl Streams {
             // While any is left, this node may become its leader.
             _ = timeout(if is_done { RETENTION_INTERVAL } else { DELETION_RETRY_DELAY }, change)
                 .await;
-        }
-    }
-
-    /// Ends at the first change of the service group's local state after this call; never if the group does not run.
-    fn next_service_change(&self) -> impl Future<Output = ()> + use<> {
-        let mut changed = self.service().and_then(|it| it.revision_changed().ok());
-        changed.iter_mut().for_each(watch::Receiver::mark_unchanged);
-        async move {
-            if let Some(mut changed) = changed
-                && changed.changed().await.is_ok()
-            {
-                return;
-            }
-            std::future::pending().await
         }
     }
 
@@ -70,12 +55,12 @@ impl Streams {
             let dropped = self.0.meta.in_group(deletion.group).propose(&drop).await?;
             dropped.result.map_err(|refusal| Failure::Fatal(format!("{refusal:?}")))?;
         }
-        let service = self.service().ok_or(Failure::Refused(Refused::UnknownGroup))?;
+        let service = self.running_service()?;
         service.propose(&deletion.finish()).await.map(|_| ())
     }
 
     /// Whether a recovery has given up a data group that a topic names.
-    async fn is_lost(&self, group: GroupId) -> Result<bool, Failure> {
+    pub(crate) async fn is_lost(&self, group: GroupId) -> Result<bool, Failure> {
         if !self.stream_groups()?.data.contains(&group) {
             self.0.meta.linearize().await?;
         }
@@ -83,7 +68,7 @@ impl Streams {
     }
 
     fn deletions(&self) -> Result<Vec<Deletion>, Failure> {
-        let service = self.service().ok_or(Failure::Refused(Refused::UnknownGroup))?;
+        let service = self.running_service()?;
         Deletion::unfinished(&service.reader_now()?).map_err(unreadable)
     }
 

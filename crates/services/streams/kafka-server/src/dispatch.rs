@@ -1,7 +1,10 @@
 //! Passes each request to its handler.
 
 use crate::frames::invalid;
-use crate::{Call, admin, fetch, groups, list_offsets, metadata, produce, refusals};
+use crate::{
+    Call, admin, fetch, find_coordinator, groups, list_offsets, metadata, produce, refusals,
+    transactions,
+};
 use std::io;
 use synod_kafka_wire::{Request, Response};
 
@@ -16,6 +19,8 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
             | Request::ListGroups(_)
             | Request::DescribeGroups(_)
             | Request::OffsetFetch(_)
+            | Request::ListTransactions(_)
+            | Request::DescribeTransactions(_)
     );
     if is_listing {
         call.responses().until_within_limit().await;
@@ -28,7 +33,19 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         }
         Request::ListOffsets(request) => list_offsets::list_offsets(call, request).await.into(),
         Request::OffsetForLeaderEpoch(request) => list_offsets::for_leader_epoch(request).into(),
-        Request::InitProducerId(request) => produce::init_producer_id(call, &request).into(),
+        Request::InitProducerId(request) => produce::init_producer_id(call, &request).await.into(),
+        Request::AddPartitionsToTxn(request) => {
+            transactions::add_partitions(call, request).await.into()
+        }
+        Request::AddOffsetsToTxn(request) => transactions::add_offsets(call, request).await.into(),
+        Request::TxnOffsetCommit(request) => {
+            transactions::offset_commit(call, request).await.into()
+        }
+        Request::EndTxn(request) => transactions::end(call, request).await.into(),
+        Request::ListTransactions(request) => transactions::list(call, request).await.into(),
+        Request::DescribeTransactions(request) => {
+            transactions::describe(call, request).await.into()
+        }
         Request::CreateTopics(request) => admin::create_topics(call, request).await.into(),
         Request::DeleteTopics(request) => admin::delete_topics(call, request).await.into(),
         Request::CreatePartitions(request) => admin::create_partitions(call, request).await.into(),
@@ -42,7 +59,9 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::DescribeAcls(_) => admin::describe_acls().into(),
         Request::CreateAcls(request) => admin::create_acls(&request).into(),
         Request::DeleteAcls(request) => admin::delete_acls(&request).into(),
-        Request::FindCoordinator(request) => groups::find_coordinator(call, request).await.into(),
+        Request::FindCoordinator(request) => {
+            find_coordinator::find_coordinator(call, request).await.into()
+        }
         Request::JoinGroup(request) => groups::join_group(call, request).await.into(),
         Request::SyncGroup(request) => groups::sync_group(call, request).await.into(),
         Request::Heartbeat(request) => groups::heartbeat(call, request).await.into(),

@@ -37,6 +37,15 @@ pub(crate) fn of_topics(failure: &Failure) -> Error {
     }
 }
 
+/// For a request to the coordinator. Clients retry on all but a missing right.
+pub(crate) fn of_coordinator(failure: &Failure) -> ErrorCode {
+    match failure {
+        Failure::Refused(Refused::Denied(_)) => ErrorCode::GROUP_AUTHORIZATION_FAILED,
+        Failure::Refused(Refused::TooManyRequests) => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        Failure::Refused(_) | Failure::Unknown(_) | Failure::Fatal(_) => ErrorCode::NOT_COORDINATOR,
+    }
+}
+
 fn unknown(failure: &Failure) -> Error {
     Error::new(ErrorCode::REQUEST_TIMED_OUT, format!("it may have been carried out: {failure}"))
 }

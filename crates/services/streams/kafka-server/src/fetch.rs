@@ -8,15 +8,20 @@ use std::time::Duration;
 use synod_auth::TopicUse;
 use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
-use synod_kafka_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
+use synod_kafka_wire::fetch::{
+    AbortedTransaction, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
+};
 use synod_memory::Reservation;
-use synod_mvcc::{Fatal, Reader};
-use synod_partitions::PartitionId;
+use synod_mvcc::{DatedBatch, Fatal, Reader};
+use synod_partitions::{Partition, PartitionId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{error, info};
 
 /// The first version whose clients can read zstd.
 const ZSTD_FROM: i16 = 10;
+
+/// The isolation level of consumers that wait for open transactions, and skip aborted ones.
+pub(crate) const READ_COMMITTED: i8 = 1;
 
 /// What a request wants of one partition.
 #[derive(Clone, Copy)]
@@ -28,7 +33,15 @@ struct Wanted {
     bytes_max: usize,
     /// Its topic's `max.message.bytes`.
     batch_bytes_max: usize,
+    reads_committed: bool,
     place: Result<(PartitionId, GroupId), ErrorCode>,
+}
+
+impl Wanted {
+    /// The offset up to which the consumer may read.
+    fn end(&self, partition: &Partition) -> i64 {
+        if self.reads_committed { partition.stable_end() } else { partition.end }
+    }
 }
 
 /// The result of an attempt.
@@ -93,6 +106,7 @@ async fn resolve(call: &Call, request: &FetchRequest) -> Arc<[Wanted]> {
             offset: partition.fetch_offset,
             bytes_max: size(partition.partition_max_bytes),
             batch_bytes_max,
+            reads_committed: request.isolation_level == READ_COMMITTED,
             place:
                 call.partition(&topic, partition.partition).map_err(|error| retriable(error.code)),
         }));
@@ -169,7 +183,7 @@ impl Attempt {
     fn has_batches(&self) -> bool {
         let is_behind = |wanted: &Wanted| {
             let (id, group) = wanted.place.ok()?;
-            Some(self.states.get(&group)?.partition(id).ok()?.end > wanted.offset)
+            Some(wanted.end(&self.states.get(&group)?.partition(id).ok()?) > wanted.offset)
         };
         self.wanted.iter().any(|wanted| is_behind(wanted) == Some(true))
     }
@@ -202,9 +216,10 @@ impl Attempt {
             return Ok(failed(wanted, ErrorCode::OFFSET_OUT_OF_RANGE));
         }
         let space = wanted.bytes_max.min(self.bytes_max.saturating_sub(*bytes));
-        let may_read = wanted.offset < partition.end && (*bytes == 0 || space > 0);
+        let end = wanted.end(&partition);
+        let may_read = wanted.offset < end && (*bytes == 0 || space > 0);
         let mut batches =
-            if may_read { state.batches(id, wanted.offset, space)? } else { Vec::new() };
+            if may_read { state.dated_batches(id, wanted.offset..end, space)? } else { Vec::new() };
         let mut length = batches.iter().map(|stored| stored.batch.bytes().len()).sum();
         // Only the first batch of a response may exceed the limits: without it the consumer would never advance.
         if *bytes > 0 && length > space {
@@ -215,14 +230,22 @@ impl Attempt {
         }
         let mut records = Vec::with_capacity(length);
         batches.iter().for_each(|stored| stored.batch.write_at(stored.first_offset, &mut records));
-        let next = batches
-            .last()
-            .map_or(wanted.offset, |it| it.first_offset + i64::from(it.batch.records()));
-        (*bytes, *is_full) = (*bytes + length, *is_full || next < partition.end);
+        let next = batches.last().map_or(wanted.offset, DatedBatch::end);
+        let mut aborted = Vec::new();
+        if wanted.reads_committed && batches.iter().any(|it| it.batch.is_transactional()) {
+            let found =
+                state.aborted_transactions(id, wanted.offset.max(partition.clean.end)..next)?;
+            aborted.extend(found.iter().map(|it| AbortedTransaction {
+                producer_id: it.producer,
+                first_offset: it.first_offset,
+            }));
+        }
+        (*bytes, *is_full) = (*bytes + length, *is_full || next < end);
         Ok(PartitionData {
             partition_index: wanted.index,
             high_watermark: partition.end,
-            last_stable_offset: partition.end,
+            last_stable_offset: partition.stable_end(),
+            aborted_transactions: Some(aborted),
             log_start_offset: partition.start,
             records: Some(records.into()),
             ..PartitionData::default()

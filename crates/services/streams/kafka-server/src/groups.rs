@@ -3,18 +3,17 @@
 mod admin;
 mod commit;
 mod fetch;
-mod find;
 mod host;
 mod members;
 
 pub(crate) use admin::{delete_groups, describe_groups, list_groups, offset_delete};
-pub(crate) use commit::offset_commit;
+pub(crate) use commit::{Checked, offset_commit};
 pub(crate) use fetch::offset_fetch;
-pub(crate) use find::{NO_TRANSACTIONS, find_coordinator};
 pub(crate) use host::{Mailbox, coordinate};
 pub(crate) use members::{heartbeat, join_group, leave_group, sync_group};
 
 use crate::Call;
+use crate::errors::of_coordinator as code_of;
 use synod_access::{Failure, Refused};
 use synod_auth::{GroupUse, Need, TopicUse};
 use synod_kafka_rules::groups::{Request, Response, Unreadable};
@@ -22,21 +21,12 @@ use synod_kafka_wire::ErrorCode;
 use synod_mvcc::Reader;
 use tracing::warn;
 
-/// The code for a failure. Clients retry on all but a missing right.
-fn code_of(failure: &Failure) -> ErrorCode {
-    match failure {
-        Failure::Refused(Refused::Denied(_)) => ErrorCode::GROUP_AUTHORIZATION_FAILED,
-        Failure::Refused(Refused::TooManyRequests) => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-        Failure::Refused(_) | Failure::Unknown(_) | Failure::Fatal(_) => ErrorCode::NOT_COORDINATOR,
-    }
-}
-
 fn unreadable(group: &str, error: &Unreadable) -> ErrorCode {
     warn!(consumer_group = group, %error, "cannot serve a consumer group");
     ErrorCode::UNKNOWN_SERVER_ERROR
 }
 
-async fn require(call: &Call, group: &str, right: GroupUse) -> Result<(), ErrorCode> {
+pub(crate) async fn require(call: &Call, group: &str, right: GroupUse) -> Result<(), ErrorCode> {
     let access = call.access.about(format!("consumer_group={group:.249}"));
     access.require_all(&[Need::consumer_group(group, right)]).await.map_err(|it| code_of(&it))
 }
@@ -50,13 +40,13 @@ async fn require_topic(call: &Call, topic: &str, right: TopicUse) -> Result<(), 
 }
 
 /// The service group with every change that was acknowledged before this call.
-async fn current_state(call: &Call) -> Result<Reader, ErrorCode> {
+pub(crate) async fn current_state(call: &Call) -> Result<Reader, ErrorCode> {
     call.access.linearize().await.map_err(|it| code_of(&it))?;
     call.access.as_node().reader_now().map_err(|it| code_of(&it))
 }
 
 /// Passes the request of a client that may use the group to the coordinator.
-async fn ask(call: &Call, group: &str, request: Request) -> Response {
+pub(crate) async fn ask(call: &Call, group: &str, request: Request) -> Response {
     match require(call, group, GroupUse::Use).await {
         Ok(()) => call.streams.0.groups.ask(group, request).await,
         Err(code) => Response::Code(code),
@@ -64,7 +54,7 @@ async fn ask(call: &Call, group: &str, request: Request) -> Response {
 }
 
 /// The code of a response that has nothing else, or is not of the expected kind.
-fn code_in(response: &Response) -> ErrorCode {
+pub(crate) fn code_in(response: &Response) -> ErrorCode {
     match response {
         Response::Code(code) => *code,
         _ => ErrorCode::UNKNOWN_SERVER_ERROR,

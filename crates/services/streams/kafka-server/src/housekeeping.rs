@@ -7,7 +7,7 @@ use crate::limits::{
 };
 use crate::streams::unreadable;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use synod_access::{Access, ClusterClock, Failure, Refused};
+use synod_access::{Access, ClusterClock, Failure};
 use synod_consensus::GroupId;
 use synod_kafka_rules::retention;
 use synod_mvcc::{PartitionCommand, Reader};
@@ -40,7 +40,13 @@ impl Streams {
                 return;
             }
         }
-        tokio::join!(self.keep_house(), self.finish_deletions(), crate::groups::coordinate(&self));
+        tokio::join!(
+            self.keep_house(),
+            self.finish_deletions(),
+            self.compact_partitions(),
+            self.finish_transactions(),
+            crate::groups::coordinate(&self)
+        );
     }
 
     pub(crate) fn clock(&self) -> &ClusterClock {
@@ -66,7 +72,7 @@ impl Streams {
             // A node must know the coordinator before it fails, also if no client has asked this node.
             self.members_to_list().await;
             let sweeps = now() - swept >= PRODUCER_SWEEP_INTERVAL;
-            for group in groups.data.iter().copied().filter(|group| self.leads(*group)) {
+            for group in self.led_groups() {
                 if let Err(failure) = self.clean(group, sweeps).await {
                     debug!(%group, "cannot apply retention now: {failure}");
                 }
@@ -80,7 +86,7 @@ impl Streams {
     }
 
     async fn publish(&self) -> Result<(), Failure> {
-        let service = self.service().ok_or(Failure::Refused(Refused::UnknownGroup))?;
+        let service = self.running_service()?;
         service.linearize().await?;
         while let Some(command) = self.brokers()?.publish(self.0.store, &self.0.addresses) {
             service.propose(&command).await?;
@@ -100,7 +106,7 @@ impl Streams {
         let state = node.reader_now()?;
         if !self.due(&state).await?.is_empty() {
             // Nothing is deleted by old settings, or because this node does not know a new topic yet.
-            self.service().ok_or(Failure::Refused(Refused::UnknownGroup))?.linearize().await?;
+            self.running_service()?.linearize().await?;
             for command in self.due(&state).await? {
                 node.propose(&command.into()).await?;
             }

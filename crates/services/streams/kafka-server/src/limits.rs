@@ -106,3 +106,27 @@ pub(crate) const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The refusals with one code that it logs in that time. Clients choose the names, and an operator needs only examples.
 pub(crate) const REFUSALS_LOGGED_MAX: usize = 8;
+
+/// How often leaders look for partitions to compact. Kafka's cleaner pauses for 15 s.
+pub(crate) const COMPACTION_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The memory for the keys of one round of compaction, within an ample budget. A partition with more takes several rounds.
+pub(crate) const COMPACTION_KEYS_BYTES_MAX: usize = 64 << 20;
+
+/// How long a partition is left alone after its compaction has failed. An attempt reads all of it.
+pub(crate) const COMPACTION_RETRY_DELAY: Duration = Duration::from_secs(600);
+
+/// How long a request waits for the markers of its producer's last transaction, or for a backup. Then the client retries.
+pub(crate) const TRANSACTION_WAIT: Duration = Duration::from_secs(3);
+
+/// How often a node looks whether it has become the leader of a group that lacks markers.
+pub(crate) const MARKER_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// How often leaders look for transactions that have timed out, or that only a partition knows.
+pub(crate) const TRANSACTION_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the coordinator looks for idle transactional ids, as in Kafka.
+pub(crate) const TRANSACTIONAL_ID_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The transactional ids that are read at a time.
+pub(crate) const TRANSACTIONAL_IDS_PAGE_MAX: u64 = 256;

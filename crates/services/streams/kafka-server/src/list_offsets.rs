@@ -2,6 +2,7 @@
 
 use crate::Call;
 use crate::errors::not_leader;
+use crate::fetch::READ_COMMITTED;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use synod_auth::TopicUse;
@@ -39,9 +40,14 @@ pub(crate) async fn list_offsets(call: &Call, request: ListOffsetsRequest) -> Li
             let partition_index = partition.partition_index;
             let found = match call.partition(&topic, partition_index) {
                 Ok(_) if counts[&partition_index] > 1 => Err(ErrorCode::INVALID_REQUEST),
-                Ok(place) => find(call, &mut states, (&asked.name, place), partition.timestamp)
-                    .await
-                    .map_err(|it| it.code),
+                Ok(place) => find(
+                    call,
+                    &mut states,
+                    (&asked.name, place),
+                    (partition.timestamp, request.isolation_level),
+                )
+                .await
+                .map_err(|it| it.code),
                 Err(error) => Err(error.code),
             };
             let (error_code, (offset, timestamp)) =
@@ -64,7 +70,7 @@ async fn find(
     call: &Call,
     states: &mut States,
     (name, (id, group)): (&str, (PartitionId, GroupId)),
-    timestamp: i64,
+    (timestamp, isolation_level): (i64, i8),
 ) -> Result<Option<(i64, i64)>, Error> {
     let access = call.access.in_group(group);
     if let Entry::Vacant(state) = states.entry(group) {
@@ -74,14 +80,17 @@ async fn find(
     let state = states[&group].clone().ok_or_else(not_leader)?;
     Call::require(&access, name, TopicUse::See).await?;
     let partition = state.partition(id)?;
+    let end =
+        if isolation_level == READ_COMMITTED { partition.stable_end() } else { partition.end };
     let time_ms = match timestamp {
-        LATEST => return Ok(Some((partition.end, -1))),
+        LATEST => return Ok(Some((end, -1))),
         EARLIEST => return Ok(Some((partition.start, -1))),
         LARGEST_TIMESTAMP => partition.max_timestamp_ms,
         0.. => timestamp,
         _ => return Err(Error::new(ErrorCode::UNSUPPORTED_VERSION, "there is no tiered storage")),
     };
-    call.streams.on_disk(move || batches::first_at(&state, id, time_ms)).await
+    let found = call.streams.on_disk(move || batches::first_at(&state, id, time_ms)).await?;
+    Ok(found.filter(|(offset, _)| *offset < end))
 }
 
 /// Metadata names no leader epochs, because no log that a consumer has seen is ever truncated.

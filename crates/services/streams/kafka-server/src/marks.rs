@@ -19,8 +19,7 @@ impl Streams {
     /// Ages the marks in the groups that this node leads, until it stops.
     pub(crate) async fn sweep_marks(&self) {
         loop {
-            let groups = self.stream_groups().unwrap_or_default();
-            for group in groups.data.iter().copied().filter(|group| self.leads(*group)) {
+            for group in self.led_groups() {
                 if let Err(failure) = self.age_marks(group).await {
                     debug!(%group, "cannot remove the marks of deleted topics now: {failure}");
                 }

@@ -2,12 +2,14 @@
 
 use crate::append_queue::{AppendQueues, Appended, Queued};
 use crate::errors::{fields, no_space};
+use crate::transactions::{self, Admission};
 use crate::{Call, refusals};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
 use synod_frontend::Outcome;
 use synod_kafka_rules::topics::{Topic, check_writable};
+use synod_kafka_rules::transactions::Holder;
 use synod_kafka_rules::{Error, batches};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -31,6 +33,7 @@ pub(crate) async fn begin(
     queues: &mut AppendQueues,
 ) -> impl Future<Output = ProduceResponse> + use<> {
     let (mut topics, mut is_current) = (Vec::new(), false);
+    let mut admission = Admission::new(request.transactional_id);
     for data in request.topic_data {
         let topic = match request.acks {
             -1..=1 => call.topic(&data.name, TopicUse::Write, &mut is_current).await,
@@ -43,7 +46,7 @@ pub(crate) async fn begin(
             let sequence =
                 partition.records.clone().and_then(|it| Batch::stored(it).ok()?.sequence());
             let resumes = id.zip(sequence).is_some_and(|(id, it)| call.streams.may_resume(id, it));
-            let queued = queue(call, &topic, partition, resumes, queues).await;
+            let queued = queue(call, &topic, partition, resumes, (queues, &mut admission)).await;
             if let (Err(_), Some(id)) = (&queued, id) {
                 queues.refused.add(id, sequence);
             }
@@ -81,7 +84,7 @@ async fn queue(
     topic: &Result<Arc<Topic>, Error>,
     data: PartitionProduceData,
     resumes: bool,
-    queues: &mut AppendQueues,
+    (queues, admission): (&mut AppendQueues, &mut Admission),
 ) -> Begun {
     topic.iter().try_for_each(|topic| check_writable(&topic.name))?;
     let (partition, group) = call.partition(topic, data.index)?;
@@ -97,6 +100,7 @@ async fn queue(
     if !call.access.has_space_for_appends(group) {
         return Err(no_space());
     }
+    let transaction = admission.admit(call, partition, &batch).await?;
     if topic.settings.retention_bytes().is_some() {
         call.streams.0.growth.add(batch.bytes().len());
     }
@@ -104,7 +108,8 @@ async fn queue(
     let resumes = resumes && !queues.refused.has_earlier(partition, &batch);
     let (access, follows_failure) = (call.access.in_group(group), queues.refused.take(partition));
     let streams = call.streams.clone();
-    let queued = Queued { streams, access, topic, partition, batch, follows_failure, resumes };
+    let queued =
+        Queued { streams, access, topic, partition, batch, transaction, follows_failure, resumes };
     Ok((queues.push(group, queued), append_time_ms))
 }
 
@@ -144,18 +149,20 @@ pub(crate) fn outcome(response: &ProduceResponse) -> Outcome {
     }
 }
 
-pub(crate) fn init_producer_id(
+pub(crate) async fn init_producer_id(
     call: &Call,
     request: &InitProducerIdRequest,
 ) -> InitProducerIdResponse {
-    if request.transactional_id.as_ref().is_some_and(|id| !id.is_empty()) {
-        let error_code = ErrorCode::UNSUPPORTED_VERSION;
-        return InitProducerIdResponse {
-            error_code,
-            producer_epoch: -1,
-            ..InitProducerIdResponse::default()
-        };
+    let holder = match request.transactional_id.as_deref().filter(|name| !name.is_empty()) {
+        Some(name) => transactions::init(call, name, request).await,
+        None => Ok(Holder { producer: call.streams.issue_producer_id().0, epoch: 0 }),
+    };
+    let Holder { producer, epoch } = holder.unwrap_or(Holder { producer: -1, epoch: -1 });
+    let error_code = holder.err().unwrap_or(ErrorCode::NONE);
+    InitProducerIdResponse {
+        throttle_time_ms: 0,
+        error_code,
+        producer_id: producer,
+        producer_epoch: epoch,
     }
-    let producer_id = call.streams.issue_producer_id().0;
-    InitProducerIdResponse { producer_id, ..InitProducerIdResponse::default() }
 }

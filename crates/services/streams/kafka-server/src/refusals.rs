@@ -1,8 +1,8 @@
 //! Logs the refusals that a client's user must act on. Many responses have no text, and many clients print none, or nothing.
 
 use crate::admin::ONLY_COMPACTED;
-use crate::groups::NO_TRANSACTIONS;
 use crate::limits::{REFUSAL_LOG_INTERVAL, REFUSALS_LOGGED_MAX};
+use crate::transactions::NO_TRANSACTIONS;
 use crate::{Call, lock};
 use std::collections::BTreeMap;
 use synod_kafka_wire::produce::ProduceResponse;
@@ -28,6 +28,7 @@ impl Logged {
 #[derive(Default)]
 pub(crate) struct Asked {
     consumer_group: String,
+    transactional_id: String,
     may_create_topics: bool,
 }
 
@@ -42,7 +43,15 @@ impl Asked {
         };
         let may_create_topics =
             matches!(request, Request::Metadata(it) if it.allow_auto_topic_creation);
-        Self { consumer_group, may_create_topics }
+        let transactional_id = match request {
+            Request::InitProducerId(it) => it.transactional_id.clone().unwrap_or_default(),
+            Request::AddPartitionsToTxn(it) => it.v3_and_below_transactional_id.clone(),
+            Request::AddOffsetsToTxn(it) => it.transactional_id.clone(),
+            Request::TxnOffsetCommit(it) => it.transactional_id.clone(),
+            Request::EndTxn(it) => it.transactional_id.clone(),
+            _ => String::new(),
+        };
+        Self { consumer_group, transactional_id, may_create_topics }
     }
 }
 
@@ -63,6 +72,8 @@ fn is_routine(code: ErrorCode) -> bool {
             | ErrorCode::MEMBER_ID_REQUIRED
             | ErrorCode::REBALANCE_IN_PROGRESS
             | ErrorCode::TOPIC_ALREADY_EXISTS
+            | ErrorCode::CONCURRENT_TRANSACTIONS
+            | ErrorCode::OPERATION_NOT_ATTEMPTED
             // The fetch logs it with the offsets.
             | ErrorCode::OFFSET_OUT_OF_RANGE
     )
@@ -96,6 +107,22 @@ fn reason(code: ErrorCode) -> &'static str {
         }
         ErrorCode::UNSUPPORTED_COMPRESSION_TYPE => {
             "the partition has zstd batches, which need a newer client"
+        }
+        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => {
+            "the user lacks a right to the transactional id"
+        }
+        ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH => {
+            "the transaction has timed out or was aborted, or another producer has the same transactional.id"
+        }
+        ErrorCode::INVALID_PRODUCER_ID_MAPPING => {
+            "the transactional id was idle for seven days, or the cluster was restored: restart the producer"
+        }
+        ErrorCode::INVALID_TXN_STATE => "the producer has no such open transaction",
+        ErrorCode::INVALID_TRANSACTION_TIMEOUT => {
+            "transaction.timeout.ms must be from 1 to 900,000"
+        }
+        ErrorCode::INVALID_COMMIT_OFFSET_SIZE => {
+            "the offsets of the transaction have more than 1 MiB"
         }
         ErrorCode::POLICY_VIOLATION => ONLY_COMPACTED,
         ErrorCode::INVALID_REQUEST => "a field of the request is invalid or too long",
@@ -131,6 +158,10 @@ pub(crate) fn log_produce(call: &Call, response: &ProduceResponse) {
 pub(crate) fn log(call: &Call, asked: &Asked, response: &Response) {
     let topic = |name: &str, code, text: Option<&str>| refused(call, ("topic", name), code, text);
     let group = |code| refused(call, ("consumer_group", &asked.consumer_group), code, None);
+    let transaction = |code| {
+        let text = (code == ErrorCode::UNSUPPORTED_VERSION).then_some(NO_TRANSACTIONS);
+        refused(call, ("transactional_id", &asked.transactional_id), code, text);
+    };
     match response {
         Response::Metadata(response) => {
             // Admin clients and consumers ask whether a topic exists.
@@ -198,8 +229,22 @@ pub(crate) fn log(call: &Call, asked: &Asked, response: &Response) {
                 refused(call, ("coordinator", &it.key), it.error_code, it.error_message.as_deref());
             }
         }
-        Response::InitProducerId(it) => {
-            refused(call, ("producer", ""), it.error_code, Some(NO_TRANSACTIONS))
+        Response::InitProducerId(it) => transaction(it.error_code),
+        Response::AddOffsetsToTxn(it) => transaction(it.error_code),
+        Response::EndTxn(it) => transaction(it.error_code),
+        Response::AddPartitionsToTxn(response) => {
+            let results = response
+                .results_by_topic_v3_and_below
+                .iter()
+                .flat_map(|it| &it.results_by_partition);
+            results.for_each(|it| transaction(it.partition_error_code));
+        }
+        Response::TxnOffsetCommit(response) => {
+            response
+                .topics
+                .iter()
+                .flat_map(|it| &it.partitions)
+                .for_each(|it| transaction(it.error_code));
         }
         Response::JoinGroup(it) => group(it.error_code),
         Response::SyncGroup(it) => group(it.error_code),

@@ -18,6 +18,7 @@ use synod_kafka_rules::STREAMS;
 use synod_kafka_rules::brokers::{Address, Broker, Brokers};
 use synod_kafka_rules::topics::Topics;
 use synod_mvcc::{ReadError, Reader, Revision};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 /// A node's part in streams. Clones share everything.
@@ -56,6 +57,8 @@ pub(crate) struct Shared {
     pub(crate) refusals: Mutex<crate::refusals::Logged>,
     /// The cluster time as of which this node certainly knows every change of a topic.
     pub(crate) topics_confirmed_ms: std::sync::atomic::AtomicI64,
+    /// See [`Streams::compacted_bytes`].
+    pub(crate) compacted_bytes: std::sync::atomic::AtomicU64,
     disk_reads: BlockingWork,
     pub(crate) decompressions: BlockingWork,
 }
@@ -100,6 +103,7 @@ impl Streams {
             wakeups: Wakeups::default(),
             growth: Growth::default(),
             topics_confirmed_ms: 0.into(),
+            compacted_bytes: 0.into(),
             disk_reads: BlockingWork::new(DISK_READS_MAX),
             decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
         }))
@@ -283,6 +287,31 @@ impl Streams {
             recent.insert(server, Instant::now());
         }
         route.reachable.iter().chain(recent.keys()).copied().collect()
+    }
+
+    /// Ends at the first change of the service group's local state after this call; never if the group does not run.
+    pub(crate) fn next_service_change(&self) -> impl Future<Output = ()> + use<> {
+        let mut changed = self.service().and_then(|it| it.revision_changed().ok());
+        changed.iter_mut().for_each(watch::Receiver::mark_unchanged);
+        async move {
+            if let Some(mut changed) = changed
+                && changed.changed().await.is_ok()
+            {
+                return;
+            }
+            std::future::pending().await
+        }
+    }
+
+    /// The node's own access to the service group, for a caller that needs it to run.
+    pub(crate) fn running_service(&self) -> Result<Access, Failure> {
+        self.service().ok_or(Failure::Refused(Refused::UnknownGroup))
+    }
+
+    /// The data groups that this node leads.
+    pub(crate) fn led_groups(&self) -> Vec<GroupId> {
+        let groups = self.stream_groups().unwrap_or_default();
+        groups.data.iter().copied().filter(|group| self.leads(*group)).collect()
     }
 
     /// Runs a read that may wait for the disk.

@@ -135,6 +135,10 @@ calls! {
     21 DeleteRecords 0..=2, 2, delete_records::{DeleteRecordsRequest, DeleteRecordsResponse};
     22 InitProducerId 0..=4, 2, init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
     23 OffsetForLeaderEpoch 2..=4, 4, offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+    24 AddPartitionsToTxn 0..=3, 3, add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+    25 AddOffsetsToTxn 0..=3, 3, add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+    26 EndTxn 0..=3, 3, end_txn::{EndTxnRequest, EndTxnResponse};
+    28 TxnOffsetCommit 0..=3, 3, txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
     29 DescribeAcls 1..=2, 2, describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
     30 CreateAcls 1..=2, 2, create_acls::{CreateAclsRequest, CreateAclsResponse};
     31 DeleteAcls 1..=2, 2, delete_acls::{DeleteAclsRequest, DeleteAclsResponse};
@@ -147,6 +151,8 @@ calls! {
     44 IncrementalAlterConfigs 0..=1, 1, incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
     47 OffsetDelete 0..=0, NEVER, offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
     60 DescribeCluster 0..=1, 0, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
+    65 DescribeTransactions 0..=0, 0, describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
+    66 ListTransactions 0..=0, 0, list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 }
 
 impl From<ApiKey> for ApiVersion {

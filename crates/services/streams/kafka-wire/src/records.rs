@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 pub use builder::{BatchBuilder, Sequence, set_sequence};
 pub use codec::Codec;
-pub use reading::{Records, next_offset, read, split_batch};
+pub use reading::{Records, next_offset, read, split_batch, transaction_of};
 pub use scanning::{Scanned, scan};
 
 /// The length of a batch's header.
@@ -40,7 +40,7 @@ const MAGIC: u8 = 2;
 /// A message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
-    /// Its offset minus the batch's base offset. A [`BatchBuilder`] ignores it.
+    /// Its offset minus the batch's base offset. [`BatchBuilder::push`] ignores it.
     pub offset_delta: i32,
     /// Milliseconds since 1970.
     pub timestamp: i64,

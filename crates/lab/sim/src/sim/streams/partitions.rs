@@ -209,6 +209,9 @@ impl Sim {
 
     /// Compares all partitions of a replica with the reference log.
     pub(crate) fn check_partitions(&mut self, place: StoreIndex, group: GroupId) -> Checked {
+        if group == GroupId::DEFAULT {
+            self.check_compacted(place)?;
+        }
         if !self.streams.partition_logs.contains_key(&group) {
             return Ok(());
         }
@@ -231,6 +234,9 @@ impl Sim {
     pub(crate) fn unfinished_streams(&mut self) -> Result<Option<String>, Violation> {
         if let Some(producer) = self.streams.producers.values().find(|it| !it.is_idle()) {
             return Ok(Some(format!("{producer:?} receives no offsets")));
+        }
+        if let Some(left) = self.unfinished_transactions() {
+            return Ok(Some(left));
         }
         let log = self.partition_log(GroupId::DEFAULT);
         let ends: Vec<i64> = (0..PARTITIONS).map(|it| log.end(shared(it))).collect();

@@ -26,6 +26,8 @@ pub(super) struct Survey {
     pub(super) groups: Vec<pb::ConsumerGroup>,
     /// The groups that have neither members nor a recent commit.
     pub(super) idle_groups: BTreeSet<String>,
+    /// Oldest first.
+    pub(super) transactions: Vec<pb::Transaction>,
     /// Whether there are further groups.
     pub(super) is_truncated: bool,
 }
@@ -151,6 +153,11 @@ impl Survey {
             help,
             u8::from(self.is_truncated || page.wanted != shares),
         );
+        let help = "Transactions that are open, or whose markers are not all written.";
+        page.text.single("synod_streams_transactions", "gauge", help, self.transactions.len());
+        let (help, age_ms) =
+            ("The age of the oldest of them.", self.transactions.first().map_or(0, |it| it.age_ms));
+        page.text.single("synod_streams_oldest_transaction_seconds", "gauge", help, age_ms / 1000);
         page.text.finish()
     }
 

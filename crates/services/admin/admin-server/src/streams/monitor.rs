@@ -4,6 +4,7 @@ use super::count;
 use super::extents::{Extents, Hosts, Wanted};
 use super::metrics::{Replicas, Survey};
 use super::progress::Progress;
+use super::transactions;
 use crate::limits::{POSITIONS_READ_MAX, STREAM_SERIES_SHARED_FOR};
 use crate::monitoring::Recent;
 use futures::future::join_all;
@@ -246,6 +247,7 @@ impl StreamsMonitor {
             topics: topics.iter().map(state).collect(),
             groups: groups.into_iter().map(|group| group.describe(&extents)).collect(),
             idle_groups,
+            transactions: transactions::unfinished(&self.streams, self.hosts.node.clone()).await?,
             is_truncated: read < listed,
         })
     }

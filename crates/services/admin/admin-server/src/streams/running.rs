@@ -29,8 +29,18 @@ impl RunningService for StreamsMonitor {
         others
     }
 
-    /// Its series name topics and need other members, so [`StreamsMonitor::new`] adds them as restricted metrics.
-    fn write_metrics(&self, _: &mut MetricsText) {}
+    /// Its other series name topics or need other members, so [`StreamsMonitor::new`] adds them as restricted metrics.
+    fn write_metrics(&self, text: &mut MetricsText) {
+        if self.streams().service().is_some() {
+            let help = "The most compacted messages in a data group that this member leads.";
+            text.single(
+                "synod_streams_compacted_bytes",
+                "gauge",
+                help,
+                self.streams().compacted_bytes(),
+            );
+        }
+    }
 
     /// Its findings follow from the replicas, and from the problems that it raises when they occur.
     fn report<'a>(&'a self, _: &'a mut ServiceReport) -> BoxFuture<'a, ()> {

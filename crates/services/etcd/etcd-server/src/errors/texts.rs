@@ -65,7 +65,9 @@ pub(super) fn streams_refused(reason: StreamsRefusal) -> Status {
         StreamsRefusal::InvalidTopic
         | StreamsRefusal::InvalidGroup
         | StreamsRefusal::ManageNeedsTopics => Code::InvalidArgument,
-        StreamsRefusal::OldCluster | StreamsRefusal::KeySpace => Code::FailedPrecondition,
+        StreamsRefusal::OldCluster | StreamsRefusal::NoTransactions | StreamsRefusal::KeySpace => {
+            Code::FailedPrecondition
+        }
     };
     status(code, &format!("synod: {reason}"), true)
 }

@@ -213,6 +213,7 @@ const ROUTES: &[Route] = &[
     ("synod.sagas.v1.Sagas/Show", &[("gid", "none")], Login),
     ("synod.sagas.v1.Sagas/Stop", &[("gid", "none")], Root),
     // Nor has it streams. `tests/streams/test_rights.py` covers the rights to topics and consumer groups.
+    ("synod.streams.v1.Streams/AbortTransaction", &[("transactional_id", "none")], Root),
     ("synod.streams.v1.Streams/CreateTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DeleteTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DescribeConsumerGroup", &[("consumer_group", "none")], RootReads),
@@ -220,6 +221,7 @@ const ROUTES: &[Route] = &[
     ("synod.streams.v1.Streams/ListBrokers", &[], Login),
     ("synod.streams.v1.Streams/ListConsumerGroups", &[], Login),
     ("synod.streams.v1.Streams/ListTopics", &[], Login),
+    ("synod.streams.v1.Streams/ListTransactions", &[], Login),
     // `routes/transactions.rs` has the rights in the key spaces of teams.
     (
         "synod.transactions.v1.Transactions/Authenticate",

@@ -145,7 +145,10 @@ impl Coordinator {
             return Err(error);
         }
         // The frequent requests take no time in proportion to the group.
-        let is_frequent = matches!(request, Request::Heartbeat(..) | Request::Commit { .. });
+        let is_frequent = matches!(
+            request,
+            Request::Heartbeat(..) | Request::Commit { .. } | Request::CommitInTransaction { .. }
+        );
         let (claim, space_bytes) = (self.claim, MEMORY_BYTES_MAX.saturating_sub(self.memory_bytes));
         let active = self.active(name);
         if let Err(code) = active.handle(ticket, request, claim, space_bytes, now_ms) {
@@ -277,6 +280,14 @@ impl Active {
                 may_commit(logged, &from, generation)?;
                 // It counts as a heartbeat, if the member is still there.
                 _ = self.group.renew(&from, generation, now_ms);
+                Response::Permit(Permit { claim, header: logged.revision })
+            }
+            Request::CommitInTransaction { from, generation } => {
+                let logged = self.logged.as_ref().ok_or(ErrorCode::ILLEGAL_GENERATION)?;
+                match may_commit(logged, &from, generation) {
+                    Err(ErrorCode::REBALANCE_IN_PROGRESS) => {}
+                    checked => checked?,
+                }
                 Response::Permit(Permit { claim, header: logged.revision })
             }
             Request::Delete => {

@@ -1,14 +1,11 @@
 //! The keys of consumer groups in the service group, and the parts of commands that change them.
 
-pub(super) use crate::service_keys::{RECORD_VERSION, get, put};
+pub(super) use crate::service_keys::{RECORD_VERSION, after, get, page, put, written_at};
 
 use bytes::Bytes;
 use std::fmt;
 use synod_codec::DecodeError;
-use synod_mvcc::{
-    Applied, Compare, CompareOperator, CompareTarget, Delete, KeyRange, KeyValue, Range, ReadError,
-    Reader, Reply, Revision, TxnOperation,
-};
+use synod_mvcc::{Applied, Delete, KeyRange, ReadError, Reply, TxnOperation};
 
 /// The revision of this key identifies the coordinator.
 pub(super) const CLAIM: Bytes = Bytes::from_static(b"c/");
@@ -70,20 +67,6 @@ pub(super) fn offsets(group: &str) -> Bytes {
     [OFFSETS, group.as_bytes(), &[u8::MAX]].concat().into()
 }
 
-/// The first key that follows `key`.
-pub(super) fn after(key: &[u8]) -> Bytes {
-    [key, &[0]].concat().into()
-}
-
-/// The first `limit` keys of a range; all if it is 0.
-pub(super) fn page(
-    state: &Reader,
-    range: KeyRange,
-    limit: u64,
-) -> Result<Vec<KeyValue>, ReadError> {
-    Ok(state.page(&Range { limit, ..Range::of(range) }, usize::MAX)?.keys)
-}
-
 /// Checks the version of a value, and returns its fields.
 pub(super) fn fields(value: Bytes) -> Result<synod_codec::Reader, DecodeError> {
     let mut fields = synod_codec::Reader::new(value);
@@ -106,9 +89,4 @@ pub(super) fn int32(fields: &mut synod_codec::Reader) -> Result<i32, DecodeError
 
 pub(super) fn delete(range: KeyRange) -> TxnOperation {
     TxnOperation::Delete(Delete { range, want_previous: false })
-}
-
-pub(super) fn written_at(key: Bytes, revision: Revision) -> Compare {
-    let target = CompareTarget::Mod(revision);
-    Compare { range: KeyRange::single(key), operator: CompareOperator::Equal, target }
 }

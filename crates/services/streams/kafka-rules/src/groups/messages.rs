@@ -53,6 +53,13 @@ pub enum Request {
         /// The command of an earlier permit had no effect.
         is_retry: bool,
     },
+    /// The same for a member whose offsets join a transaction. As in Kafka, it need not have its assignment yet.
+    CommitInTransaction {
+        /// The sender.
+        from: Identity,
+        /// Its generation.
+        generation: i32,
+    },
     /// Deletes an empty group with its offsets.
     Delete,
 }

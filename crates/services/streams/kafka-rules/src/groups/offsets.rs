@@ -1,13 +1,15 @@
 //! Committed offsets: one key for each group and partition.
 
-use super::Record;
 use super::keys::{self, RECORD_VERSION, Unreadable};
 use super::limits::COMMAND_BYTES_MAX;
+use super::{Header, Record};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_codec::{DecodeError, Writer};
-use synod_mvcc::{Command, Compare, KeyRange, KeyValue, Reader, Revision, Txn, TxnOperation};
-use synod_partitions::TopicId;
+use synod_mvcc::{
+    Command, Compare, KeyRange, KeyValue, ReadError, Reader, Revision, Txn, TxnOperation,
+};
+use synod_partitions::{PartitionId, TopicId};
 
 /// The length of what follows the group in a key: the topic's id and the partition.
 pub(super) const TOPIC_BYTES: usize = 16;
@@ -53,14 +55,39 @@ impl Permit {
             .iter()
             .map(|it| (key(&prefix, it.topic, it.partition), it.committed.encode()))
             .collect();
-        let compares = [
-            keys::written_at(keys::CLAIM, self.claim),
-            keys::written_at(keys::header(group), self.header),
-        ];
         let puts =
             values.into_iter().map(|(key, value)| (key.len() + value.len(), keys::put(key, value)));
-        commands(&compares, puts.collect())
+        commands(&self.compares(group), puts.collect())
     }
+
+    pub(crate) fn compares(&self, group: &str) -> [Compare; 2] {
+        [
+            keys::written_at(keys::CLAIM, self.claim),
+            keys::written_at(keys::header(group), self.header),
+        ]
+    }
+
+    /// Whether its compares hold in `state`.
+    pub(crate) fn holds(&self, state: &Reader, group: &str) -> Result<bool, ReadError> {
+        let revision = |key| Ok::<_, ReadError>(keys::get(state, key)?.map(|it| it.mod_revision));
+        Ok(revision(keys::CLAIM)? == Some(self.claim)
+            && revision(keys::header(group))? == Some(self.header))
+    }
+}
+
+/// The operations that write offsets without a permit, and create their group if it does not exist.
+pub(crate) fn publish<'a>(
+    group: &str,
+    offsets: impl Iterator<Item = (&'a PartitionId, &'a Committed)>,
+) -> Vec<TxnOperation> {
+    let prefix = keys::offsets(group);
+    let create = Txn {
+        compares: vec![keys::written_at(keys::header(group), Revision(0))],
+        success: vec![keys::put(keys::header(group), Header::default().encode())],
+        failure: Vec::new(),
+    };
+    let puts = offsets.map(|(id, it)| keys::put(key(&prefix, id.topic, id.index), it.encode()));
+    puts.chain([TxnOperation::Txn(create)]).collect()
 }
 
 /// The commands that delete offsets, unless the group has changed since `record` was read.
@@ -151,14 +178,14 @@ pub(super) fn partition_of(key: &[u8]) -> Result<(TopicId, u32), DecodeError> {
 }
 
 impl Committed {
-    pub(super) fn encode(&self) -> Bytes {
+    pub(crate) fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         out.u8(RECORD_VERSION).signed(self.offset).signed(self.leader_epoch.into());
         out.string(&self.metadata).signed(self.time_ms);
         out.into_bytes()
     }
 
-    pub(super) fn decode(value: Bytes) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(value: Bytes) -> Result<Self, DecodeError> {
         let fields = &mut keys::fields(value)?;
         Ok(Self {
             offset: fields.signed()?,

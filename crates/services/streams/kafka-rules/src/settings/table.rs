@@ -26,6 +26,11 @@ pub(super) const GZIP_LEVEL: Setting =
     setting("compression.gzip.level", "-1", Values::Int(-1, 9), "compression.gzip.level");
 pub(super) const CODEC: Setting =
     setting("compression.type", "producer", CODECS, "compression.type");
+pub(super) const TOMBSTONE_MS: Setting =
+    setting("delete.retention.ms", "86400000", Values::Long(0), "log.cleaner.delete.retention.ms");
+pub(super) const DIRTY_RATIO: Setting =
+    setting("min.cleanable.dirty.ratio", "0.5", Values::Ratio, "log.cleaner.min.cleanable.ratio");
+pub(super) const SEGMENT_MS: Setting = setting("segment.ms", "604800000", Values::Long(1), "");
 pub(super) const COMPACTION_LAG_MAX: Setting =
     setting("max.compaction.lag.ms", NEVER, Values::Long(1), "log.cleaner.max.compaction.lag.ms");
 pub(super) const RECORD_BYTES: Setting = setting(
@@ -72,7 +77,7 @@ pub const SETTINGS: [Setting; 37] = [
     setting("compression.lz4.level", "9", Values::Int(1, 17), "compression.lz4.level"),
     CODEC,
     setting("compression.zstd.level", "3", Values::Int(-131_072, 22), "compression.zstd.level"),
-    setting("delete.retention.ms", "86400000", Values::Long(0), "log.cleaner.delete.retention.ms"),
+    TOMBSTONE_MS,
     setting("errors.deadletterqueue.group.enable", "false", Values::Boolean, ""),
     setting("file.delete.delay.ms", "60000", Values::Long(0), "log.segment.delete.delay.ms"),
     setting("flush.messages", NEVER, Values::Long(1), "log.flush.interval.messages"),
@@ -88,7 +93,7 @@ pub const SETTINGS: [Setting; 37] = [
     AHEAD_MS,
     BEHIND_MS,
     TIMESTAMP_TYPE,
-    setting("min.cleanable.dirty.ratio", "0.5", Values::Ratio, "log.cleaner.min.cleanable.ratio"),
+    DIRTY_RATIO,
     COMPACTION_LAG_MIN,
     REPLICAS_MIN,
     setting("preallocate", "false", Values::Boolean, "log.preallocate"),
@@ -102,7 +107,7 @@ pub const SETTINGS: [Setting; 37] = [
     setting("segment.bytes", "1073741824", int(1 << 20), "log.segment.bytes"),
     setting("segment.index.bytes", "10485760", int(4), "log.index.size.max.bytes"),
     setting("segment.jitter.ms", "0", Values::Long(0), ""),
-    setting("segment.ms", "604800000", Values::Long(1), ""),
+    SEGMENT_MS,
     setting(
         "unclean.leader.election.enable",
         "false",

@@ -10,6 +10,7 @@ use synod_access::{Failure, Refused};
 use synod_auth::Need;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::groups::OffsetRetention;
+use synod_kafka_rules::limits::{TRANSACTION_TIMEOUT_MS_MAX, TRANSACTIONAL_ID_IDLE_MS};
 use synod_kafka_rules::settings::{SETTINGS, Type};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::describe_configs::{
@@ -61,6 +62,8 @@ fn read_only(call: &Call, id: String) -> Vec<Described> {
         ("node.id", Type::Int, id),
         ("num.partitions", Type::Int, options.num_partitions.to_string()),
         ("offsets.topic.replication.factor", Type::Int, replicas),
+        ("transaction.max.timeout.ms", Type::Int, TRANSACTION_TIMEOUT_MS_MAX.to_string()),
+        ("transactional.id.expiration.ms", Type::Int, TRANSACTIONAL_ID_IDLE_MS.to_string()),
     ];
     let own = own.map(|(name, kind, value)| (name, kind, vec![(value, STATIC)]));
     let defaults = SETTINGS.iter().filter_map(|it| {

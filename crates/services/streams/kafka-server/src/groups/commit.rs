@@ -9,8 +9,8 @@ use synod_kafka_rules::groups::{
 };
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse,
-    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 use synod_mvcc::Command;
 use synod_partitions::TopicId;
@@ -21,39 +21,74 @@ const ATTEMPTS_MAX: usize = 8;
 /// A topic's id and the number of its partitions.
 pub(super) type Found = Result<(TopicId, usize), ErrorCode>;
 
+/// The offsets of a request, after the checks of each.
+pub(crate) struct Checked {
+    /// Those that have passed.
+    pub(crate) offsets: Vec<Offset>,
+    /// The rights that they need.
+    pub(crate) needs: Vec<Need>,
+    topics: Vec<OffsetCommitResponseTopic>,
+}
+
+impl Checked {
+    /// If the request is not `allowed`, all offsets have that code.
+    pub(crate) async fn of(
+        call: &Call,
+        group: &str,
+        topics: Vec<OffsetCommitRequestTopic>,
+        allowed: Result<(), ErrorCode>,
+    ) -> Self {
+        let allowed =
+            if allowed.is_ok() { require(call, group, GroupUse::Use).await } else { allowed };
+        let needs = vec![Need::consumer_group(group, GroupUse::Use)];
+        let mut checked = Self { offsets: Vec::new(), needs, topics: Vec::new() };
+        let (mut is_current, time_ms) =
+            (false, call.streams.clock().stamp_ms().await.cast_signed());
+        for topic in topics {
+            let found = match allowed {
+                Ok(()) => {
+                    readable_topic(call, &topic.name, &topic.partitions, &mut is_current).await
+                }
+                Err(code) => Err(code),
+            };
+            checked.needs.extend(found.map(|_| Need::topic(&topic.name, TopicUse::Read)));
+            let partitions = topic.partitions.into_iter().map(|partition| {
+                let partition_index = partition.partition_index;
+                let taken = offset(found, partition, time_ms).map(|it| checked.offsets.push(it));
+                let error_code = taken.err().unwrap_or(ErrorCode::NONE);
+                OffsetCommitResponsePartition { partition_index, error_code }
+            });
+            let partitions = partitions.collect();
+            checked.topics.push(OffsetCommitResponseTopic { partitions, name: topic.name });
+        }
+        checked
+    }
+
+    /// The codes of all offsets, given the result of writing those that have passed.
+    pub(crate) fn respond(
+        mut self,
+        written: Result<(), ErrorCode>,
+    ) -> Vec<OffsetCommitResponseTopic> {
+        let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        let code = written.err().unwrap_or(ErrorCode::NONE);
+        partitions.filter(|it| it.error_code.is_ok()).for_each(|it| it.error_code = code);
+        self.topics
+    }
+}
+
 pub(crate) async fn offset_commit(
     call: &Call,
     request: OffsetCommitRequest,
 ) -> OffsetCommitResponse {
     let group = &request.group_id;
-    let allowed = require(call, group, GroupUse::Use).await;
-    let (mut needs, mut offsets) = (vec![Need::consumer_group(group, GroupUse::Use)], Vec::new());
-    let (mut topics, mut is_current, time_ms) =
-        (Vec::new(), false, call.streams.clock().stamp_ms().await.cast_signed());
-    for topic in request.topics {
-        let found = match allowed {
-            Ok(()) => readable_topic(call, &topic.name, &topic.partitions, &mut is_current).await,
-            Err(code) => Err(code),
-        };
-        needs.extend(found.map(|_| Need::topic(&topic.name, TopicUse::Read)));
-        let partitions = topic.partitions.into_iter().map(|partition| {
-            let partition_index = partition.partition_index;
-            let taken = offset(found, partition, time_ms).map(|it| offsets.push(it));
-            let error_code = taken.err().unwrap_or(ErrorCode::NONE);
-            OffsetCommitResponsePartition { partition_index, error_code }
-        });
-        topics
-            .push(OffsetCommitResponseTopic { partitions: partitions.collect(), name: topic.name });
-    }
+    let checked = Checked::of(call, group, request.topics, Ok(())).await;
     let from = Identity { member: request.member_id, instance: request.group_instance_id };
-    let generation = request.generation_id_or_member_epoch;
-    if !offsets.is_empty()
-        && let Err(code) = commit(call, group, (&from, generation), &needs, &offsets).await
-    {
-        let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-        partitions.filter(|it| it.error_code.is_ok()).for_each(|it| it.error_code = code);
-    }
-    OffsetCommitResponse { topics, ..Default::default() }
+    let claims = (&from, request.generation_id_or_member_epoch);
+    let written = match checked.offsets.is_empty() {
+        true => Ok(()),
+        false => commit(call, group, claims, &checked.needs, &checked.offsets).await,
+    };
+    OffsetCommitResponse { topics: checked.respond(written), ..Default::default() }
 }
 
 /// Looks a topic up. Before it says that the topic or a partition is missing, it linearizes, unless that `is_current`.

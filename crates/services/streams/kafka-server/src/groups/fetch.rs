@@ -6,6 +6,7 @@ use crate::Call;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::{GroupUse, Need, TopicUse};
 use synod_kafka_rules::groups::{self, Committed, is_valid_name};
+use synod_kafka_rules::transactions::pending_offsets;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::offset_fetch::{
     OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup,
@@ -13,6 +14,7 @@ use synod_kafka_wire::offset_fetch::{
     OffsetFetchResponseTopics,
 };
 use synod_mvcc::Reader;
+use synod_partitions::PartitionId;
 use tokio::task::consume_budget;
 
 /// The first version with an error for the whole group.
@@ -26,6 +28,7 @@ type Wanted = BTreeMap<String, BTreeSet<i32>>;
 pub(crate) async fn offset_fetch(call: &Call, request: OffsetFetchRequest) -> OffsetFetchResponse {
     let is_here = call.streams.coordinates();
     let state = if is_here { current_state(call).await } else { Err(ErrorCode::NOT_COORDINATOR) };
+    let state = (state, request.require_stable);
     if call.header.version >= BATCHED_FROM {
         let (mut groups, mut seen) = (Vec::new(), BTreeSet::new());
         for group in request.groups.into_iter().filter(|it| seen.insert(it.group_id.clone())) {
@@ -61,7 +64,7 @@ fn wanted(topics: impl Iterator<Item = (String, Vec<i32>)>) -> Wanted {
 
 async fn fetch(
     call: &Call,
-    state: &Result<Reader, ErrorCode>,
+    (state, requires_stable): &(Result<Reader, ErrorCode>, bool),
     group: &str,
     wanted: Option<&Wanted>,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
@@ -71,7 +74,10 @@ async fn fetch(
         return Err(ErrorCode::INVALID_GROUP_ID);
     }
     consume_budget().await;
-    let Some(wanted) = wanted else { return all(call, state, group) };
+    let pending =
+        if *requires_stable { pending_offsets(state, group) } else { Ok(BTreeSet::new()) };
+    let pending = pending.map_err(|it| unreadable(group, &it.into()))?;
+    let Some(wanted) = wanted else { return all(call, state, group, &pending) };
     let mut topics = Vec::new();
     for (name, indexes) in wanted {
         match require_topic(call, name, TopicUse::See).await {
@@ -84,6 +90,10 @@ async fn fetch(
         let (found, mut partitions) = (topic(call, name), Vec::new());
         for index in indexes {
             let committed = match partition(found, *index) {
+                Ok((topic, at)) if pending.contains(&PartitionId { topic, index: at }) => {
+                    partitions.push(unstable(*index));
+                    continue;
+                }
                 Ok((topic, partition)) => groups::offset(state, group, topic, partition),
                 Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(None),
                 Err(code) => return Err(code),
@@ -101,13 +111,18 @@ fn all(
     call: &Call,
     state: &Reader,
     group: &str,
+    pending: &BTreeSet<PartitionId>,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     let known = call.streams.topics().map_err(|it| code_of(&it))?;
     let offsets = groups::offsets(state, group).map_err(|it| unreadable(group, &it))?;
     let topics = offsets.chunk_by(|one, other| one.topic == other.topic).filter_map(|offsets| {
         let name = known.by_id(offsets[0].topic)?.name.clone();
-        let partitions =
-            offsets.iter().map(|it| of(it.partition.cast_signed(), Some(it.committed.clone())));
+        let partitions = offsets.iter().map(|it| {
+            match pending.contains(&PartitionId { topic: it.topic, index: it.partition }) {
+                true => unstable(it.partition.cast_signed()),
+                false => of(it.partition.cast_signed(), Some(it.committed.clone())),
+            }
+        });
         let is_visible = call.access.allows(&Need::topic(&name, TopicUse::See));
         is_visible.then(|| OffsetFetchResponseTopics { name, partitions: partitions.collect() })
     });
@@ -125,6 +140,14 @@ fn of(partition_index: i32, committed: Option<Committed>) -> OffsetFetchResponse
         committed_leader_epoch: leader_epoch,
         metadata: Some(metadata),
         error_code: ErrorCode::NONE,
+    }
+}
+
+/// For a partition whose offset an open transaction may change. The client asks again.
+fn unstable(index: i32) -> OffsetFetchResponsePartitions {
+    OffsetFetchResponsePartitions {
+        error_code: ErrorCode::UNSTABLE_OFFSET_COMMIT,
+        ..of(index, None)
     }
 }
 

@@ -29,13 +29,21 @@ pub struct BatchBuilder {
     /// Room for the header, then the records.
     bytes: Vec<u8>,
     count: i32,
+    /// The offset of the next record, relative to the first one.
+    next_delta: i32,
     first_timestamp: i64,
     max_timestamp: i64,
 }
 
 impl Default for BatchBuilder {
     fn default() -> Self {
-        Self { bytes: vec![0; HEADER_BYTES], count: 0, first_timestamp: -1, max_timestamp: -1 }
+        Self {
+            bytes: vec![0; HEADER_BYTES],
+            count: 0,
+            next_delta: 0,
+            first_timestamp: -1,
+            max_timestamp: -1,
+        }
     }
 }
 
@@ -60,6 +68,12 @@ impl BatchBuilder {
 
     /// Adds a record at the next offset.
     pub fn push(&mut self, record: &Record) {
+        self.push_at(self.next_delta, record);
+    }
+
+    /// Adds a record after a gap. The first one has the delta 0, and later ones ascend.
+    pub fn push_at(&mut self, offset_delta: i32, record: &Record) {
+        self.next_delta = offset_delta;
         if self.count == 0 {
             (self.first_timestamp, self.max_timestamp) = (record.timestamp, record.timestamp);
         }
@@ -69,7 +83,7 @@ impl BatchBuilder {
         put_varint(out, signed(length));
         out.put_u8(0);
         put_varint(out, time);
-        put_varint(out, self.count.into());
+        put_varint(out, offset_delta.into());
         put_nullable(out, record.key.as_ref());
         put_nullable(out, record.value.as_ref());
         put_varint(out, signed(record.headers.len()));
@@ -77,7 +91,7 @@ impl BatchBuilder {
             put_nullable(out, Some(&header.key));
             put_nullable(out, header.value.as_ref());
         }
-        self.count += 1;
+        (self.count, self.next_delta) = (self.count + 1, offset_delta + 1);
     }
 
     fn timestamp_delta(&self, record: &Record) -> i64 {
@@ -88,7 +102,7 @@ impl BatchBuilder {
         let field = |bytes: Option<&Bytes>| nullable_bytes(bytes.map(Bytes::len));
         let headers = record.headers.iter().map(|h| field(Some(&h.key)) + field(h.value.as_ref()));
         1 + varint_bytes(self.timestamp_delta(record))
-            + varint_bytes(self.count.into())
+            + varint_bytes(self.next_delta.into())
             + field(record.key.as_ref())
             + field(record.value.as_ref())
             + varint_bytes(signed(record.headers.len()))
@@ -114,7 +128,7 @@ impl BatchBuilder {
         header.put_u8(MAGIC);
         header.put_u32(0);
         header.put_i16(codec as i16);
-        header.put_i32(self.count - 1);
+        header.put_i32(self.next_delta - 1);
         header.put_i64(self.first_timestamp);
         header.put_i64(self.max_timestamp);
         (&mut batch[COUNT_AT..]).put_i32(self.count);

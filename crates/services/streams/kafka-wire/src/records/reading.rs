@@ -5,12 +5,13 @@ use bytes::{Buf, Bytes};
 use super::{
     ATTRIBUTES_AT, BadBatch, CHECKSUM_AT, COUNT_AT, Codec, FIRST_TIMESTAMP_AT, HEADER_BYTES,
     Header, LAST_DELTA_AT, LEADER_EPOCH_AT, LENGTH_AT, MAGIC, MAGIC_AT, MAX_HEADERS,
-    MAX_TIMESTAMP_AT, Record,
+    MAX_TIMESTAMP_AT, PRODUCER_AT, Record,
 };
 
 // Bits of the attributes' low byte.
 const CODEC_BITS: u8 = 0b111;
 const LOG_APPEND_TIME: u8 = 1 << 3;
+const TRANSACTIONAL: u8 = 1 << 4;
 const CONTROL: u8 = 1 << 5;
 
 /// Takes the first batch from the records of a Fetch response. `None` if they hold no whole batch:
@@ -38,6 +39,15 @@ pub fn next_offset(batch: &[u8]) -> Result<i64, BadBatch> {
     }
     let last_delta = i64::from((&batch[LAST_DELTA_AT..]).get_i32());
     Ok((&batch[..]).get_i64().saturating_add(last_delta + 1))
+}
+
+/// Returns the producer of a transactional batch, and whether the batch is the marker that ends the transaction.
+#[must_use]
+pub fn transaction_of(batch: &[u8]) -> Option<(i64, bool)> {
+    let header = batch.get(..HEADER_BYTES)?;
+    let attributes = header[ATTRIBUTES_AT + 1];
+    (attributes & TRANSACTIONAL != 0)
+        .then(|| ((&header[PRODUCER_AT..]).get_i64(), attributes & CONTROL != 0))
 }
 
 /// Verifies one whole batch and decompresses its records, to at most `max_bytes`. Records that are
@@ -106,6 +116,12 @@ pub struct Records {
 }
 
 impl Records {
+    /// How the records were compressed.
+    #[must_use]
+    pub fn codec(&self) -> Codec {
+        self.fields.codec
+    }
+
     fn record(&mut self) -> Option<Record> {
         self.left = self.left.checked_sub(1)?;
         let mut body = nullable(&mut self.rest).ok()??;

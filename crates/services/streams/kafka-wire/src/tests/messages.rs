@@ -119,6 +119,10 @@ agree! {
     DeleteRecords delete_records DeleteRecordsRequest DeleteRecordsResponse
     InitProducerId init_producer_id InitProducerIdRequest InitProducerIdResponse
     OffsetForLeaderEpoch offset_for_leader_epoch OffsetForLeaderEpochRequest OffsetForLeaderEpochResponse
+    AddPartitionsToTxn add_partitions_to_txn AddPartitionsToTxnRequest AddPartitionsToTxnResponse
+    AddOffsetsToTxn add_offsets_to_txn AddOffsetsToTxnRequest AddOffsetsToTxnResponse
+    EndTxn end_txn EndTxnRequest EndTxnResponse
+    TxnOffsetCommit txn_offset_commit TxnOffsetCommitRequest TxnOffsetCommitResponse
     DescribeAcls describe_acls DescribeAclsRequest DescribeAclsResponse
     CreateAcls create_acls CreateAclsRequest CreateAclsResponse
     DeleteAcls delete_acls DeleteAclsRequest DeleteAclsResponse
@@ -131,6 +135,8 @@ agree! {
     IncrementalAlterConfigs incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse
     OffsetDelete offset_delete OffsetDeleteRequest OffsetDeleteResponse
     DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse
+    DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse
+    ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse
 }
 
 #[test]

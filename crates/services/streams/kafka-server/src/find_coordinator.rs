@@ -1,7 +1,7 @@
 //! `FindCoordinator`.
 
-use super::require;
-use crate::Call;
+use crate::transactions::NO_TRANSACTIONS;
+use crate::{Call, groups, transactions};
 use synod_auth::GroupUse;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::find_coordinator::{
@@ -14,9 +14,6 @@ const TRANSACTION: i8 = 1;
 /// The first version with several keys.
 const BATCHED_FROM: i16 = 4;
 
-pub(crate) const NO_TRANSACTIONS: &str = "Synod does not support Kafka's transactions. Remove transactional.id \
-    from the producer's settings; idempotent producers (enable.idempotence) are supported.";
-
 pub(crate) async fn find_coordinator(
     call: &Call,
     request: FindCoordinatorRequest,
@@ -26,8 +23,13 @@ pub(crate) async fn find_coordinator(
     let found = locate(call, request.key_type).await;
     let mut coordinators = Vec::new();
     for key in keys {
-        let is_group = request.key_type == GROUP;
-        let allowed = if is_group { require(call, &key, GroupUse::See).await } else { Ok(()) };
+        let allowed = match request.key_type {
+            GROUP => groups::require(call, &key, GroupUse::See).await,
+            TRANSACTION if call.streams.has_version_4() => {
+                transactions::require(call, &key, GroupUse::See).await
+            }
+            _ => Ok(()),
+        };
         let coordinator = allowed.map_or_else(|code| failed(code, None), |()| found.clone());
         coordinators.push(Coordinator { key, ..coordinator });
     }
@@ -47,8 +49,16 @@ pub(crate) async fn find_coordinator(
 }
 
 async fn locate(call: &Call, key_type: i8) -> Coordinator {
+    let is_too_early = key_type == TRANSACTION && !call.streams.has_version_4();
     match key_type {
-        GROUP => match call.coordinator().await {
+        // Java shows the text of any final error but a missing right. librdkafka, which uses version 2, retries on any other.
+        _ if is_too_early && call.header.version >= BATCHED_FROM => {
+            failed(ErrorCode::UNSUPPORTED_VERSION, Some(NO_TRANSACTIONS))
+        }
+        _ if is_too_early => {
+            failed(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Some(NO_TRANSACTIONS))
+        }
+        GROUP | TRANSACTION => match call.coordinator().await {
             Some(broker) => Coordinator {
                 node_id: broker.id,
                 host: broker.host,
@@ -57,14 +67,10 @@ async fn locate(call: &Call, key_type: i8) -> Coordinator {
             },
             None => failed(ErrorCode::COORDINATOR_NOT_AVAILABLE, None),
         },
-        // Java shows the text of any final error but a missing right. librdkafka, which uses version 2, retries on any other.
-        TRANSACTION if call.header.version >= BATCHED_FROM => {
-            failed(ErrorCode::UNSUPPORTED_VERSION, Some(NO_TRANSACTIONS))
-        }
-        TRANSACTION => {
-            failed(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Some(NO_TRANSACTIONS))
-        }
-        _ => failed(ErrorCode::INVALID_REQUEST, Some("Only consumer groups have a coordinator.")),
+        _ => failed(
+            ErrorCode::INVALID_REQUEST,
+            Some("Only consumer groups and transactional ids have a coordinator."),
+        ),
     }
 }
 

@@ -1,0 +1,204 @@
+//! The decisions on transactions. One key space stands for the service group and a data group.
+
+use super::{FIRST, GROUPS, Space};
+use crate::groups::{self, Committed, Offset};
+use crate::transactions::{
+    self, Ending, Holder, Request, Step, TransactionalId, decide, pending_offsets,
+};
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{Append, Command, KeyRange, PartitionCommand, Put, Range};
+use synod_partitions::{BatchRecipe, Sequence};
+
+impl Space {
+    /// A request that has to wait gets the code of one that has waited for too long.
+    fn ask(&mut self, request: Request) -> Result<Holder, ErrorCode> {
+        match decide(&self.0.reader(), "x", &request, 5).unwrap() {
+            Step::Propose(command, holder) => Ok(holder).inspect(|_| assert!(self.apply(&command))),
+            Step::Wait => Err(ErrorCode::CONCURRENT_TRANSACTIONS),
+            Step::Done(result) => result,
+        }
+    }
+
+    fn init(&mut self, current: Option<Holder>) -> Result<Holder, ErrorCode> {
+        let unused_producer = self.0.reader().revision().0;
+        self.ask(Request::Init { timeout_ms: 100, current, unused_producer })
+    }
+
+    fn id(&self) -> TransactionalId {
+        TransactionalId::read(&self.0.reader(), "x").unwrap().unwrap()
+    }
+
+    /// Begins a transaction with a message and the offset 7.
+    fn begin(&mut self, holder: Holder, first: i32) {
+        self.ask(Request::AddPartitions(holder, vec![(FIRST, GROUPS[0])])).unwrap();
+        let sequence = Some(Sequence { producer: holder.producer, epoch: holder.epoch, first });
+        let batches = vec![(
+            FIRST,
+            BatchRecipe { records: 1, timestamp_ms: 1, sequence, body: b"" }
+                .batch()
+                .transactional(),
+        )];
+        let transactions = vec![TransactionalId::admit(Some(&self.id()), holder, FIRST).unwrap()];
+        self.apply(&PartitionCommand::Append(Append { time_ms: 1, batches, transactions }).into());
+        self.ask(Request::AddGroup(holder, "g".into())).unwrap();
+        self.ask(Request::AddOffsets(holder, "g".into(), vec![offset(0)], None)).unwrap();
+    }
+
+    fn write_markers(&mut self) {
+        let endings = Ending::next_in(&self.0.reader(), GROUPS[0]).unwrap();
+        let markers = endings.iter().map(|it| it.marker.clone()).collect();
+        self.apply(&PartitionCommand::EndTransactions { time_ms: 1, markers }.into());
+        self.apply(&Ending::finish(&endings));
+    }
+
+    /// The last stable offset, the group's offset, and whether one is pending.
+    fn visible(&self) -> (i64, Option<i64>, bool) {
+        let state = self.0.reader();
+        let offset = groups::offset(&state, "g", FIRST.topic, 0).unwrap().map(|it| it.offset);
+        (
+            state.partition(FIRST).unwrap().stable_end(),
+            offset,
+            pending_offsets(&state, "g").unwrap().contains(&FIRST),
+        )
+    }
+}
+
+fn offset(partition: u32) -> Offset {
+    Offset {
+        topic: FIRST.topic,
+        partition,
+        committed: Committed { offset: 7, ..Committed::default() },
+    }
+}
+
+#[test]
+fn only_a_commit_publishes_offsets_and_the_next_transaction_waits_for_the_markers() {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    assert_eq!(space.ask(Request::End(holder, true)), Err(ErrorCode::INVALID_TXN_STATE));
+    for (first, commits, after) in [(0, false, (2, None, false)), (1, true, (4, Some(7), false))] {
+        space.begin(holder, first);
+        assert_eq!(space.visible(), (after.0 - 2, None, true));
+        let ends = [commits, commits, !commits].map(|it| space.ask(Request::End(holder, it)));
+        assert_eq!(ends, [Ok(holder), Ok(holder), Err(ErrorCode::INVALID_TXN_STATE)]);
+        assert_eq!(
+            space.ask(Request::AddGroup(holder, "g".into())),
+            Err(ErrorCode::CONCURRENT_TRANSACTIONS)
+        );
+        space.write_markers();
+        assert_eq!(space.visible(), after);
+    }
+    assert_eq!(
+        groups::list(&space.0.reader()).unwrap().len(),
+        1,
+        "the commit has created the group"
+    );
+}
+
+#[test]
+fn a_new_producer_or_a_timeout_aborts_and_fences() {
+    let mut space = Space::new();
+    let old = space.init(None).unwrap();
+    space.begin(old, 0);
+    let new = space.init(None).unwrap();
+    assert_eq!(space.ask(Request::End(old, true)), Err(ErrorCode::PRODUCER_FENCED));
+    assert_eq!(space.init(Some(old)), Err(ErrorCode::PRODUCER_FENCED));
+    assert_eq!(
+        space.ask(Request::End(Holder { producer: 99, ..new }, true)),
+        Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING)
+    );
+    space.write_markers();
+    space.begin(new, 0);
+    assert_eq!([105, 106, -96].map(|it| space.id().is_overdue(it)), [false, true, true]);
+    assert!(space.apply(&space.id().abort(106).unwrap()));
+    assert_eq!(space.ask(Request::End(new, true)), Err(ErrorCode::PRODUCER_FENCED));
+    space.write_markers();
+    assert_eq!(space.visible(), (4, None, false));
+}
+
+#[test]
+fn a_request_for_an_epoch_can_be_repeated_also_when_the_epochs_are_used_up() {
+    let mut space = Space::new();
+    let (first, mut holder) = space.init(None).map(|it| (it, it)).unwrap();
+    while holder.producer == first.producer {
+        let next = space.init(Some(holder)).unwrap();
+        assert_eq!(space.init(Some(holder)), Ok(next));
+        holder = next;
+    }
+    assert_eq!(holder.epoch, 0);
+}
+
+#[test]
+fn a_backup_holds_commits_back_and_its_restore_finishes_or_aborts_each_transaction() {
+    for commits_first in [false, true] {
+        let mut space = Space::new();
+        let holder = space.init(None).unwrap();
+        space.begin(holder, 0);
+        let Ok(Step::Propose(commit, _)) =
+            decide(&space.0.reader(), "x", &Request::End(holder, true), 5)
+        else {
+            panic!()
+        };
+        assert!(!commits_first || space.apply(&commit));
+        space.apply(&Command::Put(Put { key: "h/1".into(), ..Put::default() }));
+        assert!(!space.apply(&commit));
+        assert_eq!(space.ask(Request::End(holder, true)).is_ok(), commits_first);
+        let orphans =
+            |space: &Space| transactions::orphans(&space.0.reader(), &space.0.reader()).unwrap();
+        assert_eq!(orphans(&space), []);
+        space.apply(&transactions::after_restore());
+        let markers = orphans(&space);
+        assert_eq!(markers.is_empty(), commits_first);
+        space.apply(&PartitionCommand::EndTransactions { time_ms: 1, markers }.into());
+        space.write_markers();
+        assert_eq!(space.visible(), (2, commits_first.then_some(7), false));
+        assert_eq!(
+            space.0.reader().aborted_transactions(FIRST, 0..2).unwrap().is_empty(),
+            commits_first
+        );
+    }
+}
+
+#[test]
+fn limits_hold_and_idle_ids_expire() {
+    let mut space = Space::new();
+    let init = |timeout_ms| Request::Init { timeout_ms, current: None, unused_producer: 1 };
+    assert_eq!(
+        [0, 900_001].map(|it| space.ask(init(it))),
+        [Err(ErrorCode::INVALID_TRANSACTION_TIMEOUT); 2]
+    );
+    let holder = space.init(None).unwrap();
+    let add =
+        |count| Request::AddOffsets(holder, "g".into(), (0..count).map(offset).collect(), None);
+    assert_eq!(space.ask(add(1)), Err(ErrorCode::INVALID_TXN_STATE));
+    space.begin(holder, 0);
+    assert_eq!(
+        [20_000, 15_000].map(|it| space.ask(add(it))),
+        [Err(ErrorCode::INVALID_COMMIT_OFFSET_SIZE), Ok(holder)]
+    );
+    let week_ms = 7 * 24 * 3_600_000;
+    assert_eq!(transactions::expired(&[space.id()], 2 * week_ms), None, "it is open");
+    space.ask(Request::End(holder, false)).unwrap();
+    assert_eq!(transactions::expired(&[space.id()], week_ms), None);
+    space.apply(&transactions::expired(&[space.id()], week_ms + 6).unwrap());
+    space.write_markers();
+    assert_eq!(space.0.reader().range(&Range::of(KeyRange::all())).unwrap().keys, []);
+}
+
+#[test]
+fn records_keep_their_format() {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    let stored = |space: &Space| {
+        let keys = space.0.reader().range(&Range::of(KeyRange::all())).unwrap().keys;
+        let lines = keys
+            .iter()
+            .map(|it| format!("{} {}\n", it.key.escape_ascii(), it.value.escape_ascii()));
+        lines.collect::<String>().replace(&FIRST.topic.0.escape_ascii().to_string(), "TOPIC")
+    };
+    space.begin(holder, 0);
+    let open = stored(&space);
+    space.ask(Request::End(holder, false)).unwrap();
+    let sample = open + &stored(&space);
+    assert!(sample == include_str!("transactions.golden"), "\n{sample}");
+}
