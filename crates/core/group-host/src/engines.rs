@@ -152,6 +152,11 @@ impl Engines {
         self.lock().may_have_blobs = true;
     }
 
+    /// Lets all engines keep messages in extents, and convert those that they have. The cluster's version must be 4 or more.
+    pub fn allow_extents(&self) {
+        self.options.allow_extents();
+    }
+
     /// Tells which groups belong to streams, before their engines are opened.
     ///
     /// They are paced as one. A producer's appends are small or large as they happen to be batched, and its groups would

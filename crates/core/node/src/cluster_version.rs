@@ -51,6 +51,7 @@ pub enum ClusterVersion {
     /// - The record of the cluster time in group 0 (`time.rs`), and the command that rewinds times of arrival.
     /// - `GroupMessage::StateDamaged`, and the engines that replace damaged ones.
     /// - The commands of partitions that resume a producer and age the marks of dropped topics, and appends above 2 MiB.
+    /// - Engines with extents.
     /// - Compaction by key and Kafka's transactions, with their commands, records and rights.
     /// - The expiry of committed offsets, and the settings of topics that older releases would not follow.
     /// - Backups of format 7, which labels the parts of services.

@@ -133,6 +133,9 @@ impl FirstMember {
         if bootstrap.cluster_version >= ClusterVersion::V3 {
             engines.allow_blobs();
         }
+        if bootstrap.cluster_version >= ClusterVersion::V4 {
+            engines.allow_extents();
+        }
         let engine = engines.of(GroupId::META).map_err(RestoreError::engine)?;
         let meta = KeySpace::open(Arc::clone(&engine), GroupId::META, GENERATION)
             .map_err(RestoreError::engine)?;

@@ -118,6 +118,10 @@ pub trait View: Send + Sync {
     fn scan_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
         Box::new(self.scan(bounds).map(|found| Ok(found?.0)))
     }
+    /// Like [`View::scan_keys`] without the keys in extents: see [`Engine::discard`].
+    fn scan_removable_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
+        self.scan_keys(bounds)
+    }
 }
 
 /// Receives the result of [`Engine::rewrite`].
@@ -138,6 +142,16 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// Like [`Engine::flush`], but may pause for the small writes of other groups.
     fn flush_in_background(&self) -> Result<(), EngineError> {
         self.flush()
+    }
+    /// Completes the removal of the keys within `bounds`. All lower keys of their series must be garbage, too.
+    ///
+    /// A *series* is the keys that share their first 37 bytes, of which the second eight are `ff`. Such a key never gets another
+    /// value, and an engine may pack it into an *extent*, where [`WriteBatch::remove`] does not reach it. This call drops the
+    /// extents that end within `bounds`, with the next flush.
+    fn discard(&self, _bounds: KeyBounds) {}
+    /// Completes the removal of the end of a series, and keeps its lower keys. Nobody else may write meanwhile.
+    fn discard_end(&self, _bounds: KeyBounds) -> Result<(), EngineError> {
+        Ok(())
     }
     /// Frees the space of everything that was removed before the call: flushes, and rewrites the
     /// durable data without it. Returns at once, and calls `done` at the end; drops it if the engine

@@ -18,6 +18,7 @@ pub(crate) const PREFIX_BYTES: usize = 16;
 const REVISION_BYTES: usize = 8;
 
 /// Stands for the generation in the keys of batches. Hosts remove the generations near the one in use, so it is far from all.
+/// It also makes the batches of a partition a [series](synod_storage::Engine::discard) of the engine.
 const NO_GENERATION: Generation = Generation::MAX;
 
 /// The kind of a record: the byte after the prefix. The state record sorts last on purpose: a

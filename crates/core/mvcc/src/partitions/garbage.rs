@@ -109,10 +109,12 @@ impl BatchGarbage {
             return Ok(GarbageCollection::Done);
         }
         let (view, mut removals) = (engine.view(), WriteBatch::default());
+        let mut discards = Vec::new();
         while steps > 0
             && let Some(range) = self.ranges.front_mut()
         {
-            let mut keys = view.scan_keys(range.clone());
+            discards.push(range.clone());
+            let mut keys = view.scan_removable_keys(range.clone());
             while steps > 0 {
                 steps -= 1;
                 let Some(key) = keys.next().transpose()? else {
@@ -126,28 +128,28 @@ impl BatchGarbage {
         if !removals.is_empty() {
             engine.write(removals)?;
         }
+        // After the removals: a flush may have sealed those keys meanwhile.
+        discards.into_iter().for_each(|range| engine.discard(range));
         self.reclaim(engine, layout)?;
         Ok(if self.ranges.is_empty() { GarbageCollection::Done } else { GarbageCollection::More })
     }
 
-    /// Removes the batches that the state does not know. Reads the keys of all batches.
+    /// Removes the batches that the state does not know. Nobody else may write meanwhile.
     pub(crate) fn remove_unknown(engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
-        let (view, mut removals) = (engine.view(), WriteBatch::default());
-        let mut known = None;
-        for key in view.scan_keys(layout.all_of(Kind::Batch)) {
-            let key = key?;
-            let (id, place) = split_batch(&key)?;
-            let end = match known {
-                Some((same, end)) if same == id => end,
-                _ => read_partition(&*view, layout, id)?.map_or(0, |partition| partition.end),
-            };
-            known = Some((id, end));
-            if place.last_offset >= end {
-                removals.remove(key);
+        let (view, mut rest) = (engine.view(), layout.all_of(Kind::Batch));
+        while let Some(key) = view.scan_keys(rest.clone()).next().transpose()? {
+            let id = split_batch(&key)?.0;
+            let end = read_partition(&*view, layout, id)?.map_or(0, |partition| partition.end);
+            let unknown = layout.batches(id, end..i64::MAX);
+            rest.0 = unknown.1.clone();
+            if view.scan_keys(unknown.clone()).next().is_some() {
+                let changes = view.scan_removable_keys(unknown.clone()).map(|key| Ok((key?, None)));
+                engine.write(WriteBatch {
+                    changes: changes.collect::<Result<_, Fatal>>()?,
+                    coalesced: Vec::new(),
+                })?;
+                engine.discard_end(unknown)?;
             }
-        }
-        if !removals.is_empty() {
-            engine.write(removals)?;
         }
         Ok(())
     }

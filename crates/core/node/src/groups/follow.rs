@@ -35,7 +35,7 @@ enum Followed {
 pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>) {
     let mut changed = node.host().status().meta().revision_changed();
     let (mut tasks, mut foundings) = (BTreeMap::new(), BTreeMap::new());
-    // The state of group 0 that asks for nothing more, whether this node led then, and which replicas were usable.
+    // The state of group 0 that asks for nothing more, whether this node led then, which replicas were usable, and the version in force.
     let (mut done, mut moves) = (None, false);
     let (mut told, mut realms) = (None, BTreeMap::new());
     let mut watcher = JoinSet::new();
@@ -43,7 +43,8 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
     loop {
         changed.mark_unchanged();
         let leads = node.host().status().meta().leader() == Some(node.store());
-        let state = (node.host().status().meta().reader().revision(), leads, node.usable_groups());
+        let revision = node.host().status().meta().reader().revision();
+        let state = (revision, leads, node.usable_groups(), node.cluster_version());
         if told != Some(state.0) {
             // Members that do not store a key space have a port for it, too.
             node.tell_key_spaces();
@@ -173,12 +174,15 @@ impl NodeHandle {
         Ok(false)
     }
 
-    /// Gives engines that are created from now on the newest form that the cluster's version allows.
+    /// Gives engines the newest form that the cluster's version allows.
     pub(crate) fn choose_form_of_engines(&self) {
         if self.cluster_version() >= ClusterVersion::V3
             && let Some(engines) = self.host().engines()
         {
             engines.allow_blobs();
+            if self.cluster_version() >= ClusterVersion::V4 {
+                engines.allow_extents();
+            }
         }
     }
 
@@ -190,13 +194,13 @@ impl NodeHandle {
             let streams = StreamGroups::read_existing(&self.host().status().meta().reader());
             engines.note_stream_groups(streams.map_err(unreadable)?);
         }
+        self.choose_form_of_engines();
         let mut waits = self.serve_clients(&records);
         for (group, record) in records.iter() {
             waits |= self.end_abandoned_restore(group, record).await?;
             match record.duty(self.store(), self.host().status().holding(group)) {
                 Duty::Nothing => continue,
                 Duty::Begin => {
-                    self.choose_form_of_engines();
                     let hosted = self.host().begin_hosting(group, record.first()).await;
                     if !hosted.map_err(|cause| self.give_up(cause.into()))? {
                         waits = true;

@@ -23,6 +23,8 @@
 mod blobs;
 mod compaction;
 mod damage;
+mod extents;
+mod flush;
 mod large_batch;
 mod memtable;
 mod merge;
@@ -36,27 +38,27 @@ mod tables;
 mod view;
 mod write_behind;
 
-use super::{Engine, EngineError, Rewritten, View, WriteBatch, check_batch};
-use crate::Space;
+use super::{Engine, EngineError, KeyBounds, Rewritten, View, WriteBatch, check_batch};
 use crate::private::create_directory;
+use crate::{Disk, RealDisk, Space};
 pub use blobs::BLOB_BYTES_MIN;
 use bytes::Bytes;
 use compaction::Compactor;
 use damage::Diagnosis;
 pub use damage::OpenEngineError;
+use extents::{Discards, Pin, Sealer, Segments};
 use large_batch::LARGE_BATCH_CHANGES;
 use lsm_tree::config::CompressionPolicy;
 use lsm_tree::{
-    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, InternalValue, SeqNo,
-    SequenceNumberCounter, ValueType,
+    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
+    SequenceNumberCounter,
 };
-use memtable::{Direction, Entry, Memtable};
+use memtable::Memtable;
 use merge_filter::{MergeControl, MergeFilters};
 use pacing::Pacing;
 use scrub::Scrub;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -92,6 +94,9 @@ pub struct LsmOptions {
     wants_blobs: bool,
     blob_bytes_min: u32,
     compression: Compression,
+    may_seal: Arc<AtomicBool>,
+    /// For tests: where the extents are, and an injected fault.
+    extents: (Option<Arc<dyn Disk>>, Option<extents::Fault>),
     /// Measures the disk. Tests replace it.
     space: fn(&Path) -> std::io::Result<Space>,
 }
@@ -111,6 +116,8 @@ impl LsmOptions {
             wants_blobs: false,
             blob_bytes_min: BLOB_BYTES_MIN,
             compression,
+            may_seal: Arc::default(),
+            extents: (None, None),
             space: Space::of,
         }
     }
@@ -132,6 +139,12 @@ impl LsmOptions {
     #[must_use]
     pub fn with_small_blobs(self) -> Self {
         Self { blob_bytes_min: blobs::SMALL_BLOB_BYTES_MIN, ..self }
+    }
+
+    /// Lets all engines with these options or their clones write [extents](Engine::discard) from now on, and convert the keys
+    /// that they have. Releases before cluster version 4 cannot read such an engine.
+    pub fn allow_extents(&self) {
+        self.may_seal.store(true, Ordering::Relaxed);
     }
 
     /// The same options for an engine whose flushes and merges are the bulk work of a group.
@@ -164,6 +177,13 @@ struct Shared {
     tree: AnyTree,
     diagnosis: Arc<Diagnosis>,
     scrub: Mutex<Scrub>,
+    segments: Arc<Segments>,
+    may_seal: Arc<AtomicBool>,
+    /// Locked during a flush.
+    sealer: Mutex<Sealer>,
+    discards: Mutex<Discards>,
+    /// Whether the long tails that the tree had at the start are all in extents.
+    is_converted: AtomicBool,
     /// The number of the next batch. The tree also takes one for each version of its files.
     next: SequenceNumberCounter,
     /// Locked while a batch is written, the memtable is rotated, or a view is taken.
@@ -174,7 +194,7 @@ struct Shared {
     /// milliseconds: that must be a thread that flushes or merges, not one that answers clients.
     replaced: Mutex<Vec<Tables>>,
     /// The size of the writer's tables. The tree knows it only under a lock that is held while its files are synced.
-    disk_bytes: AtomicU64,
+    tree_bytes: AtomicU64,
     /// The part of that which is not in blob files.
     table_bytes: AtomicU64,
     pacing: Pacing,
@@ -199,6 +219,8 @@ struct Writer {
     coalesced: BTreeMap<Bytes, Bytes>,
     /// The number of the large batch in progress, if any.
     large_sequence: Option<Sequence>,
+    /// For new views, once the engine has extents.
+    extents: Option<Pin>,
 }
 
 impl LsmEngine {
@@ -265,7 +287,24 @@ impl Shared {
         // The tree uses zero for entries that every view sees.
         let first = tree.get_highest_persisted_seqno().map_or(1, |highest| highest + 1);
         next.fetch_max(first);
+        let disk = match options.extents.0.clone() {
+            Some(disk) => disk,
+            None => Arc::new(
+                RealDisk::open(directory)
+                    .map_err(|error| diagnosis.describe("opening", &error.into(), None))?,
+            ),
+        };
+        let files = LsmView::of_files(Tables::of(&tree, None), Arc::clone(&diagnosis));
+        let segments = Arc::new(Segments::open(
+            (disk, directory),
+            &files,
+            Arc::clone(&diagnosis),
+            options.extents.1,
+        )?);
         let writer = Writer {
+            extents: segments
+                .are_used()
+                .then(|| Pin { segments: Arc::clone(&segments), token: Arc::default() }),
             visible: first,
             memtable: Arc::default(),
             tables: Tables::of(&tree, None),
@@ -273,7 +312,12 @@ impl Shared {
             large_sequence: None,
         };
         Ok(Self {
-            disk_bytes: AtomicU64::new(tree.disk_space()),
+            segments,
+            may_seal: Arc::clone(&options.may_seal),
+            sealer: Mutex::default(),
+            discards: Mutex::default(),
+            is_converted: AtomicBool::new(false),
+            tree_bytes: AtomicU64::new(tree.disk_space()),
             table_bytes: AtomicU64::new(table_bytes(&tree)),
             tree,
             diagnosis,
@@ -330,51 +374,10 @@ impl Shared {
         LsmView::new(
             writer.visible,
             Arc::clone(&writer.memtable),
-            writer.tables.clone(),
+            (writer.tables.clone(), writer.extents.clone()),
             Arc::clone(&self.diagnosis),
             Arc::clone(&self.is_there),
         )
-    }
-
-    fn flush(&self) -> Result<(), EngineError> {
-        let _flushing = self.tree.get_flush_lock();
-        // After a flush that has failed, this one would make later batches durable without those before them.
-        self.check_running()?;
-        let (sealed, covered_bytes) = self.rotate_memtable();
-        if let Some(sealed) = sealed {
-            let flushed = self.write_tables(&sealed);
-            let flushed =
-                flushed.map_err(|error| self.diagnosis.describe("flushing", &error, None));
-            self.stop_on_error(flushed)?;
-            self.count_unmerged_runs();
-        }
-        let mut writer = self.lock_writer_between_changes();
-        self.replace_tables(&mut writer, None);
-        drop(writer);
-        self.pacing.unflushed_bytes.fetch_sub(covered_bytes, Ordering::Relaxed);
-        // A merge can take minutes, and each flush leaves a memtable.
-        self.drop_replaced();
-        Ok(())
-    }
-
-    /// Adds tables with the newest change of each key of a sealed memtable to the tree.
-    fn write_tables(&self, sealed: &Memtable) -> lsm_tree::Result<()> {
-        let (mut pace, everything) = (self.pacing.of_flush(), (Bound::Unbounded, Bound::Unbounded));
-        let newest = sealed.scan(everything, Sequence::MAX, Direction::Ascending);
-        let newest = newest.map(|Entry { key, value, sequence }| {
-            pace(key.len() + value.as_ref().map_or(0, Bytes::len));
-            Ok(match value {
-                Some(value) => {
-                    InternalValue::from_components(key, value, sequence, ValueType::Value)
-                }
-                None => InternalValue::new_tombstone(key, sequence),
-            })
-        });
-        let (tables, blob_files) = self.tree.flush_to_tables(newest)?.unwrap_or_default();
-        if blob_files.as_ref().is_some_and(|files| !files.is_empty()) {
-            blobs::sync_names(&self.tree.tree_config().path)?;
-        }
-        self.tree.register_tables(&tables, blob_files.as_deref(), None, &[], SUPERSEDED)
     }
 
     /// Returns the number of runs that are not compacted yet, and tells it to the merge in progress.
@@ -397,7 +400,7 @@ impl Shared {
     fn replace_tables(&self, writer: &mut Writer, sealed: Option<Arc<Memtable>>) {
         let replaced = std::mem::replace(&mut writer.tables, Tables::of(&self.tree, sealed));
         self.replaced().push(replaced);
-        self.disk_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
+        self.tree_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
         self.table_bytes.store(table_bytes(&self.tree), Ordering::Relaxed);
     }
 
@@ -415,16 +418,6 @@ impl Shared {
 
     fn replaced(&self) -> MutexGuard<'_, Vec<Tables>> {
         self.replaced.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Rotates the memtable. Returns the sealed one unless it is empty, and the size of all that is not flushed, in bytes.
-    fn rotate_memtable(&self) -> (Option<Arc<Memtable>>, u64) {
-        let _no_large_batch = self.wait_for_large_batch();
-        let mut writer = self.lock_writer_between_changes();
-        self.write_coalesced(&mut writer);
-        let sealed = (!writer.memtable.is_empty()).then(|| std::mem::take(&mut writer.memtable));
-        self.replace_tables(&mut writer, sealed.clone());
-        (sealed, self.pacing.unflushed_bytes.load(Ordering::Relaxed))
     }
 
     /// Lets new views read the current files after a merge.
@@ -517,11 +510,27 @@ impl Engine for LsmEngine {
         self.shared.check_running()
     }
 
+    fn discard(&self, bounds: KeyBounds) {
+        self.shared.discard(bounds);
+    }
+
+    fn discard_end(&self, bounds: KeyBounds) -> Result<(), EngineError> {
+        self.shared.discard_end(bounds)
+    }
+
     fn rewrite(&self, done: Rewritten) {
         self.compactor.rewrite(done);
     }
 
     fn reclaim(&self, removed_bytes: u64, live_bytes: u64) -> bool {
+        if self.shared.segments.are_used() {
+            // It is not known how much of that was in the tree.
+            let is_worthwhile = removed_bytes >= self.shared.removed_bytes_per_search();
+            if is_worthwhile {
+                self.compactor.search_at_once();
+            }
+            return is_worthwhile;
+        }
         let is_worthwhile = self.shared.is_worth_reclaiming(removed_bytes, live_bytes);
         if is_worthwhile {
             self.compactor.reclaim(live_bytes);
@@ -542,11 +551,23 @@ impl Engine for LsmEngine {
         let tables = self.shared.lock_writer().tables.clone();
         let mut scrub = scrub.lock().unwrap_or_else(PoisonError::into_inner);
         scrub.survey(&tree.tree_config().path, &tables, diagnosis);
+        if self.shared.segments.are_used() {
+            let _pinned = self.shared.open_view();
+            self.shared.segments.survey();
+        }
+        // Extents may have been allowed, or the disk may have room again.
+        if self.shared.may_convert() {
+            self.compactor.work();
+        }
     }
 
     fn scrub(&self, bytes_max: u64) -> u64 {
         let mut scrub = self.shared.scrub.lock().unwrap_or_else(PoisonError::into_inner);
-        scrub.read(bytes_max, &self.shared.diagnosis)
+        let bytes = scrub.read(bytes_max, &self.shared.diagnosis);
+        if !self.shared.segments.are_used() {
+            return bytes;
+        }
+        bytes + scrub.read_extents(bytes_max - bytes, &self.shared.open_view())
     }
 
     fn damage(&self) -> Option<EngineError> {
@@ -558,7 +579,7 @@ impl Engine for LsmEngine {
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.shared.disk_bytes.load(Ordering::Relaxed)
+        self.shared.tree_bytes.load(Ordering::Relaxed) + self.shared.segments.bytes()
     }
 
     fn delete(&self) -> Weak<()> {

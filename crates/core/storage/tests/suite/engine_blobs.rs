@@ -112,3 +112,25 @@ fn the_golden_engine_opens_whole() {
     assert_eq!(view.get(b"a").unwrap().unwrap(), vec![b'a'; VALUE_BYTES]);
     assert_eq!(view.get(b"small").unwrap().unwrap(), "value");
 }
+
+#[test]
+fn the_golden_engine_with_extents_opens_whole() {
+    let key = |number: u8| [&[0; 8][..], &[0xff; 8], &[1; 21], &[number]].concat();
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/engine-v4");
+    if std::env::var_os("SYNOD_WRITE_GOLDEN").is_some() && !golden.exists() {
+        let options = LsmOptions::default().with_blobs();
+        options.allow_extents();
+        let engine = LsmEngine::open(&golden, &options).unwrap();
+        // An extent, and then a tail.
+        for numbers in [0..2, 2..3] {
+            let mut batch = WriteBatch::default();
+            numbers.for_each(|number| batch.put(key(number), vec![number; VALUE_BYTES]));
+            engine.write(batch).and_then(|()| engine.flush()).unwrap();
+        }
+    }
+    let directory = tempfile::tempdir().unwrap();
+    copy_directory(&golden, directory.path());
+    assert!(directory.path().join("extents/0").exists());
+    let view = open(directory.path()).view();
+    assert!((0..3).all(|it| view.get(&key(it)).unwrap().unwrap() == vec![it; VALUE_BYTES]));
+}

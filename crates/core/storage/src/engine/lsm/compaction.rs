@@ -3,7 +3,7 @@
 //!
 //! # Invariants
 //!
-//! - The thread works only after a flush has woken it, or for a rewrite.
+//! - The thread works only after a flush has woken it, for a rewrite, or for the conversion to extents.
 //! - [`Compactor::wait_while_behind`] delays flushes rather than letting uncompacted tables pile
 //!   up.
 //! - Dropping the compactor interrupts the thread's work and waits for its end.
@@ -105,6 +105,18 @@ impl Compactor {
         }
     }
 
+    /// Like [`Compactor::search_for_garbage`], however recent the last search is.
+    pub(super) fn search_at_once(&self) {
+        self.signal.lock().next_search = None;
+        self.search_for_garbage();
+    }
+
+    /// Wakes the thread for the conversion to extents.
+    pub(super) fn work(&self) {
+        self.signal.lock().has_work = true;
+        self.signal.changed.notify_all();
+    }
+
     /// Wakes the thread after a flush.
     pub(super) fn wake(&self) {
         let mut state = self.signal.lock();
@@ -147,7 +159,7 @@ impl Signal {
     fn take_work(&self, shared: &Shared) -> Option<Vec<Rewritten>> {
         let idle =
             |state: &mut State| !state.has_work && state.rewrites.is_empty() && !state.is_stopping;
-        while shared.drop_replaced() {
+        while shared.drop_replaced() | shared.segments.free_unused() {
             let waited =
                 self.changed.wait_timeout_while(self.lock(), REPLACED_CHECK_INTERVAL, idle);
             if !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
@@ -207,7 +219,7 @@ const PANICKED: &str =
 
 fn work(shared: &Shared, signal: &Signal) {
     let _ending = Ending { shared, signal };
-    let mut worker = Worker { shared, signal, too_little_space: None };
+    let mut worker = Worker { shared, signal, too_little_space: None, converted_bytes: 0 };
     while let Some(rewrites) = signal.take_work(shared) {
         if shared.stop_on_error(worker.turn(rewrites)).is_err() {
             return;
@@ -222,6 +234,8 @@ struct Worker<'a> {
     signal: &'a Signal,
     /// The room in which the last merge did not fit, in bytes. Another attempt would fill it again in vain.
     too_little_space: Option<u64>,
+    /// See [`Shared::convert`].
+    converted_bytes: u64,
 }
 
 impl Worker<'_> {
@@ -236,6 +250,11 @@ impl Worker<'_> {
             self.search_for_garbage()?;
         }
         self.signal.finish_rewrite();
+        if self.shared.may_convert() {
+            self.shared.convert(&mut self.converted_bytes)?;
+            self.signal.lock().has_work |=
+                !self.shared.is_converted.load(std::sync::atomic::Ordering::Relaxed);
+        }
         self.merge()?;
         if self.shared.collect_blob_files(Urgency::Background)? {
             self.signal.lock().has_work = true;

@@ -21,6 +21,9 @@ const STORED_PER_RECLAIMED: u64 = 8;
 /// a byte to each byte that was written.
 const RECLAIMED_PER_TABLES: u64 = 4;
 
+/// More frequent flushes would leave many series too little for an extent.
+const REMOVED_BYTES_PER_FLUSH: u64 = 64 << 20;
+
 /// The size of the keys and values that were not removed, in bytes.
 #[derive(Clone, Copy, Default, Debug)]
 struct Live {
@@ -37,6 +40,13 @@ impl Shared {
         removed_bytes >= least && stored.saturating_sub(live_bytes) >= least
     }
 
+    /// With extents: how much must be removed before a search for garbage, which flushes and reads the tables.
+    pub(super) fn removed_bytes_per_search(&self) -> u64 {
+        let stored = self.tree_bytes.load(Ordering::Relaxed) + self.segments.bytes();
+        let of_tables = (RECLAIMED_PER_TABLES * self.table_bytes()).max(REMOVED_BYTES_PER_FLUSH);
+        (stored / STORED_PER_RECLAIMED).min(of_tables).max(RECLAIMED_BYTES_MIN)
+    }
+
     pub(super) fn table_bytes(&self) -> u64 {
         self.table_bytes.load(Ordering::Relaxed)
     }
@@ -49,7 +59,7 @@ impl Shared {
 
     /// Finds out how much was removed, and reclaims it if that is worthwhile.
     pub(super) fn search_for_garbage(&self) -> Result<(), EngineError> {
-        self.flush()?;
+        self.flush_discards()?;
         if self.tree.tombstone_count() == 0 {
             return Ok(());
         }
@@ -68,7 +78,7 @@ impl Shared {
 
     /// Flushes, and rewrites the tables if any entry was removed. The inner error is a lack of room, which changes nothing.
     pub(super) fn rewrite(&self) -> Result<Result<(), EngineError>, EngineError> {
-        self.pacing.hurry(|| self.flush())?;
+        self.pacing.hurry(|| self.flush_discards())?;
         Ok(match self.remove_garbage(u64::MAX)? {
             Merged::Done => Ok(()),
             Merged::NoSpace => Err(EngineError(format!(

@@ -5,6 +5,8 @@
 
 use super::damage::Diagnosis;
 use super::tables::Tables;
+use super::view::LsmView;
+use bytes::Bytes;
 use lsm_tree::Checksum;
 use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::file::CURRENT_VERSION_FILE;
@@ -25,6 +27,9 @@ pub(super) struct Scrub {
     /// The files that the last survey found due, the most urgent last.
     due: Vec<PathBuf>,
     reading: Option<Reading>,
+    /// The pass over the extents has come to this key. The next one begins at that time.
+    verified: Bytes,
+    next_pass: Option<Instant>,
 }
 
 #[derive(Clone, Copy)]
@@ -99,6 +104,18 @@ impl Scrub {
             }
         }
         bytes
+    }
+
+    /// Like [`Scrub::read`] for extents, which are all due together. It reads each whole, and so may exceed the limit.
+    pub(super) fn read_extents(&mut self, bytes_max: u64, view: &LsmView) -> u64 {
+        let mut bytes = 0;
+        while bytes < bytes_max && self.next_pass.is_none_or(|at| at <= Instant::now()) {
+            match view.verify_extent_after(std::mem::take(&mut self.verified)) {
+                Some((last, size)) => (self.verified, bytes) = (last, bytes + size),
+                None => self.next_pass = Some(Instant::now() + SCRUB_INTERVAL),
+            }
+        }
+        bytes.min(bytes_max)
     }
 }
 

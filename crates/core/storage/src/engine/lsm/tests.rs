@@ -2,6 +2,7 @@
 
 use super::*;
 use lsm_tree::file::TABLES_FOLDER;
+use std::ops::Bound;
 
 fn engine() -> (tempfile::TempDir, LsmEngine) {
     let directory = tempfile::tempdir().unwrap();

@@ -4,6 +4,7 @@ use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, KeyScan, Scan, View, i
 use super::Sequence;
 use super::blobs::Pointer;
 use super::damage::Diagnosis;
+use super::extents::{self, Pin};
 use super::memtable::{Direction, Memtable};
 use super::overlay::overlay;
 use super::tables::{Between, Tables};
@@ -18,6 +19,8 @@ pub(super) struct LsmView {
     /// The newest of the tables.
     memtable: Arc<Memtable>,
     tables: Tables,
+    /// `None` if the tables refer to no extents.
+    extents: Option<Pin>,
     diagnosis: Arc<Diagnosis>,
     /// Goes after the tables, whose files may be deleted with them: until then, no other engine may use the directory.
     _is_there: Arc<()>,
@@ -27,11 +30,35 @@ impl LsmView {
     pub(super) fn new(
         sequence: Sequence,
         memtable: Arc<Memtable>,
-        tables: Tables,
+        (tables, extents): (Tables, Option<Pin>),
         diagnosis: Arc<Diagnosis>,
         is_there: Arc<()>,
     ) -> Self {
-        Self { sequence, memtable, tables, diagnosis, _is_there: is_there }
+        Self { sequence, memtable, tables, extents, diagnosis, _is_there: is_there }
+    }
+
+    /// Reads only these files, and shows the records of extents instead of their keys.
+    pub(super) fn of_files(tables: Tables, diagnosis: Arc<Diagnosis>) -> Self {
+        Self::new(Sequence::MAX, Arc::default(), (tables, None), diagnosis, Arc::default())
+    }
+
+    /// See [`Pin::verify_after`].
+    pub(super) fn verify_extent_after(&self, key: Bytes) -> Option<(Bytes, u64)> {
+        self.extents
+            .as_ref()?
+            .verify_after(|bounds| self.range(bounds, Direction::Ascending, true), key)
+    }
+
+    fn extents_within(&self, bounds: &KeyBounds) -> Option<&Pin> {
+        self.extents.as_ref().filter(|_| extents::may_have(bounds))
+    }
+
+    fn ascending(&self, bounds: KeyBounds, reads_values: bool) -> Scan<'_> {
+        let tree = |bounds, reads_values| self.range(bounds, Direction::Ascending, reads_values);
+        match self.extents_within(&bounds) {
+            Some(extents) => extents.scan(tree, bounds, reads_values),
+            None => tree(bounds, reads_values),
+        }
     }
 
     fn range(&self, bounds: KeyBounds, direction: Direction, reads_blobs: bool) -> Scan<'_> {
@@ -86,6 +113,10 @@ impl View for LsmView {
         if key.len() > KEY_BYTES_MAX {
             return Ok(None);
         }
+        if self.extents.is_some() && extents::series_of(key).is_some() {
+            let only = Bound::Included(Bytes::copy_from_slice(key));
+            return Ok(self.scan((only.clone(), only)).next().transpose()?.map(|(_, value)| value));
+        }
         let mut memtables = std::iter::once(&self.memtable).chain(self.tables.sealed());
         if let Some(value) = memtables.find_map(|memtable| memtable.get(key, self.sequence)) {
             return Ok(value);
@@ -98,14 +129,22 @@ impl View for LsmView {
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        self.range(bounds, Direction::Ascending, true)
+        self.ascending(bounds, true)
     }
 
     fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
+        // Series are meant to be read ascending, so this one reads all first.
+        if self.extents_within(&bounds).is_some() {
+            return Box::new(Vec::from_iter(self.scan(bounds)).into_iter().rev());
+        }
         self.range(bounds, Direction::Descending, true)
     }
 
     fn scan_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
+        Box::new(self.ascending(bounds, false).map(|found| Ok(found?.0)))
+    }
+
+    fn scan_removable_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
         Box::new(self.range(bounds, Direction::Ascending, false).map(|found| Ok(found?.0)))
     }
 }

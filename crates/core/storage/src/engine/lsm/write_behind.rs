@@ -23,14 +23,15 @@ type Written = (u64, u64);
 /// The files of one flush or merge.
 pub(super) struct WriteBehind {
     /// Each with its newest file, as far as that is synced.
-    directories: [(PathBuf, Option<Written>); 2],
+    directories: [(PathBuf, Option<Written>); 3],
     unsynced_bytes: usize,
 }
 
 impl WriteBehind {
     /// For the engine in `directory`.
     pub(super) fn new(directory: &Path) -> Self {
-        let directories = [BLOBS_FOLDER, TABLES_FOLDER].map(|name| (directory.join(name), None));
+        let directories = [BLOBS_FOLDER, TABLES_FOLDER, super::extents::FOLDER]
+            .map(|name| (directory.join(name), None));
         Self { directories, unsynced_bytes: 0 }
     }
 

@@ -224,7 +224,10 @@ impl TransactionalId {
                     2 => State::Committed,
                     3 => State::Aborted,
                     other => {
-                        return Err(DecodeError::UnknownTag("state of a transaction", other.into()));
+                        return Err(DecodeError::UnknownTag(
+                            "state of a transaction",
+                            other.into(),
+                        ));
                     }
                 },
                 revision: found.mod_revision,
