@@ -29,6 +29,7 @@ mod groups;
 mod housekeeping;
 mod limits;
 mod list_offsets;
+mod listing;
 mod login;
 mod marks;
 mod metadata;

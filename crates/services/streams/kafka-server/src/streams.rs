@@ -4,9 +4,9 @@ use crate::blocking::BlockingWork;
 use crate::groups::Mailbox;
 use crate::housekeeping::Growth;
 use crate::limits::{
-    DECOMPRESSIONS_MAX, DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT,
-    FORMER_COORDINATOR_LISTED, PUBLISH_WAIT,
+    DECOMPRESSIONS_MAX, DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT,
 };
+use crate::listing::Listing;
 use crate::lock;
 use crate::wakeups::Wakeups;
 use std::collections::{BTreeSet, HashMap};
@@ -46,8 +46,7 @@ pub(crate) struct Shared {
     leaderless: Mutex<HashMap<GroupId, Instant>>,
     /// Who coordinates while the leader of the service group has no port.
     substitute: Mutex<Option<StoreId>>,
-    /// When each recent coordinator was last seen in that role.
-    coordinators: Mutex<HashMap<StoreId, Instant>>,
+    listing: Mutex<Listing>,
     /// Changes of topics conflict with each other, so those of one node take turns.
     pub(crate) changing: tokio::sync::Mutex<()>,
     pub(crate) groups: Mailbox,
@@ -97,7 +96,7 @@ impl Streams {
             records: Mutex::default(),
             leaderless: Mutex::default(),
             substitute: Mutex::default(),
-            coordinators: Mutex::default(),
+            listing: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
@@ -270,23 +269,15 @@ impl Streams {
         brokers.broker(server?, is_encrypted)
     }
 
-    /// Notes who coordinates, and returns the members that can be reached or have coordinated a moment ago. A node that
-    /// reaches no majority returns all: clients forget brokers that are not listed, and would not find the others.
+    /// See [`Listing::members`].
     pub(crate) async fn members_to_list(&self) -> Vec<StoreId> {
         let Some(service) = self.stream_groups().ok().and_then(|it| it.service) else {
             return Vec::new();
         };
         let route = self.0.meta.route(service).await.unwrap_or_default();
-        if 2 * route.reachable.len() <= route.hosts.len() {
-            return route.hosts;
-        }
         let server = self.brokers().ok().and_then(|brokers| Self::server(&route, &brokers));
-        let mut recent = lock(&self.0.coordinators);
-        recent.retain(|_, seen| seen.elapsed() < FORMER_COORDINATOR_LISTED);
-        if let Some(server) = server.filter(|it| route.reachable.contains(it)) {
-            recent.insert(server, Instant::now());
-        }
-        route.reachable.iter().chain(recent.keys()).copied().collect()
+        let term = self.0.meta.in_group(service).leadership().term;
+        lock(&self.0.listing).members(&route, (term, server), Instant::now())
     }
 
     /// Ends at the first change of the service group's local state after this call; never if the group does not run.
