@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 32] = [
+const NAMES: [&str; 33] = [
     "ID",
     "id",
     "isLearner",
@@ -39,6 +39,7 @@ const NAMES: [&str; 32] = [
     "pattern",
     "consumer_group",
     "partitions",
+    "transactional_id",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

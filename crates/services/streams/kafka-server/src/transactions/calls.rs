@@ -98,7 +98,8 @@ pub(crate) async fn init(
     }
     let init = Request::Init {
         timeout_ms: request.transaction_timeout_ms,
-        current: Some(current).filter(|it| it.producer >= 0),
+        // No producer has the id 0, which `@platformatic/kafka` sends for none.
+        current: Some(current).filter(|it| it.producer > 0),
         unused_producer: call.streams.issue_producer_id().0,
     };
     let holder = run(call, name, Vec::new(), &init)
