@@ -7,6 +7,7 @@ throughput  64 batches of 64 KiB in flight; then a consumer reads them all
 small       the same with batches of 15 KiB, the size that Java's producer fills by default
 latency     one message at a time; a waiting consumer's requests, and its latency
 consumers   the CPU time that 4 consumers of new messages add
+transactions  1 and 16 of Java's producers commit a message to each of three partitions, again and again
 beside      Synod only: etcd's puts alone, beside a producer, and beside a consumer of old messages
 values      Synod only: the CPU time and the bytes written for puts of 64 KiB, to compare messages with
 partitions  Synod only: 10,000 partitions with a message each, idle and at a restart
@@ -42,7 +43,8 @@ from bench.s3 import load
 from tests.harness.cluster import CLIENT_PORT, Cluster
 from tests.harness.paths import TARGET
 from tests.harness.run import Run
-from tests.streams.installs import library
+from tests.streams.clients import Program, Target
+from tests.streams.installs import java, library
 from tests.streams.kafka import Kafka, kafka_cluster
 from tests.streams.nodes import streams_cluster
 from tests.streams.wire import create_topic, leaders
@@ -234,6 +236,27 @@ def consumers(system: System) -> None:
     system.add(f"200 batches per second, {CONSUMERS} consumers", row, alone, read)
 
 
+def transactions(system: System) -> None:
+    def commits() -> tuple[float, int]:
+        asked = len(program.lines)
+        program.send([""])
+        program.until("count", lambda: len(program.lines) > asked)
+        return program.lines[-1][0], int(program.lines[-1][1])
+
+    target = Target(system.nodes.brokers(), system.nodes.directory)
+    for producers in (16, 1):
+        with system.topic() as topic:
+            command = java("Work", "transact", target.brokers, topic, str(producers), options=JVM)
+            with contextlib.closing(Program("java", command, target)) as program:
+                commits()
+                # The JVMs compile this path only now.
+                time.sleep(min(system.options.warm_up, 4 * system.options.seconds))
+                began, before = commits()
+                time.sleep(system.options.seconds)
+                ended, after = commits()
+        system.add(f"{producers} transactional producers", {"commits per second": (after - before) / (ended - began)})
+
+
 def real_time() -> Sequence[str]:
     """The wrapper that runs a program before all others, if this user may do that."""
     wrapper = ("chrt", "--fifo", "1")
@@ -315,7 +338,8 @@ def failover(system: System) -> None:
 
 
 # `failover` is last, because its node stays down.
-PARTS: list[Callable[[System], None]] = [throughput, small, latency, consumers, beside, values, partitions, failover]
+PARTS: list[Callable[[System], None]] = [throughput, small, latency, consumers, transactions, beside, values,
+                                         partitions, failover]
 ONLY_SYNOD = (beside, values, partitions)
 
 

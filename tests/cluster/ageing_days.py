@@ -153,6 +153,14 @@ class Sagas(Kind):
         api.expect(200, "prepare", {"gid": f"{day.name}-abandoned", "trans_type": "tcc"})
 
 
+def kafka_settings(cluster: Cluster, node: str, user: tuple[str, str]) -> dict[str, Any]:
+    files = cluster.directory
+    return {"bootstrap.servers": f"{cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
+            "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
+            "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
+            "sasl.password": user[1], "client.id": user[0], "log_level": 0}
+
+
 class Topics(Kind):
     """A topic that is deleted, and a producer and a consumer group that are left to expire. One consumer and two
     producers last; one of those is quiet for weeks."""
@@ -162,22 +170,16 @@ class Topics(Kind):
         self.kafka = library("confluent_kafka")
         for topic in ("events", "rare"):
             cluster.run("topic", "create", topic)
-        self.producer, self.quiet = (self.kafka.Producer(self.settings(HOME, ROOT_USER) | IDEMPOTENT) for _ in range(2))
+        settings = kafka_settings(cluster, HOME, ROOT_USER) | IDEMPOTENT
+        self.producer, self.quiet = (self.kafka.Producer(settings) for _ in range(2))
         self.consumer = self.consumer_of("old", HOME, ROOT_USER)
         stack.callback(self.consumer.close)
         self.consumer.subscribe(["events"])
         self.consumed: list[bytes] = []
 
-    def settings(self, node: str, user: tuple[str, str]) -> dict[str, Any]:
-        files = self.cluster.directory
-        return {"bootstrap.servers": f"{self.cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
-                "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
-                "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
-                "sasl.password": user[1], "client.id": user[0], "log_level": 0}
-
     def consumer_of(self, group: str, node: str, user: tuple[str, str]) -> Any:
         settings = {"group.id": group, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 100}
-        return self.kafka.Consumer(self.settings(node, user) | settings)
+        return self.kafka.Consumer(kafka_settings(self.cluster, node, user) | settings)
 
     def send(self, producer: Any, text: str, *topics: str) -> None:
         errors: list[Any] = []
@@ -197,7 +199,7 @@ class Topics(Kind):
         if day.number % (4 * WEEK) == 1:
             self.send(self.quiet, day.name, "rare")
         with contextlib.closing(self.consumer_of(day.name, day.node, day.user)) as consumer:
-            producer = self.kafka.Producer(self.settings(day.node, day.user) | IDEMPOTENT)
+            producer = self.kafka.Producer(kafka_settings(self.cluster, day.node, day.user) | IDEMPOTENT)
             producer.list_topics(timeout=60)
             self.send(producer, day.name, day.name, "events")
             offsets = [self.kafka.TopicPartition(topic, 0, 0) for topic in (day.name, "events")]
@@ -206,5 +208,43 @@ class Topics(Kind):
         self.consume(2 * day.number)
 
 
+class Transactions(Kind):
+    """Transactions on a compacted topic with keys that are deleted again. One transactional id lasts; that of each day
+    abandons a transaction, and is left to expire."""
+
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.kafka = library("confluent_kafka")
+        cluster.run("topic", "create", "state", "--config=cleanup.policy=compact",
+                    "--config=max.compaction.lag.ms=3600000")
+        self.old = self.transactional("old", HOME, ROOT_USER)
+        self.consumer = self.kafka.Consumer(kafka_settings(cluster, HOME, ROOT_USER) | {"group.id": "state"})
+        stack.callback(self.consumer.close)
+
+    def transactional(self, name: str, node: str, user: tuple[str, str]) -> Any:
+        settings = {"transactional.id": name, "linger.ms": 0, "retry.backoff.ms": 10}
+        producer = self.kafka.Producer(kafka_settings(self.cluster, node, user) | settings)
+        producer.list_topics("state", timeout=60)
+        producer.init_transactions(60)
+        return producer
+
+    def begin(self, producer: Any, day: Day, value: str) -> None:
+        producer.begin_transaction()
+        for key, it in (("day", value), (day.name, value), (day.name, None)):
+            producer.produce("state", it, key)
+        expect(producer.flush(60) == 0, "messages wait for a response")
+        offsets = [self.kafka.TopicPartition("state", 0, day.number)]
+        producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata(), 60)
+
+    def live(self, day: Day) -> None:
+        self.begin(self.old, day, day.name)
+        self.old.commit_transaction(60)
+        self.begin(self.transactional(day.name, day.node, day.user), day, "abandoned")
+
+    def check_old_clients(self, days: int) -> None:
+        eventually(lambda: expect(self.cluster.run("consume", "state", "--to-end").split() == [f"day-{days}"],
+                                  "the topic has more than the last day"))
+
+
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Sagas, Topics)
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Sagas, Topics, Transactions)

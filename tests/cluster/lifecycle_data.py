@@ -12,6 +12,8 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
+
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
 from tests.harness.checks import Failed, eventually, expect
@@ -511,8 +513,8 @@ class Topics(Kind):
                 "sasl.password": user[1], "log_level": 0}
 
     @contextlib.contextmanager
-    def consumer(self, node: str, user: tuple[str, str] = APP) -> Iterator[Any]:
-        settings = {"group.id": self.group, "enable.auto.commit": False, "fetch.wait.max.ms": 50}
+    def consumer(self, node: str, user: tuple[str, str] = APP, more: dict[str, Any] | None = None) -> Iterator[Any]:
+        settings = {"group.id": self.group, "enable.auto.commit": False, "fetch.wait.max.ms": 50, **(more or {})}
         with contextlib.closing(self.kafka.Consumer(self.settings(node, user) | settings)) as consumer:
             try:
                 yield consumer
@@ -574,6 +576,72 @@ class Topics(Kind):
         """As docs/guides/recovery.md says for a topic that has lost partitions."""
         eventually(lambda: self.cluster.run("topic", "delete", self.topic))
         self.steps.clear()
+
+
+class CompactedTopic(Topics):
+    """Committed, aborted and open transactions with offsets in a compacted topic, from cluster version 4 on."""
+
+    topic, group = "app-state", "app-transactions"
+
+    def transactional(self, node: str, user: tuple[str, str] = APP) -> Any:
+        """Aborts the open transaction."""
+        settings = {"transactional.id": "app-writer", "transaction.timeout.ms": 900_000}
+        producer = self.kafka.Producer(self.settings(node, user) | settings)
+        producer.init_transactions(60)
+        return producer
+
+    def write(self, step: int) -> None:
+        node = self.cluster.running()[-1]
+        if not self.steps:
+            if self.cluster.read("cluster", "status")["version"] < 4:
+                return
+            self.cluster.run("role", "grant-permission", "app", "readwrite", "--transactional-id=app-*")
+            self.cluster.run("topic", "create", self.topic, f"--partitions={self.partitions}",
+                             "--config=cleanup.policy=compact", "--config=max.compaction.lag.ms=100")
+        producer = self.transactional(node)
+        with self.consumer(node) as consumer:
+            for value in (str(step), "open"):
+                producer.begin_transaction()
+                for partition in range(self.partitions):
+                    for key, it in (("step", "old"), ("step", value), (value, "it"), ("gone", "it"), ("gone", None)):
+                        producer.produce(self.topic, it, key, partition)
+                expect(producer.flush(60) == 0, "messages wait for a response")
+                offsets = self.at(len(self.steps) + (value == "open"))
+                producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 60)
+                if value != "open":
+                    producer.commit_transaction(60)
+        self.steps.append(step)
+
+    def read(self, node: str) -> list[tuple[int, str, bytes | None]]:
+        found, ended = [], set[int]()
+        with self.consumer(node, more={"enable.partition.eof": True}) as consumer:
+            consumer.assign(self.at(0))
+            while len(ended) < self.partitions:
+                it = consumer.poll(60)
+                expect(it is not None, f"reading at {node} ends only in the partitions {ended}")
+                if it.error():
+                    ended.add(it.partition())
+                else:
+                    found.append((it.partition(), it.key().decode(), it.value()))
+        return found
+
+    def compare(self, node: str) -> None:
+        if not self.steps:
+            return
+        state = {"step": str(self.steps[-1]).encode(), **{str(it): b"it" for it in self.steps}}
+        wanted = {(partition, key): value for partition in range(self.partitions) for key, value in state.items()}
+        newest = {(partition, key): value for partition, key, value in self.read(node)}
+        expect({key: it for key, it in newest.items() if it} == wanted, f"{node} has the state {newest}")
+        # A `read_committed` consumer would wait for the open transaction.
+        with self.consumer(node, more={"isolation.level": "read_uncommitted"}) as consumer:
+            offsets = [it.offset + 1 for it in consumer.committed(self.at(0), 60)]
+        expect(offsets == [len(self.steps)] * self.partitions, f"{node} has the offsets {offsets}")
+        eventually(lambda: expect(all(it[2] != b"old" for it in self.read(node)), f"{node} does not compact"))
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            with pytest.raises(self.kafka.KafkaException, match="TRANSACTIONAL_ID_AUTHORIZATION_FAILED"):
+                self.transactional(node, GUEST)
 
 
 class Console(Kind):
@@ -672,4 +740,4 @@ class Monitoring(Kind):
 
 
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Sagas, Topics, Console, Definitions, Monitoring)
+                                 Sagas, Topics, CompactedTopic, Console, Definitions, Monitoring)

@@ -234,7 +234,9 @@ class Lifecycle:
             self.cluster.run("backup", "create", "saved", f"--data-dir={helper}", f"--keyspace={name}")
         self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}", "--drop-messages")
         self.start(self.new, survivor)
-        self.topics.delete()
+        for kind in self.kinds:
+            if isinstance(kind, Topics):
+                kind.delete()
         for name in absent:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
         self.check(f"the majority is lost, and {survivor} continues with key spaces from {helper}")

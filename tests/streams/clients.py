@@ -2,6 +2,8 @@
 
     PROGRAM produce BROKERS TOPIC CODEC    sends each line `KEY:VALUE`, and prints its key once it is acknowledged
     PROGRAM consume BROKERS TOPIC GROUP    joins the group, and prints `PARTITION OFFSET KEY:VALUE` for each message
+    PROGRAM copy BROKERS TOPIC ID          with ID as its group and its transactional id, copies each committed message
+                                           to `TOPIC-copy`: in a transaction that it aborts, and in one that it commits
 
 They end with their input. Producers are idempotent if the library can be, and exit with 1 if a message fails.
 Consumers begin at the start, commit their offsets, and have sessions of `SESSION_SECONDS`.
@@ -74,6 +76,7 @@ class Client:
     is_idempotent: bool = True
     # Whether its consumers stay in their generation when they lose the connection to the coordinator.
     keeps_generation: bool = True
+    has_transactions: bool = True
 
 
 def in_python(name: str) -> Callable[[], Command]:
@@ -81,7 +84,7 @@ def in_python(name: str) -> Callable[[], Command]:
 
 
 CLIENTS = {
-    "kcat": Client(None),
+    "kcat": Client(None, has_transactions=False),
     "confluent-kafka": Client(in_python("confluent-kafka")),
     "kafka-python": Client(in_python("kafka-python")),
     "aiokafka": Client(in_python("aiokafka")),
@@ -91,7 +94,8 @@ CLIENTS = {
     "rdkafka": Client(lambda: [installed.rust()]),
     "franz-go": Client(lambda: [installed.go(), "franz-go"]),
     "sarama": Client(lambda: [installed.go(), "sarama"], keeps_generation=False),
-    "kafka-go": Client(lambda: [installed.go(), "kafka-go"], is_idempotent=False, keeps_generation=False),
+    "kafka-go": Client(lambda: [installed.go(), "kafka-go"], is_idempotent=False, keeps_generation=False,
+                       has_transactions=False),
 }
 
 

@@ -55,6 +55,8 @@ class Kafka:
             "controller.quorum.voters": ",".join(f"{at + 1}@{it}" for at, it in enumerate(controllers)),
             "default.replication.factor": size, "offsets.topic.replication.factor": size,
             "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
+            "transaction.state.log.replication.factor": size, "transaction.state.log.min.isr": size // 2 + 1,
+            "transaction.state.log.num.partitions": size,
             **({"min.insync.replicas": size // 2 + 1} if size > 1 else {}), **settings,
         }
         for at, name in enumerate(self.members):

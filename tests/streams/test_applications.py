@@ -1,10 +1,13 @@
 """Programs that keep their state in compacted topics, with TLS and SASL, while nodes are killed."""
 
 import collections
+import concurrent.futures
 import contextlib
 import json
 import pathlib
 import shutil
+import subprocess
+import threading
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -16,10 +19,11 @@ from tests.harness.processes import Command, clean_environment, started
 from tests.harness.run import Run
 from tests.sagas.api import send
 from tests.sagas.tools import postgresql, psycopg
-from tests.streams.clients import Target, produce
+from tests.streams.clients import Target, produce, producer
 from tests.streams.installs import java_application, library, python_application
 from tests.streams.kafka import properties
 from tests.streams.nodes import streams_cluster
+from tests.streams.test_backups import restore
 from tests.streams.test_rights import add_user, target
 from tests.streams.test_topics import only_result
 
@@ -35,7 +39,7 @@ CONNECT = "http://127.0.0.1:8083"
 @contextlib.contextmanager
 def secure_cluster(run: Run) -> Iterator[tuple[Cluster, Target]]:
     with streams_cluster(run, has_tls=True) as cluster:
-        add_user(cluster, USER, "manage --topic=*", "readwrite --consumer-group=*")
+        add_user(cluster, USER, "manage --topic=*", "readwrite --consumer-group=*", "readwrite --transactional-id=*")
         cluster.enable_authentication()
         yield cluster, target(cluster, USER, "SCRAM-SHA-256")
 
@@ -79,11 +83,12 @@ def kill_each(cluster: Cluster, work: Callable[[], None], check: Callable[[], No
         cluster.start(name)
 
 
-def kafka_streams(client: Target, home: pathlib.Path) -> Command:
+def kafka_streams(client: Target, home: pathlib.Path, guarantee: str = "at_least_once") -> Command:
     # An instance that stops keeps its partitions for its session, which is 45 s by default.
-    own = {"state.dir": home, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
+    own = {"state.dir": home, "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000,
+           "processing.guarantee": guarantee}
     return java_application("org.apache.kafka.streams.examples.wordcount.WordCountDemo",
-                            properties(home.parent / "streams.properties", {**client.java(), **own}))
+                            properties(home.with_suffix(".properties"), {**client.java(), **own}))
 
 
 def in_python(name: str) -> Callable[[Target, pathlib.Path], Command]:
@@ -131,6 +136,65 @@ def test_word_count(run: Run, name: str) -> None:
         expect(len(output()) - before < sent.total() // 2, "it has counted the input again")
         [changelog] = [it for it in admin(client).list_topics(timeout=TIMEOUT_SECONDS).topics if "changelog" in it]
         assert "compact" in own_settings(client, changelog)["cleanup.policy"]
+
+
+@pytest.mark.timeout(1800)
+def test_exactly_once(run: Run) -> None:
+    """Kafka Streams counts exactly while its two instances and the nodes are killed 20 times, and after a restore."""
+    instances: dict[str, subprocess.Popen[bytes]] = {}
+
+    def start(name: str) -> None:
+        command = kafka_streams(client, run.directory / name, "exactly_once_v2")
+        instances[name] = stack.enter_context(started(command, run.directory / f"{name}.log"))
+
+    def write(stopped: threading.Event) -> None:
+        with producer("confluent-kafka", client, INPUT) as program:
+            while not stopped.wait(0.1):
+                program.send(f"{it}:{it}" for it in run.chance.sample(WORDS, 10))
+            program.finish()
+
+    def await_progress() -> None:
+        before = len(output())
+        wait_for("more words are counted", lambda: len(output()) > before + 100)
+
+    def await_exact_counts(output: Callable[[], list[Any]]) -> None:
+        sent = collections.Counter(cluster.run("consume", INPUT, "--to-end").encode().split())
+        wait_for("all words are counted", lambda: len(output()) >= sent.total())
+        counts = collections.defaultdict(list)
+        for it in output():
+            counts[it.key()].append(int.from_bytes(it.value()))
+        wrong = {word: counts[word] for word, count in sent.items() if counts[word] != list(range(1, count + 1))}
+        expect(not wrong, f"{len(wrong)} words have wrong counts, such as {list(wrong.items())[:1]}")
+        run.say(f"{sent.total()} words are counted exactly")
+
+    with secure_cluster(run) as (cluster, client), contextlib.ExitStack() as stack:
+        for topic in (INPUT, OUTPUT):
+            cluster.run("topic", "create", topic, "--partitions=4")
+        output, stopped = stack.enter_context(following(client, OUTPUT)), threading.Event()
+        writing = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1)).submit(write, stopped)
+        stack.callback(stopped.set)
+        start("one")
+        start("two")
+        for victim in ["one", "n1", "n2", "two", "n3"] * 4:
+            await_progress()
+            if victim in instances:
+                instances[victim].kill()
+                instances[victim].wait()
+                start(victim)
+            else:
+                cluster.kill(victim)
+                await_progress()
+                cluster.start(victim)
+        await_progress()
+        eventually(lambda: cluster.run("backup", "create", "backups"))
+        stopped.set()
+        writing.result()
+        await_exact_counts(output)
+        stack.close()
+        restore(cluster, "backups")
+        produce("confluent-kafka", client, INPUT, [f"{it}:{it}" for it in WORDS])
+        start("without-state")
+        await_exact_counts(stack.enter_context(following(client, OUTPUT)))
 
 
 def test_debezium(run: Run) -> None:

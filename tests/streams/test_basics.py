@@ -16,7 +16,7 @@ from tests.harness.processes import clean_environment, free_ports, output_of
 from tests.harness.run import Run
 from tests.streams.audit import expect_exactly, numbered
 from tests.streams.clients import CLIENTS, CODECS, Target, consume, produce
-from tests.streams.installs import java, kcat, library
+from tests.streams.installs import kcat, library
 from tests.streams.kafka import kafka_tools
 from tests.streams.nodes import streams_cluster
 from tests.streams.wire import batch, create_topic, leader, leaders
@@ -24,8 +24,6 @@ from tests.streams.wire import batch, create_topic, leader, leaders
 # A Fetch waits for 500 ms.
 MOST_IDLE_FETCHES_PER_SECOND = 2.2
 MOST_DELIVERY_MS = 10
-# Clients retry for a minute if they take a refusal for a passing error.
-REFUSAL_SECONDS = 30
 
 
 def chosen(run: Run) -> list[str]:
@@ -162,39 +160,3 @@ def test_idle(run: Run) -> None:
     delays = statistics.quantiles(((b - a) * 1000 for a, b in zip(acknowledged, arrivals, strict=True)), n=100)
     run.say(f"from acknowledgement to delivery: p50 {delays[49]:.1f} ms, p99 {delays[98]:.1f} ms")
     expect(delays[98] <= MOST_DELIVERY_MS, "delivery is too slow")
-
-
-def test_transactions(run: Run) -> None:
-    """A transactional producer fails at its start, with an error that says why."""
-    def in_java(brokers: str) -> None:
-        ended = subprocess.run(java("Work", "transact", brokers, "t", "id"), capture_output=True, text=True,
-                               timeout=TIMEOUT_SECONDS)
-        raise RuntimeError(ended.stderr.split("\n\tat ")[0])
-
-    def in_librdkafka(brokers: str) -> None:
-        library("confluent_kafka").Producer({"bootstrap.servers": brokers, "transactional.id": "id"}).init_transactions(
-            2 * REFUSAL_SECONDS)
-
-    def in_python(brokers: str) -> None:
-        producer = library("kafka").KafkaProducer(bootstrap_servers=brokers.split(","), transactional_id="id")
-        try:
-            producer.init_transactions()
-        finally:
-            producer.close(0)
-
-    starts = {"java": in_java, "confluent-kafka": in_librdkafka, "kafka-python": in_python}
-
-    def check(name: str) -> None:
-        began, said = time.monotonic(), "no error"
-        try:
-            starts[name](cluster.brokers())
-        except Exception as error:
-            said = str(error)
-        run.say(f"{name}: {said}")
-        expect(time.monotonic() - began < REFUSAL_SECONDS, "it fails only by a timeout")
-        # It prints only the code.
-        reason = "UnsupportedVersion" if name == "kafka-python" else "does not support Kafka's transactions"
-        expect(reason in said, "the error does not say why")
-
-    with streams_cluster(run) as cluster:
-        for_each(starts, check)

@@ -15,6 +15,7 @@ from tests.streams.kafka import TOOLS, Tools, kafka_tools, real_kafka
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_basics import for_each
 from tests.streams.test_kills import stable
+from tests.streams.transactional import Transactional
 from tests.streams.wire import batch, leader, now_ms
 
 # `fill`, `join` and `leave` are done by a producer and by a consumer of the group `g`.
@@ -113,7 +114,10 @@ OTHERS = {
     "log-dirs --describe": r'(?s)("partition":"t-0","size":[1-9].*){3}',
     "metadata-quorum describe --status": UNSUPPORTED,
     "reassign-partitions --list": UNSUPPORTED,
-    "transactions list": UNSUPPORTED,
+    "transactions list": r"\nopen-id\s.*Ongoing",
+    "transactions describe --transactional-id open-id": r"Ongoing.*t-0",
+    "transactions forceTerminateTransaction --transactionalId open-id": r"\A\s*\Z",
+    "transactions find-hanging --topic t": UNSUPPORTED,
 }
 DOCUMENT = ROOT / "docs" / "streams.md"
 
@@ -176,6 +180,8 @@ def test_other_tools(run: Run) -> None:
                                       "--command-property", "group.protocol=consumer"),
                                  capture_output=True, text=True, timeout=TIMEOUT_SECONDS).stderr
         expect("not support the new CONSUMER" in refused, f"the new protocol of groups: {refused[:1000]}")
+
+        Transactional(brokers, "open-id").add("t")
 
         def check(line: str) -> None:
             tool, *words = line.split()

@@ -74,8 +74,8 @@ def frame(key: int, version: int, body: bytes, correlation: int = 1) -> bytes:
     return sized(pack("hhi", key, version, correlation) + string(CLIENT_ID) + body)
 
 
-def produce_body(topic: str, partition: int, records: bytes, acks: int = -1) -> bytes:
-    return string(None) + pack("hi", acks, 30_000) + of_partition(topic, partition, sized(records))
+def produce_body(topic: str, partition: int, records: bytes, acks: int = -1, transaction: str | None = None) -> bytes:
+    return string(transaction) + pack("hi", acks, 30_000) + of_partition(topic, partition, sized(records))
 
 
 def fetch_body(topic: str, offset: int, partition: int = 0, most_bytes: int = 1 << 24, wait_ms: int = 0,
@@ -236,9 +236,9 @@ class Connection:
         expect(error == 0, f"InitProducerId has error {error}")
         return producer
 
-    def coordinator(self, group: str) -> str:
-        it = self.call(FIND_COORDINATOR, 0, string(group))
-        error, _ = it.numbers("hi")
+    def coordinator(self, key: str, is_of_transactions: bool = False) -> str:
+        it = self.call(FIND_COORDINATOR, 1, string(key) + pack("?", is_of_transactions))
+        error, _, _ = it.number("ih"), it.string(), it.take(4)
         expect(error == 0, f"FindCoordinator has error {error}")
         return it.address()
 

@@ -6,13 +6,18 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiConsumer;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Produces or consumes with Kafka's own client. `../clients.py` describes the command line. */
+/** Produces, consumes or copies with Kafka's own client. `../clients.py` describes the command line. */
 public class Work {
     static final BufferedReader INPUT = new BufferedReader(new InputStreamReader(System.in, UTF_8));
 
@@ -20,8 +25,10 @@ public class Work {
         var settings = connection(words[1]);
         switch (words[0]) {
             case "produce" -> produce(settings, words[2], words[3]);
-            case "consume" -> consume(settings, words[2], words[3]);
-            case "transact" -> transact(settings, words[3]);
+            case "consume" -> consume(settings, words[2], words[3], (consumer, it) ->
+                System.out.println(it.partition() + " " + it.offset() + " " + it.key() + ":" + it.value()));
+            case "copy" -> copy(settings, words[2], words[3]);
+            case "transact" -> transact(settings, words[2], Integer.parseInt(words[3]));
             default -> throw new IllegalArgumentException(words[0]);
         }
     }
@@ -58,7 +65,8 @@ public class Work {
         }
     }
 
-    static void consume(Map<String, Object> settings, String topic, String group) {
+    static void consume(Map<String, Object> settings, String topic, String group,
+            BiConsumer<KafkaConsumer<String, String>, ConsumerRecord<String, String>> process) {
         settings.putAll(Map.of("group.id", group, "auto.offset.reset", "earliest", "session.timeout.ms", 6000,
             "heartbeat.interval.ms", 1000));
         var reader = new Thread(() -> INPUT.lines().forEach(line -> {}));
@@ -67,17 +75,52 @@ public class Work {
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(topic));
             while (reader.isAlive()) {
-                for (var it : consumer.poll(Duration.ofMillis(100))) {
-                    System.out.println(it.partition() + " " + it.offset() + " " + it.key() + ":" + it.value());
-                }
+                consumer.poll(Duration.ofMillis(100)).forEach(it -> process.accept(consumer, it));
             }
         }
     }
 
-    static void transact(Map<String, Object> settings, String id) {
+    static void copy(Map<String, Object> settings, String topic, String id) {
+        var reading = new HashMap<>(settings);
+        reading.putAll(Map.of("isolation.level", "read_committed", "enable.auto.commit", false));
         settings.put("transactional.id", id);
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             producer.initTransactions();
+            consume(reading, topic, id, (consumer, it) -> {
+                var next = Map.of(new TopicPartition(topic, it.partition()), new OffsetAndMetadata(it.offset() + 1));
+                for (Runnable end : List.<Runnable>of(producer::abortTransaction, producer::commitTransaction)) {
+                    producer.beginTransaction();
+                    producer.send(new ProducerRecord<>(topic + "-copy", it.key(), it.value()));
+                    producer.flush();
+                    producer.sendOffsetsToTransaction(next, consumer.groupMetadata());
+                    end.run();
+                }
+            });
         }
+    }
+
+    /** For a benchmark: so many producers commit a message to each of three partitions. Prints the commits so far for each line. */
+    static void transact(Map<String, Object> settings, String topic, int producers) {
+        var commits = new AtomicLong();
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            Runtime.getRuntime().halt(1);
+        });
+        for (int number = 0; number < producers; number++) {
+            settings.put("transactional.id", topic + "-" + number);
+            var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
+            producer.initTransactions();
+            new Thread(() -> {
+                for (;; commits.incrementAndGet()) {
+                    producer.beginTransaction();
+                    for (int partition = 0; partition < 3; partition++) {
+                        producer.send(new ProducerRecord<>(topic, partition, null, "x".repeat(1024)));
+                    }
+                    producer.commitTransaction();
+                }
+            }).start();
+        }
+        INPUT.lines().forEach(line -> System.out.println(commits.get()));
+        Runtime.getRuntime().halt(0);
     }
 }

@@ -1,4 +1,4 @@
-// Produces or consumes with one of two libraries. `../clients.py` describes the command line.
+// Produces, consumes or copies with one of two libraries. `../clients.py` describes the command line.
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -38,6 +38,16 @@ function print(partition, { offset, key, value }) {
   console.log(`${partition} ${offset} ${key}:${value}`);
 }
 
+/** `addOffset` adds the offset behind the message to a transaction. */
+async function copy({ key, value }, begin, send, addOffset) {
+  for (const end of ["abort", "commit"]) {
+    const transaction = await begin();
+    await send(transaction, { topic: `${topic}-copy`, key, value });
+    await addOffset(transaction);
+    await transaction[end]();
+  }
+}
+
 function endOfInput() {
   return once(process.stdin.resume(), "end");
 }
@@ -63,7 +73,28 @@ async function kafkajs() {
   const consumer = kafka.consumer({ groupId: argument, maxWaitTimeInMs: 500, ...session });
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
-  await consumer.run({ eachMessage: async ({ partition, message }) => print(partition, message) });
+  if (action === "copy") {
+    const producer = kafka.producer({ transactionalId: argument, idempotent: true, maxInFlightRequests: 1 });
+    await producer.connect();
+    // Only the first transaction ends that of an earlier instance, whose offsets this one must not overtake.
+    await (await producer.transaction()).abort();
+    const eachMessage = ({ partition, message }) => {
+      const topics = [{ topic, partitions: [{ partition, offset: String(Number(message.offset) + 1) }] }];
+      return copy(
+        message,
+        () => producer.transaction(),
+        (transaction, it) => transaction.send({ topic: it.topic, messages: [it] }),
+        (transaction) => transaction.sendOffsets({ consumerGroupId: argument, topics }),
+      ).catch((error) => {
+        // The library would deliver the message again, also if its transaction has committed.
+        console.error(error);
+        process.exit(1);
+      });
+    };
+    await consumer.run({ autoCommit: false, eachMessage });
+  } else {
+    await consumer.run({ eachMessage: async ({ partition, message }) => print(partition, message) });
+  }
   await endOfInput();
   await consumer.disconnect();
 }
@@ -90,9 +121,24 @@ async function platformatic() {
     return;
   }
   const consumer = new Consumer({ ...settings, ...session, groupId: argument, deserializers: stringDeserializers });
+  const reading = { topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 };
+  if (action === "copy") {
+    const transactional = { serializers: stringSerializers, idempotent: true, transactionalId: argument };
+    const producer = new Producer({ ...settings, ...transactional });
+    await (await producer.beginTransaction()).cancel();
+    for await (const message of await consumer.consume({ ...reading, autocommit: false })) {
+      await copy(
+        message,
+        () => producer.beginTransaction(),
+        (transaction, it) => transaction.send({ messages: [it] }),
+        (transaction) => transaction.addConsumer(consumer).then(() => transaction.addOffset(message)),
+      );
+    }
+    return;
+  }
   let stream;
   async function consume() {
-    stream = await consumer.consume({ topics: [topic], mode: "committed", fallbackMode: "earliest", maxWaitTime: 500 });
+    stream = await consumer.consume(reading);
     stream.on("data", (message) => print(message.partition, message));
     // If a dead node's partitions get different leaders, the library asks the dead node again and ends the stream.
     // The last error depends on whether that node is still listed.

@@ -1,4 +1,4 @@
-"""Produces or consumes with one of three libraries. `../clients.py` describes the command line."""
+"""Produces, consumes or copies with one of three libraries. `../clients.py` describes the command line."""
 
 import asyncio
 import os
@@ -6,12 +6,14 @@ import ssl
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import nullcontext
 from typing import Any, NoReturn
 
 LIBRARY, ACTION, BROKERS, TOPIC, ARGUMENT = sys.argv[1:]
 CA, MECHANISM, USER, PASSWORD = (os.environ.get(f"KAFKA_{it}") for it in ("CA", "MECHANISM", "USER", "PASSWORD"))
 PROTOCOL = ("SASL_" if MECHANISM else "") + ("SSL" if CA else "PLAINTEXT")
 SESSION_MS, HEARTBEAT_MS = 6000, 1000
+COPIES, COPY = ACTION == "copy", f"{TOPIC}-copy"
 
 
 def say(line: str) -> None:
@@ -39,7 +41,7 @@ def end_of_input() -> threading.Event:
 
 
 def confluent() -> None:
-    from confluent_kafka import Consumer, Producer
+    from confluent_kafka import Consumer, Producer, TopicPartition
 
     given = {"bootstrap.servers": BROKERS, "security.protocol": PROTOCOL, "ssl.ca.location": CA,
              "sasl.mechanism": MECHANISM, "sasl.username": USER, "sasl.password": PASSWORD}
@@ -53,42 +55,58 @@ def confluent() -> None:
         producer.flush()
         return
     consumer = Consumer({**settings, "group.id": ARGUMENT, "auto.offset.reset": "earliest",
-                         "session.timeout.ms": SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS})
+                         "session.timeout.ms": SESSION_MS, "heartbeat.interval.ms": HEARTBEAT_MS,
+                         "enable.auto.commit": not COPIES})
+    if COPIES:
+        producer = Producer({**settings, "transactional.id": ARGUMENT})
+        producer.init_transactions()
     consumer.subscribe([TOPIC])
     ended = end_of_input()
     while not ended.is_set():
         if (it := consumer.poll(0.1)) is not None:
             if it.error():
                 fail(it.error())
+            for end in (producer.abort_transaction, producer.commit_transaction) if COPIES else ():
+                producer.begin_transaction()
+                producer.produce(COPY, it.value(), it.key())
+                producer.flush()
+                producer.send_offsets_to_transaction([TopicPartition(TOPIC, it.partition(), it.offset() + 1)],
+                                                     consumer.consumer_group_metadata())
+                end()
             say(f"{it.partition()} {it.offset()} {it.key().decode()}:{it.value().decode()}")
     consumer.close()
 
 
-def python_settings() -> dict[str, Any]:
+def python_settings(produces: bool = False) -> dict[str, Any]:
     """kafka-python and aiokafka use the same names."""
     given: dict[str, Any] = {
         "bootstrap_servers": BROKERS.split(","), "security_protocol": PROTOCOL, "sasl_mechanism": MECHANISM,
         "sasl_plain_username": USER, "sasl_plain_password": PASSWORD,
         "ssl_context": CA and ssl.create_default_context(cafile=CA)}
-    if ACTION == "produce":
+    if produces and COPIES:
+        given |= {"transactional_id": ARGUMENT}
+    elif produces:
         given |= {"enable_idempotence": True, "compression_type": None if ARGUMENT == "none" else ARGUMENT}
     else:
         given |= {"group_id": ARGUMENT, "auto_offset_reset": "earliest", "session_timeout_ms": SESSION_MS,
-                  "heartbeat_interval_ms": HEARTBEAT_MS}
-    return {name: value for name, value in given.items() if value}
+                  "heartbeat_interval_ms": HEARTBEAT_MS, "enable_auto_commit": not COPIES,
+                  "isolation_level": "read_committed" if COPIES else None}
+    return {name: value for name, value in given.items() if value is not None}
 
 
-def print_records(polled: dict[Any, list[Any]]) -> None:
-    for records in polled.values():
-        for it in records:
-            say(f"{it.partition} {it.offset} {it.key.decode()}:{it.value.decode()}")
+def printed(polled: dict[Any, list[Any]]) -> list[tuple[Any, Any]]:
+    """Returns the records to copy, each with its partition."""
+    found = [(partition, it) for partition, records in polled.items() for it in records]
+    for _, it in found:
+        say(f"{it.partition} {it.offset} {it.key.decode()}:{it.value.decode()}")
+    return found if COPIES else []
 
 
 def kafka_python() -> None:
-    from kafka import KafkaConsumer, KafkaProducer
+    from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
 
     if ACTION == "produce":
-        producer = KafkaProducer(**python_settings())
+        producer = KafkaProducer(**python_settings(produces=True))
         for key, value in messages():
             producer.send(TOPIC, value, key).add_callback(lambda _, key=key: say(key.decode())).add_errback(fail)
         producer.flush()
@@ -97,23 +115,38 @@ def kafka_python() -> None:
     consumer, ended = KafkaConsumer(TOPIC, **python_settings()), end_of_input()
     # Spares a second join, whose assignment the library drops if `poll` times out: see docs/streams.md.
     consumer.partitions_for_topic(TOPIC)
+    if COPIES:
+        producer = KafkaProducer(**python_settings(produces=True))
+        producer.init_transactions()
     while not ended.is_set():
-        print_records(consumer.poll(100))
+        for partition, it in printed(consumer.poll(100)):
+            for end in (producer.abort_transaction, producer.commit_transaction):
+                producer.begin_transaction()
+                producer.send(COPY, it.value, it.key).get()
+                producer.send_offsets_to_transaction({partition: OffsetAndMetadata(it.offset + 1, "", -1)},
+                                                     consumer.group_metadata())
+                end()
     consumer.close()
 
 
 async def aiokafka() -> None:
     from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 
-    if ACTION == "consume":
-        async with AIOKafkaConsumer(TOPIC, **python_settings()) as consumer:
+    if ACTION != "produce":
+        async with (AIOKafkaProducer(**python_settings(produces=True)) if COPIES else nullcontext() as producer,
+                    AIOKafkaConsumer(TOPIC, **python_settings()) as consumer):
             ended = end_of_input()
             while not ended.is_set():
-                print_records(await consumer.getmany(timeout_ms=100))
+                for partition, it in printed(await consumer.getmany(timeout_ms=100)):
+                    for end in (producer.abort_transaction, producer.commit_transaction):
+                        await producer.begin_transaction()
+                        await producer.send_and_wait(COPY, it.value, it.key)
+                        await producer.send_offsets_to_transaction({partition: it.offset + 1}, ARGUMENT)
+                        await end()
         return
     lines = asyncio.StreamReader()
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
-    async with AIOKafkaProducer(**python_settings()) as producer:
+    async with AIOKafkaProducer(**python_settings(produces=True)) as producer:
         async for line in lines:
             key, value = line.rstrip(b"\n").split(b":", 1)
             sent = await producer.send(TOPIC, value, key)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-func franzClient(options ...kgo.Opt) *kgo.Client {
+func franzOptions(options ...kgo.Opt) []kgo.Opt {
 	options = append(options, kgo.SeedBrokers(brokers...))
 	if settings := tlsSettings(); settings != nil {
 		options = append(options, kgo.DialTLSConfig(settings))
@@ -20,7 +20,11 @@ func franzClient(options ...kgo.Opt) *kgo.Client {
 	} else if mechanism != "" {
 		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 	}
-	return must(kgo.NewClient(options...))
+	return options
+}
+
+func franzClient(options ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(franzOptions(options...)...))
 }
 
 func franzProduce(codec string) {
@@ -50,4 +54,24 @@ func franzConsume(group string) {
 		fetches.EachRecord(func(it *kgo.Record) { printMessage(it.Partition, it.Offset, it.Key, it.Value) })
 	}
 	check(client.CommitUncommittedOffsets(context.Background()))
+}
+
+func franzCopy(id string) {
+	session := must(kgo.NewGroupTransactSession(franzOptions(kgo.ConsumerGroup(id), kgo.ConsumeTopics(topic),
+		kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(heartbeatInterval), kgo.TransactionalID(id),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets())...))
+	defer session.Close()
+	running := untilEndOfInput()
+	// Ends the transaction of an earlier instance, whose offsets the consumer waits for.
+	_, _, err := session.Client().ProducerID(running)
+	check(err)
+	// After an abort, the session reads the same messages again.
+	for end := kgo.TryAbort; running.Err() == nil; end = !end {
+		records := session.PollRecords(running, 4).Records()
+		check(session.Begin())
+		for _, it := range records {
+			check(session.ProduceSync(running, &kgo.Record{Topic: topic + "-copy", Key: it.Key, Value: it.Value}).FirstErr())
+		}
+		must(session.End(running, end))
+	}
 }

@@ -1,4 +1,4 @@
-// Produces or consumes with one of three libraries. `tests/streams/clients.py` describes the command line.
+// Produces, consumes or copies with one of three libraries. `tests/streams/clients.py` describes the command line.
 package main
 
 import (
@@ -30,8 +30,8 @@ var (
 
 func main() {
 	map[string]func(string){
-		"franz-go produce": franzProduce, "franz-go consume": franzConsume,
-		"sarama produce": saramaProduce, "sarama consume": saramaConsume,
+		"franz-go produce": franzProduce, "franz-go consume": franzConsume, "franz-go copy": franzCopy,
+		"sarama produce": saramaProduce, "sarama consume": saramaConsume, "sarama copy": saramaCopy,
 		"kafka-go produce": segmentProduce, "kafka-go consume": segmentConsume,
 	}[os.Args[1]+" "+os.Args[2]](os.Args[5])
 }

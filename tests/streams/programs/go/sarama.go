@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -30,13 +31,18 @@ func saramaSettings() *sarama.Config {
 	return settings
 }
 
-func saramaProduce(codec string) {
+func saramaProducerSettings() *sarama.Config {
 	settings := saramaSettings()
-	check(settings.Producer.Compression.UnmarshalText([]byte(codec)))
 	settings.Producer.Idempotent, settings.Net.MaxOpenRequests = true, 1
 	settings.Producer.RequiredAcks, settings.Producer.Return.Successes = sarama.WaitForAll, true
 	// By default it gives up after 0.3 s, which is less than any election takes.
 	settings.Producer.Retry.Max = 100
+	return settings
+}
+
+func saramaProduce(codec string) {
+	settings := saramaProducerSettings()
+	check(settings.Producer.Compression.UnmarshalText([]byte(codec)))
 	producer := must(sarama.NewAsyncProducer(brokers, settings))
 	go func() {
 		for key, value := range messages {
@@ -56,28 +62,55 @@ func saramaProduce(codec string) {
 	}
 }
 
-type saramaPrinter struct{}
+type saramaHandler func(sarama.ConsumerGroupSession, *sarama.ConsumerMessage)
 
-func (saramaPrinter) Setup(sarama.ConsumerGroupSession) error   { return nil }
-func (saramaPrinter) Cleanup(sarama.ConsumerGroupSession) error { return nil }
+func (saramaHandler) Setup(sarama.ConsumerGroupSession) error   { return nil }
+func (saramaHandler) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-func (saramaPrinter) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+func (process saramaHandler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for it := range claim.Messages() {
-		printMessage(it.Partition, it.Offset, it.Key, it.Value)
-		session.MarkMessage(it, "")
+		process(session, it)
 	}
 	return nil
 }
 
 func saramaConsume(group string) {
-	settings := saramaSettings()
+	saramaProcess(saramaSettings(), group, func(session sarama.ConsumerGroupSession, it *sarama.ConsumerMessage) {
+		printMessage(it.Partition, it.Offset, it.Key, it.Value)
+		session.MarkMessage(it, "")
+	})
+}
+
+func saramaCopy(id string) {
+	writing, reading := saramaProducerSettings(), saramaSettings()
+	writing.Producer.Transaction.ID = id
+	reading.Consumer.IsolationLevel, reading.Consumer.Offsets.AutoCommit.Enable = sarama.ReadCommitted, false
+	producer := must(sarama.NewSyncProducer(brokers, writing))
+	// Each partition has a goroutine.
+	var turn sync.Mutex
+	saramaProcess(reading, id, func(_ sarama.ConsumerGroupSession, it *sarama.ConsumerMessage) {
+		turn.Lock()
+		defer turn.Unlock()
+		for _, end := range []func() error{producer.AbortTxn, producer.CommitTxn} {
+			check(producer.BeginTxn())
+			_, _, err := producer.SendMessage(&sarama.ProducerMessage{
+				Topic: topic + "-copy", Key: sarama.ByteEncoder(it.Key), Value: sarama.ByteEncoder(it.Value),
+			})
+			check(err)
+			check(producer.AddMessageToTxn(it, id, nil))
+			check(end())
+		}
+	})
+}
+
+func saramaProcess(settings *sarama.Config, group string, process saramaHandler) {
 	settings.Consumer.Offsets.Initial = sarama.OffsetOldest
 	settings.Consumer.Group.Session.Timeout = sessionTimeout
 	settings.Consumer.Group.Heartbeat.Interval = heartbeatInterval
 	consumer := must(sarama.NewConsumerGroup(brokers, group, settings))
 	// `Consume` returns at each rebalance.
 	for running := untilEndOfInput(); running.Err() == nil; {
-		if err := consumer.Consume(running, []string{topic}, saramaPrinter{}); err != nil {
+		if err := consumer.Consume(running, []string{topic}, process); err != nil {
 			log.Print(err)
 			time.Sleep(heartbeatInterval)
 		}
