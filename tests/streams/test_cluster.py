@@ -92,12 +92,17 @@ def await_votes(cluster: Cluster, name: str) -> None:
     cluster.start(other)
 
 
-def received_bytes(cluster: Cluster, name: str) -> int:
-    """From other members, since the node's start."""
+def metric(cluster: Cluster, name: str, prefix: str) -> int:
+    """The sum of a node's series that begin with `prefix`."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"http://{cluster.host(name)}:{CLIENT_PORT}/metrics", timeout=TIMEOUT_SECONDS) as response:
         lines = response.read().decode().splitlines()
-    return sum(int(float(it.split()[-1])) for it in lines if it.startswith("etcd_network_peer_received_bytes_total"))
+    return sum(int(float(it.split()[-1])) for it in lines if it.startswith(prefix))
+
+
+def received_bytes(cluster: Cluster, name: str) -> int:
+    """From other members, since the node's start."""
+    return metric(cluster, name, "etcd_network_peer_received_bytes_total")
 
 
 def test_restart(run: Run) -> None:

@@ -12,6 +12,7 @@ from tests.streams.clients import CLIENTS, Message, Target, consume, produce, pr
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_backups import restore
 from tests.streams.test_basics import chosen, for_each
+from tests.streams.test_cluster import metric
 from tests.streams.test_quirks import same
 from tests.streams.transactional import Transactional, settled_view
 from tests.streams.wire import coordinator, create_topic, leaders
@@ -39,8 +40,8 @@ def await_stored(cluster: Cluster, topic: str, lines: str) -> list[Message]:
 
 
 def test_million(run: Run) -> None:
-    """A million messages over 1,000 keys shrink below 1% while a client writes, and each replica has the newest ones."""
-    newest, count = {}, 0
+    """A million messages over 1,000 keys shrink below 1% while a client writes; each replica has the newest ones."""
+    newest, count = dict[str, str](), 0
 
     def send(more: int) -> None:
         nonlocal count
@@ -73,6 +74,8 @@ def test_million(run: Run) -> None:
         same({it.key: it.value for it in wanted}, newest)
         eventually(lambda: cluster.run("cluster", "health"))
         names = list(cluster.members)
+        eventually(lambda: expect(sum(metric(cluster, it, "synod_streams_compacted_bytes") for it in names) > 50 * KEYS,
+                                  "the metric lacks compacted messages"))
         for name in names:
             cluster.stop(name)
         for name in names:

@@ -19,6 +19,7 @@ from tests.streams.kafka import properties, real_kafka
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_applications import USER, following, secure_cluster
 from tests.streams.test_backups import restore
+from tests.streams.test_cluster import metric
 from tests.streams.test_quirks import same
 from tests.streams.test_rights import add_user, expect_audited, target
 from tests.streams.transactional import Transactional, committed_view, settled_view
@@ -154,6 +155,7 @@ def test_operator(run: Run) -> None:
         same(listed | {"age_ms": listed["age_ms"] > 0}, {"transactional_id": "stuck", "state": "open", "age_ms": True,
                                                         "partitions": ["t:0", "t:1"], "consumer_groups": ["g"]})
         same(cluster.run("consume", "t", "--to-end"), "")
+        eventually(lambda: same(metric(cluster, "n1", "synod_streams_transactions"), 1))
         same([cluster.attempt("topic", "transactions", "--abort=stuck").returncode for _ in range(2)], [0, 1])
         eventually(lambda: same(cluster.read("topic", "transactions"), []))
         same((cluster.run("consume", "t", "--to-end"), stuck.produce("t"), stuck.end(True)),
@@ -223,4 +225,4 @@ def test_backups(run: Run) -> None:
                 with coordinator(cluster.brokers(), name) as connection:
                     offset = connection.committed(name, "t")[1]
                 expect(counts[name] == partitions * offset and offset >= acknowledged[name],
-                       f"backup {number}: {name} has {counts[name]} messages in {offset} of {acknowledged} transactions")
+                       f"backup {number}: {name} has {counts[name]} messages in {offset} of {acknowledged} commits")

@@ -138,6 +138,7 @@ async def aiokafka() -> None:
             ended = end_of_input()
             while not ended.is_set():
                 for partition, it in printed(await consumer.getmany(timeout_ms=100)):
+                    assert producer, "it copies"
                     for end in (producer.abort_transaction, producer.commit_transaction):
                         await producer.begin_transaction()
                         await producer.send_and_wait(COPY, it.value, it.key)
