@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Measures how the costs of streams grow with the partitions, and with the messages stored.
 
-    bench/streams_scale.py --directory DIRECTORY [NODES:GB:PARTITIONS ...]
+    bench/streams_scale.py --directory DIRECTORY [NODES:GB:PARTITIONS:KIB ...]
 
-Each case gets a new cluster, and fills a topic with batches of 64 KiB, evenly over its partitions. Then:
+Each case gets a new cluster, and fills the partitions of a topic with batches of KIB messages of 1 KiB. Then:
 
 - It writes 1 MB/s, and notes the memory and descriptors of a node.
 - It kills all nodes, and measures the time until a partition serves again.
@@ -23,7 +23,7 @@ import time
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 
 from bench.s3 import load
-from bench.streams import BATCH_MB, BATCHES, System
+from bench.streams import BATCH_MB, BATCH_MESSAGES, BATCHES, System
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import Cluster
 from tests.harness.paths import TARGET
@@ -33,7 +33,8 @@ from tests.streams.test_cluster import received_bytes
 from tests.streams.test_extents import used_bytes
 from tests.streams.wire import create_topic, leader
 
-CASES = ("3:2:100", "1:2:100", "1:2:1000", "1:2:10000", "1:20:100")
+CASES = ("3:2:100:64", "1:2:100:64", "1:20:100:64", "1:2:1000:64", "1:2:10000:64", "1:2:100:8", "1:2:1000:8",
+         "1:2:10000:8")
 TOPIC = "scale"
 # The goal for freeing a topic's space.
 FREEING_SECONDS = 600
@@ -43,13 +44,13 @@ def stored_bytes(cluster: Cluster) -> int:
     return int(eventually(lambda: cluster.read("topic", "list"))[0]["bytes"])
 
 
-def fill(system: System, cluster: Cluster, size: float) -> int:
+def fill(system: System, cluster: Cluster, size: float, kib: int = BATCH_MESSAGES) -> int:
     """Adds at least so many bytes. Returns how many."""
     before, added, seconds = stored_bytes(cluster), 0, 1.0
     while added < size:
-        rate = system.produce(TOPIC, *BATCHES, "--clients=64", seconds=round(seconds))["per_second"] * BATCH_MB * 1e6
+        result = system.produce(TOPIC, f"--batch-messages={kib}", "--clients=64", seconds=round(seconds))
         added = stored_bytes(cluster) - before
-        seconds = max(1.0, (size - added) / rate - 2)
+        seconds = max(1.0, (size - added) / (result["per_second"] * kib * 1024) - 2)
     return added
 
 
@@ -75,13 +76,13 @@ def delete(system: System, cluster: Cluster) -> dict[str, float]:
 
 
 def measure(case: str, options: argparse.Namespace, figures: load.Figures) -> None:
-    nodes, gigabytes, partitions = map(float, case.split(":"))
+    nodes, gigabytes, partitions, kib = map(float, case.split(":"))
     with (benchmark(options.synod, options.consensus, options.directory) as run,
           streams_cluster(run, size=int(nodes)) as cluster):
         system = System(case, cluster, options, figures)
         create_topic(cluster.brokers(), TOPIC, int(partitions))
         before = system.settled_usage()
-        size = fill(system, cluster, gigabytes * 1e9)
+        size = fill(system, cluster, gigabytes * 1e9, int(kib))
         written = system.settled_usage().since(before).written_bytes
         result = system.produce(TOPIC, *BATCHES, f"--rate={1 / BATCH_MB}", consumers=1)
         row = {"GB": size / 1e9, "bytes written per byte": written / nodes / size,
@@ -95,7 +96,7 @@ def measure(case: str, options: argparse.Namespace, figures: load.Figures) -> No
             row["restart, s"] = time.monotonic() - began
         if nodes > 1:
             row |= catch_up(system, cluster, size / 8)
-        system.add("", row | delete(system, cluster), result)
+        system.add("a topic", row | delete(system, cluster), result)
 
 
 def main() -> None:
@@ -103,7 +104,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("cases", nargs="*", metavar="NODES:GB:PARTITIONS", default=CASES, help=f"default: {' '.join(CASES)}")
+    add("cases", nargs="*", metavar="NODES:GB:PARTITIONS:KIB", default=CASES, help=f"default: {' '.join(CASES)}")
     add("--rounds", type=int, default=1, help="default: %(default)s")
     add("--seconds", type=int, default=20, help="at 1 MB/s; default: %(default)s")
     add("--consensus", choices=("raft", "paxos"), default="raft", help="default: %(default)s")

@@ -209,8 +209,8 @@ class Topics(Kind):
 
 
 class Transactions(Kind):
-    """Transactions on a compacted topic with keys that are deleted again. One transactional id lasts; that of each day
-    abandons a transaction, and is left to expire."""
+    """Transactions on a compacted topic with keys that are deleted again. One transactional id lasts. Each week a new
+    one abandons a transaction, and is left to expire."""
 
     def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
@@ -239,7 +239,8 @@ class Transactions(Kind):
     def live(self, day: Day) -> None:
         self.begin(self.old, day, day.name)
         self.old.commit_transaction(60)
-        self.begin(self.transactional(day.name, day.node, day.user), day, "abandoned")
+        if day.number % WEEK == 0:
+            self.begin(self.transactional(day.name, day.node, day.user), day, "abandoned")
 
     def check_old_clients(self, days: int) -> None:
         eventually(lambda: expect(self.cluster.run("consume", "state", "--to-end").split() == [f"day-{days}"],

@@ -79,6 +79,14 @@ class Ageing:
     def process_file(self, node: str, name: str) -> pathlib.Path:
         return pathlib.Path(f"/proc/{self.cluster.processes[node].pid}/{name}")
 
+    def descriptors(self, node: str) -> int:
+        """Without one for each table and blob file that exists: those count as files, and are opened as merges go."""
+        targets = []
+        for link in self.process_file(node, "fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                targets.append(os.readlink(link))
+        return len(targets) - len({it for it in targets if re.search(r"/(tables|blobs)/\d+$", it)})
+
     def measure(self, node: str) -> dict[str, float]:
         login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
         counts = json.loads(self.get(node, "v3/synod/clock/countrecords", {}, json.loads(login)["token"]))["counts"]
@@ -88,7 +96,7 @@ class Ageing:
         return {
             **{f"records of {it['group']}, kind {it['kind']}": int(it["count"]) for it in counts},
             "files and directories": sum(1 + len(files) for _, _, files in os.walk(self.cluster.directory / node)),
-            "descriptors": len(os.listdir(self.process_file(node, "fd"))),
+            "descriptors": self.descriptors(node),
             "threads": len(os.listdir(self.process_file(node, "task"))),
             "resident MiB": (resident_pages - file_pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
             "bytes in pools": sum(float(it.split()[1]) for it in metrics if it.startswith("synod_memory_pool_used")),

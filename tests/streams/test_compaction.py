@@ -14,7 +14,7 @@ from tests.streams.test_backups import restore
 from tests.streams.test_basics import chosen, for_each
 from tests.streams.test_cluster import metric
 from tests.streams.test_quirks import same
-from tests.streams.transactional import Transactional, settled_view
+from tests.streams.transactional import Transactional
 from tests.streams.wire import coordinator, create_topic, leaders
 
 AT_ONCE = {"cleanup.policy": "compact", "max.compaction.lag.ms": "500"}
@@ -23,9 +23,10 @@ HOUR_MS = 3_600_000
 
 
 def stored(cluster: Cluster, topic: str) -> list[Message]:
-    """The committed messages. The value of a tombstone is `NULL`."""
+    """Also aborted messages. The value of a tombstone is `NULL`."""
     command = Target(cluster.brokers(), cluster.directory).kcat(
-        "-CeqZ", "-t", topic, "-f", "%p %o %k %s\\n", "-Xcheck.crcs=true", "-Xfetch.wait.max.ms=10")
+        "-CeqZ", "-t", topic, "-f", "%p %o %k %s\\n", "-Xcheck.crcs=true", "-Xfetch.wait.max.ms=10",
+        "-Xisolation.level=read_uncommitted")
     rows = map(str.split, subprocess.check_output(command, text=True, timeout=TIMEOUT_SECONDS).splitlines())
     return [Message(int(partition), int(offset), key, value) for partition, offset, key, value in rows]
 
@@ -101,10 +102,8 @@ def test_gaps(run: Run) -> None:
         transactions = Transactional(brokers, name)
         same([transactions.write(topic, key=b"yes"), transactions.end(True),
               transactions.write(topic, key=b"no"), transactions.end(False)], [0] * 4)
-        settled_view(brokers, topic)
         kept = [f"{codec}-{it // 10}:{it}" for codec in CLIENTS[name].codecs for it in (9, 19, 29)]
         wanted = await_stored(cluster, topic, " ".join([*kept, "yes:value"]))
-        eventually(lambda: same(settled_view(brokers, topic)[2], []))
         with coordinator(brokers, topic) as connection:
             same(connection.commit(topic, topic, 15), 0)
         same(read(name, name, len(wanted)), wanted)

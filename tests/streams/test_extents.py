@@ -1,6 +1,7 @@
 """Messages in the engine's extents: their conversion, their space and their damage."""
 
 import hashlib
+import os
 import subprocess
 
 from tests.harness.cargo import THIRD_RELEASE, release
@@ -34,7 +35,8 @@ def digest(cluster: Cluster, topic: str) -> bytes:
 
 def test_conversion(run: Run) -> None:
     """The messages of the third release leave its blob files once the cluster version is raised, also across kills."""
-    old, size = release(THIRD_RELEASE), run.scaled(1024 * MIB, 128 * MIB)
+    # Unlike a `Release`, it gets the flags of today.
+    old, size = os.path.abspath(release(THIRD_RELEASE)), run.scaled(1024 * MIB, 128 * MIB)
     with streams_nodes(run, FLUSH_SOON) as cluster:
         def exchange(binary: str, name: str) -> None:
             cluster.stop(name)

@@ -41,8 +41,8 @@ def unpack(place: pathlib.Path) -> None:
 def test_kafka_python(run: Run) -> None:
     """The integration tests of kafka-python that `programs/kafka-python-passing.txt` lists still pass."""
     source = built(BUILD / "kafka-python", [SOURCES / "requirements.txt"], unpack) / "source"
-    # They expect one broker.
-    with streams_cluster(run, size=1) as cluster:
+    # They expect one broker, whose topics have four partitions.
+    with streams_cluster(run, "--kafka-num-partitions=4", size=1) as cluster:
         variables = {"KAFKA_URI": f"kafka://{cluster.brokers()}", "KAFKA_VERSION": KAFKA_VERSION}
         ended = subprocess.run([python(), "-m", "pytest", "test/integration", "-k", "not sasl and not ssl", "-rpfE",
                                 "--tb=line", "--timeout=60", "--timeout-method=signal", "--log-level=WARNING",
