@@ -12,7 +12,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use synod_auth::{Denied, Need, TopicUse};
+use synod_auth::{Denied, GroupUse, Need, TopicUse};
 
 /// See the module's documentation.
 pub(crate) struct Request<A: ?Sized = dyn Audited> {
@@ -82,12 +82,18 @@ impl Access {
         failure
     }
 
-    /// The audit log's event for a request that needed the role `root`, or the right to manage a topic, and was
-    /// not refused; `None` for others.
+    /// The audit log's event for a request that needed the role `root`, or the right to manage a topic or to abort a
+    /// transaction, and was not refused; `None` for others.
     pub fn administrative_event(&self, result: impl FnOnce() -> AuditResult) -> Option<AuditEvent> {
         let request = self.request.as_deref()?;
-        let is_administrative =
-            |need: &Need| matches!(need, Need::Root | Need::Topic(_, TopicUse::Manage));
+        let is_administrative = |need: &Need| {
+            matches!(
+                need,
+                Need::Root
+                    | Need::Topic(_, TopicUse::Manage)
+                    | Need::TransactionalId(_, GroupUse::Use)
+            )
+        };
         let is_administrative = request.needs().iter().any(is_administrative);
         let is_refused = request.is_refused.load(Ordering::Relaxed);
         (is_administrative && !is_refused).then(|| self.event(request, result()))

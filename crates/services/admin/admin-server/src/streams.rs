@@ -12,7 +12,7 @@ pub(crate) use running::add_calls;
 
 use crate::files::not_here;
 use crate::limits::STREAMS_PAGE_MAX;
-use synod_access::{AuditResult, Failure, Refused};
+use synod_access::{Failure, Refused};
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::streams::v1 as pb;
 use synod_auth::{Denied, GroupUse, Need, TopicUse};
@@ -185,9 +185,6 @@ impl pb::streams_server::Streams for Streams {
         let streams =
             self.monitor_for(&call, Need::transactional_id(&name, GroupUse::Use)).await?.streams();
         let aborted = streams.abort_transaction(&call.access, &name).await.map_err(failure)?;
-        if aborted {
-            call.access.log_change(AuditResult::Done).await;
-        }
         Ok(Response::new(pb::AbortTransactionResponse { header: header_of(&call), aborted }))
     }
 }
