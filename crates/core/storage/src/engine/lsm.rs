@@ -474,6 +474,15 @@ fn table_bytes(tree: &AnyTree) -> u64 {
 
 impl Drop for Shared {
     fn drop(&mut self) {
+        // The cache is shared with other engines, and a file that stays open keeps its space.
+        if let Some(open) = &self.tree.tree_config().descriptor_table {
+            let (tree, files) = (self.tree.id(), self.tree.current_version());
+            files.iter_tables().for_each(|it| open.remove_for_table(&(tree, it.id()).into()));
+            files
+                .blob_files
+                .list_ids()
+                .for_each(|it| open.remove_for_blob_file(&(tree, *it).into()));
+        }
         if self.is_deleted.load(Ordering::Acquire) {
             // The node deletes what is left at its next start.
             let _ = std::fs::remove_dir_all(&self.tree.tree_config().path);

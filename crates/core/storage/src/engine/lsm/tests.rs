@@ -115,6 +115,22 @@ fn a_deleted_engine_leaves_nothing_once_it_is_closed() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_closed_engine_keeps_no_file_open_in_the_cache_that_it_shares() {
+    let (directory, options) = (tempfile::tempdir().unwrap(), LsmOptions::default());
+    let is_open = || {
+        let links = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+        links.filter_map(|it| it.path().read_link().ok()).any(|it| it.starts_with(directory.path()))
+    };
+    let engine = LsmEngine::open(directory.path(), &options).unwrap();
+    put(&engine, "a");
+    engine.flush().unwrap();
+    assert!(engine.view().get(b"a").unwrap().is_some() && is_open());
+    drop(engine);
+    assert!(!is_open());
+}
+
+#[test]
 fn closing_interrupts_a_rewrite() {
     let (directory, engine) = engine();
     fill_and_remove(&engine, 20);

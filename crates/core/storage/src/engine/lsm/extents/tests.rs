@@ -226,7 +226,7 @@ fn keys_from_before_are_converted_and_leave_the_tree() {
 #[test]
 fn a_changed_short_or_missing_segment_is_damage() {
     let path = format!("{FOLDER}/0");
-    let harms: [&dyn Fn(&SimDisk) -> std::io::Result<()>; 4] = [
+    let harms: [&dyn Fn(&SimDisk) -> _; 4] = [
         &|disk| disk.flip_bit(&path, 5, 0),
         &|disk| disk.flip_bit(&path, 100_000, 0),
         &|disk| disk.cut_file(&path, 4096),
