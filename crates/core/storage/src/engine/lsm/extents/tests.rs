@@ -176,8 +176,9 @@ fn long_runs_agree_with_their_state_and_free_what_they_discard() {
             );
             let live_bytes: u64 = all.iter().map(|(_, value)| value.len() as u64).sum();
             drop((view, engine));
-            // A deleted file takes space until then.
+            // The simulated disk counts deleted files until it restarts.
             disk.sync_directory(FOLDER).unwrap();
+            disk.crash(CrashPolicy::LoseAll);
             assert!(
                 disk.used_bytes() < live_bytes + live_bytes / 8,
                 "{} for {live_bytes}",
