@@ -149,7 +149,7 @@ pub trait Engine: Send + Sync + fmt::Debug {
     /// value, and an engine may pack it into an *extent*, where [`WriteBatch::remove`] does not reach it. This call drops the
     /// extents that end within `bounds`, with the next flush.
     fn discard(&self, _bounds: KeyBounds) {}
-    /// Completes the removal of the end of a series, and keeps its lower keys. Nobody else may write meanwhile.
+    /// Completes the removal of the end of a series, and keeps its lower keys. The caller must be the only writer.
     fn discard_end(&self, _bounds: KeyBounds) -> Result<(), EngineError> {
         Ok(())
     }

@@ -134,7 +134,7 @@ impl BatchGarbage {
         Ok(if self.ranges.is_empty() { GarbageCollection::Done } else { GarbageCollection::More })
     }
 
-    /// Removes the batches that the state does not know. Nobody else may write meanwhile.
+    /// Removes the batches that the state does not know. The caller must be the only writer.
     pub(crate) fn remove_unknown(engine: &dyn Engine, layout: &Layout) -> Result<(), Fatal> {
         let (view, mut rest) = (engine.view(), layout.all_of(Kind::Batch));
         while let Some(key) = view.scan_keys(rest.clone()).next().transpose()? {

@@ -2,7 +2,7 @@
 //!
 //! A [`Client`] finds brokers, topics and offsets. A [`Producer`] appends batches to one topic, and
 //! a [`Consumer`] reads given partitions of one. It works with Synod and with Kafka 2.4 or later.
-//! It never joins a consumer group, and knows no transactions.
+//! It never joins a consumer group, and runs no transaction. It reads only committed messages.
 //!
 //! # Invariants
 //! - A producer writes each batch at most once, and those of a partition in order and without
