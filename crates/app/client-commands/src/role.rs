@@ -37,7 +37,7 @@ pub enum Allowed {
     Write,
     /// Both.
     Readwrite,
-    /// Both, and to create, alter and delete topics.
+    /// Both, and to create, alter and delete topics; or to delete versions of files, end locks, and change the settings of a bucket.
     Manage,
 }
 
@@ -133,12 +133,19 @@ impl Role {
                     Allowed::Read => Type::Read,
                     Allowed::Write => Type::Write,
                     Allowed::Readwrite => Type::Readwrite,
+                    Allowed::Manage if files.path.is_some() => Type::Readwrite,
                     Allowed::Manage => {
                         return Err(Problem::Usage(MANAGE_NEEDS_TOPICS.into()));
                     }
                 };
                 if let Some(path) = files.path {
-                    return files::grant(cluster, role, perm_type, &path).await;
+                    return files::grant(
+                        cluster,
+                        role,
+                        (perm_type, allowed == Allowed::Manage),
+                        &path,
+                    )
+                    .await;
                 }
                 let span = keys.span(global.hex)?;
                 let perm = Some(Permission {
@@ -192,11 +199,13 @@ fn rights(to_keys: &[Permission], others: &ListRightsResponse) -> Report {
         text::put(&mut object, "range_end", &right.range_end);
         Value::Object(object)
     };
+    let to_file =
+        |right: &FileRight| if right.manages { "manage" } else { allowed(right.perm_type()) };
     let file_row = |right: &FileRight| {
         let path = text::readable(files::path_of(right).as_bytes());
-        vec![allowed(right.perm_type()).to_owned(), path, "(files)".to_owned()]
+        vec![to_file(right).to_owned(), path, "(files)".to_owned()]
     };
-    let file_object = |right: &FileRight| json!({ "allowed": allowed(right.perm_type()), "bucket": right.bucket, "prefix": right.prefix });
+    let file_object = |right: &FileRight| json!({ "allowed": to_file(right), "bucket": right.bucket, "prefix": right.prefix });
     let rows = to_keys.iter().map(row).chain(to_files.iter().map(file_row));
     let rows: Vec<_> = rows.chain(to_streams.iter().map(streams::row)).collect();
     let objects = to_keys.iter().map(object).chain(to_files.iter().map(file_object));

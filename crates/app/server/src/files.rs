@@ -5,13 +5,14 @@ use crate::threads::ServiceThreads;
 use clap::Args;
 use std::convert::Infallible;
 use std::future::pending;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::AccessControl;
 use synod_cli::duration::parse_duration;
 use synod_cli::size::parse_size;
-use synod_files_server::{DIRECTORY, FilesOptions, FilesService};
+use synod_files_server::limits::RETENTION_MAX_DEFAULT;
+use synod_files_server::{DIRECTORY, FilesOptions, FilesService, MasterKeys};
 use synod_node::{NodeHandle, StopReason};
 
 /// The flags of the store of chunks.
@@ -26,6 +27,32 @@ pub(crate) struct FilesFlags {
     /// The same on every node
     #[arg(long, default_value = "1h", value_parser = parse_duration, value_name = "DURATION")]
     files_keep_deleted: Duration,
+
+    /// How far from now a retention of object lock may end [default: 87840h, which is ten years]
+    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    files_retention_max: Option<Duration>,
+
+    /// The master key for encrypted objects, as `openssl rand -hex 32` prints it. The same on
+    /// every node, and outside the data directory. Keep a copy: backups do not have it
+    #[arg(long, value_name = "FILE")]
+    files_key_file: Option<PathBuf>,
+}
+
+/// Reads the file of `--files-key-file`.
+///
+/// # Errors
+/// It cannot be read, has no keys, or lies in the data directory, whose copies would then have it.
+pub fn read_master_keys(file: &Path, data_directory: &Path) -> Result<MasterKeys, String> {
+    let refusal =
+        |why: &dyn std::fmt::Display| format!("--files-key-file {}: {why}", file.display());
+    let real = file.canonicalize().ok().zip(data_directory.canonicalize().ok());
+    if real.is_some_and(|(file, directory)| file.starts_with(directory)) {
+        return Err(refusal(
+            &"it lies in the data directory, beside the objects that it protects: move it",
+        ));
+    }
+    MasterKeys::parse(&synod_text::read(file).map_err(|error| refusal(&error))?)
+        .map_err(|why| refusal(&why))
 }
 
 impl FilesFlags {
@@ -37,7 +64,10 @@ impl FilesFlags {
         access_control: AccessControl,
         threads: &ServiceThreads,
     ) -> Result<FilesService, Failed> {
+        let keys = self.files_key_file.as_ref().map(|file| read_master_keys(file, data_directory));
         let options = FilesOptions {
+            master_keys: keys.transpose().map_err(Failed::cannot_start)?.unwrap_or_default(),
+            retention_max: self.files_retention_max.unwrap_or(RETENTION_MAX_DEFAULT),
             reserve_bytes: self.files_reserve_bytes,
             keep_deleted: self.files_keep_deleted,
             pacer: node.host().pacer().clone(),

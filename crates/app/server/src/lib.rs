@@ -46,6 +46,7 @@ mod tuning;
 mod zookeeper;
 
 pub use directory::{has_cluster, has_etcd_member};
+pub use files::read_master_keys;
 pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 

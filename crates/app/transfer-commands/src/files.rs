@@ -1,6 +1,7 @@
 //! `synod files`: stores and reads the objects of S3's clients through the client port, and shows their health.
 
 mod abandon_restore;
+mod bucket;
 mod download;
 mod get;
 mod health;
@@ -15,6 +16,7 @@ mod remote;
 mod rm;
 mod source;
 mod target;
+mod undelete;
 mod upload;
 mod uploads;
 
@@ -49,6 +51,12 @@ pub enum Files {
     /// Rename an object or a directory, without copying its bytes
     #[command(after_help = mv::HELP)]
     Mv(mv::Mv),
+    /// Bring back deleted objects of a bucket with versions
+    #[command(after_help = undelete::HELP)]
+    Undelete(undelete::Undelete),
+    /// Show the sizes of buckets and what is public, or set a quota, public access or versioning
+    #[command(after_help = bucket::HELP)]
+    Bucket(bucket::Bucket),
     /// List unfinished multipart uploads, or abort old ones
     #[command(after_help = uploads::HELP)]
     Uploads(uploads::Uploads),
@@ -84,6 +92,8 @@ impl Files {
             Self::Get(command) => command.run(remote).await,
             Self::Rm(command) => command.run(remote).await,
             Self::Mv(command) => command.run(remote).await,
+            Self::Undelete(command) => command.run(remote).await,
+            Self::Bucket(command) => command.run(remote).await,
             Self::Uploads(command) => command.run(remote, format).await,
             Self::Status => health::status(remote, format).await,
             Self::Check { verify } => health::check(remote, verify, format).await,

@@ -219,6 +219,14 @@ impl Change {
         matches!(self.resource(), Some(Resource::TransactionalIds { .. }))
     }
 
+    /// Whether the change grants the right to manage files, which needs cluster version 4.
+    #[must_use]
+    pub fn lets_manage_files(&self) -> bool {
+        let is_of_files = matches!(self.resource(), Some(Resource::Files { .. }));
+        is_of_files
+            && matches!(self, Self::GrantRight { grant, .. } if grant.permission == crate::Permission::Manage)
+    }
+
     fn resource(&self) -> Option<&Resource> {
         match self {
             Self::GrantRight { grant: Grant { resource, .. }, .. }

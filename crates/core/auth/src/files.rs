@@ -25,17 +25,20 @@ pub enum FileNeed {
         /// The object's name.
         key: String,
     },
-    /// Any right to an object that begins with `key`: enough to learn that this directory exists.
+    /// The right to manage a prefix of `key`: to delete versions and to end locks. With an empty key: to change the bucket's
+    /// policy, versioning and other settings that protect its data.
+    Manage {
+        /// The bucket.
+        bucket: String,
+        /// The object's name.
+        key: String,
+    },
+    /// Any right to an object that begins with `key`: enough to learn that this directory or bucket exists.
     Enter {
         /// The bucket.
         bucket: String,
         /// The prefix of the directory.
         key: String,
-    },
-    /// Any right in the bucket.
-    See {
-        /// The bucket.
-        bucket: String,
     },
 }
 
@@ -44,6 +47,8 @@ pub enum FileNeed {
 pub enum FilesRefusal {
     /// Members may run a release that would stop at the records.
     OldCluster,
+    /// The right `manage` needs cluster version 4.
+    NoManage,
     /// Files belong to the cluster, and the change is about the users of a team's key space.
     KeySpace,
     /// No bucket can have this name.
@@ -62,6 +67,7 @@ impl fmt::Display for FilesRefusal {
             Self::OldCluster => f.write_str(
                 "access keys and rights to files need cluster version 3: run `synod cluster upgrade`",
             ),
+            Self::NoManage => f.write_str("the right to manage files needs cluster version 4: run `synod cluster upgrade`"),
             Self::KeySpace => f.write_str(
                 "the users of a team's key space have no access to files: use the cluster's own port",
             ),
@@ -112,7 +118,9 @@ impl FileRights {
             FileNeed::Enter { bucket, key } => self
                 .within(bucket)
                 .any(|(prefix, _)| prefix.starts_with(key) || key.starts_with(prefix)),
-            FileNeed::See { bucket } => self.within(bucket).next().is_some(),
+            FileNeed::Manage { bucket, key } => {
+                self.covering(bucket, key).any(|it| it == Permission::Manage)
+            }
         }
     }
 
@@ -143,7 +151,7 @@ mod tests {
         let mut rights = FileRights::default();
         rights.add("photos", "ann/", Permission::ReadWrite);
         rights.add("inbox", "", Permission::Write);
-        let see = |bucket: &str| FileNeed::See { bucket: bucket.into() };
+        let see = |bucket: &str| FileNeed::Enter { bucket: bucket.into(), key: String::new() };
         for need in [read("photos", "ann/"), write("photos", "ann/a"), write("inbox", "")] {
             assert!(rights.meet(&need), "{need:?}");
         }

@@ -17,7 +17,7 @@ pub enum Permission {
     Write,
     /// Both.
     ReadWrite,
-    /// Both, and to create, alter and delete. Only for topics.
+    /// Both, and to create, alter and delete a topic, or to [manage files](FileNeed::Manage). Only for topics and files.
     Manage,
 }
 
@@ -108,8 +108,8 @@ pub struct Grant {
 impl Grant {
     /// Refuses a right that cannot exist.
     pub(crate) fn check(&self) -> Result<(), ChangeRefusal> {
-        let is_of_topics = matches!(self.resource, Resource::Topics { .. });
-        if self.permission == Permission::Manage && !is_of_topics {
+        let is_managed = matches!(self.resource, Resource::Topics { .. } | Resource::Files { .. });
+        if self.permission == Permission::Manage && !is_managed {
             return Err(ChangeRefusal::Streams(StreamsRefusal::ManageNeedsTopics));
         }
         self.resource.check()

@@ -79,7 +79,7 @@ pub enum StreamsRefusal {
     InvalidTopic,
     /// The pattern is empty or too long, or has `*` before its end.
     InvalidGroup,
-    /// [`Permission::Manage`] for something other than topics.
+    /// [`Permission::Manage`] for something other than topics and files.
     ManageNeedsTopics,
 }
 

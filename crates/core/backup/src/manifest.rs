@@ -69,6 +69,10 @@ pub struct FilesPart {
     pub lost: u64,
     /// The number of tables and views.
     pub definitions: u64,
+    /// Whether a record needs cluster version 4, as one with versions, locks or encryption does.
+    pub needs_version_4: bool,
+    /// The ids of the master keys that objects are encrypted with, ascending. No backup has the keys.
+    pub master_keys: Vec<u64>,
     /// The chunks of the index, in the order of their records.
     pub chunks: Vec<ChunkName>,
 }

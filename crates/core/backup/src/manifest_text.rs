@@ -11,6 +11,8 @@ use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::str::FromStr;
 
+const NEEDS_VERSION_4: &str = "# cluster version: 4";
+
 /// How every manifest begins, up to the number of its format.
 pub(crate) const TITLE: &str = "# Synod backup, format ";
 
@@ -82,6 +84,7 @@ impl Manifest {
         let left_out: Vec<&str> = self.left_out.iter().map(String::as_str).collect();
         let has_data = |it: &SavedService| !it.data.is_empty() || !it.missing.is_empty();
         match (&saved[..], &left_out[..]) {
+            _ if self.files.as_ref().is_some_and(|it| it.needs_version_4) => 7,
             ([], []) => 3 + u8::from(self.mentions_files()),
             _ if labels == Labels::Uniform || self.service("sagas").is_some_and(has_data) => 7,
             (["sagas"], []) => 5,
@@ -184,11 +187,23 @@ impl SavedService {
 
 impl FilesPart {
     fn encode(&self) -> String {
-        let Self { revision, buckets, objects, bytes, lost, definitions, chunks } = self;
+        let Self {
+            revision,
+            buckets,
+            objects,
+            bytes,
+            lost,
+            definitions,
+            needs_version_4,
+            master_keys,
+            chunks,
+        } = self;
         let mut text = format!(
             "{FILES}\n# revision: {revision}\n# buckets: {buckets}\n# objects: {objects}\n# bytes: {bytes}\n# lost: {lost}\n"
         );
         text.extend((*definitions > 0).then(|| format!("# definitions: {definitions}\n")));
+        text.extend(needs_version_4.then(|| format!("{NEEDS_VERSION_4}\n")));
+        text.extend(master_keys.iter().map(|id| format!("# master key: {id:016x}\n")));
         text.extend(chunks.iter().map(ChunkName::line));
         text
     }
@@ -322,6 +337,10 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
                 true => self.number("definitions")?,
                 false => 0,
             },
+            needs_version_4: self.0.next_if_eq(&NEEDS_VERSION_4).is_some(),
+            master_keys: std::iter::from_fn(|| self.field("master key"))
+                .map(|id| u64::from_str_radix(id, 16).ok())
+                .collect::<Option<_>>()?,
             chunks: self.chunks()?,
         })
     }
@@ -389,6 +408,8 @@ mod tests {
             objects: 2,
             bytes: 30,
             lost: 4,
+            needs_version_4: false,
+            master_keys: Default::default(),
             definitions: 5,
             chunks,
         };

@@ -54,6 +54,7 @@ pub enum ClusterVersion {
     /// - Engines with extents.
     /// - Compaction by key and Kafka's transactions, with their commands, records and rights.
     /// - The expiry of committed offsets, and the settings of topics that older releases would not follow.
+    /// - The settings and sizes of buckets, the versions and properties of objects, and the right to manage files.
     /// - Backups of format 7, which labels the parts of services.
     V4 = 4,
 }

@@ -68,6 +68,7 @@ pub const TARGETS: &[Target] = &[
     etcd_api::GRPC,
     s3::HEAD,
     s3::CHUNKS,
+    s3::POLICY,
     s3::XML,
     webhdfs::HEAD,
     chunks::SEGMENT,

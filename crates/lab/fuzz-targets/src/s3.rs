@@ -73,6 +73,27 @@ pub(crate) const XML: Target = Target {
              <ChecksumCRC32>DUoRhQ==</ChecksumCRC32></Part></CompleteMultipartUpload>",
             "<CORSConfiguration><CORSRule><ID>one rule</ID><AllowedOrigin>https://*.example.org</AllowedOrigin>\
              <AllowedMethod>PUT</AllowedMethod><MaxAgeSeconds>60</MaxAgeSeconds></CORSRule></CORSConfiguration>",
+            "<LifecycleConfiguration><Rule><ID>one</ID><Status>Enabled</Status><Filter><And><Prefix>a/</Prefix>\
+             <Tag><Key>a</Key><Value>b</Value></Tag></And></Filter><Expiration><Days>30</Days></Expiration>\
+             <NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>",
+            "<Tagging><TagSet><Tag><Key>a key</Key><Value>a value</Value></Tag></TagSet></Tagging>",
+        ]
+        .map(Vec::from)
+        .into()
+    },
+    is_slow: false,
+};
+
+/// The policies of buckets and of forms.
+pub(crate) const POLICY: Target = Target {
+    name: "s3_policy",
+    run: parsers::policy,
+    seeds: || {
+        [
+            r#"{"Version": "2012-10-17", "Statement": [{"Sid": "all may read", "Effect": "Allow", "Principal": {"AWS": ["*"]},
+                "Action": "s3:Get*", "Resource": "arn:aws:s3:::bucket/public/*"}]}"#,
+            r#"{"expiration": "2030-01-01T00:00:00Z",
+                "conditions": [{"bucket": "bucket"}, ["starts-with", "$key", "a/"], ["content-length-range", 1, 1048576]]}"#,
         ]
         .map(Vec::from)
         .into()

@@ -48,7 +48,7 @@ pub(super) fn path_of(pb::FileRight { bucket, prefix, .. }: &pb::FileRight) -> S
 pub(super) async fn grant(
     cluster: &Cluster,
     role: String,
-    allowed: Type,
+    (allowed, manages): (Type, bool),
     path: &str,
 ) -> Result<Report, Problem> {
     let (bucket, prefix) = split(path);
@@ -57,7 +57,7 @@ pub(super) async fn grant(
             "WARNING: `*` in a prefix is an ordinary character; `BUCKET/a/` covers all below `a/`"
         );
     }
-    let right = Some(pb::FileRight { perm_type: allowed.into(), bucket, prefix });
+    let right = Some(pb::FileRight { perm_type: allowed.into(), bucket, prefix, manages });
     let request = pb::GrantFilesRequest { role, right };
     let grant = |channel| {
         let request = request.clone();

@@ -126,6 +126,11 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
             "saved {} objects; {} with {} bytes were new",
             saved.objects, read.objects, read.bytes
         );
+        for id in &saved.master_keys {
+            eprintln!(
+                "the backup has encrypted objects, and omits their master key {id:016x}: keep a copy of --files-key-file apart"
+            );
+        }
         (files["read_objects"], files["read_bytes"]) = (read.objects.into(), read.bytes.into());
     }
     let row = vec![name.to_owned(), revision.to_string(), bytes.to_string(), new_bytes.to_string()];

@@ -25,12 +25,13 @@ use synod_cli::url::HostPort;
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_etcd_file::{FileError, Member};
 use synod_etcd_server::accounts_of_etcd;
+use synod_files_server::MasterKeys;
 use synod_mvcc::RevisionPolicy;
 use synod_node::bootstrap::RestoredFrom;
 use synod_node::{
     ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
 };
-use synod_server::{check_name, has_etcd_member};
+use synod_server::{check_name, has_etcd_member, read_master_keys};
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
@@ -38,7 +39,7 @@ Works offline. The new cluster has this one member, and a new id; `synod member 
 has the keys, versions and leases of the backup, the users with their passwords and roles, and the
 key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
 on one node only: every restore is a cluster of its own. Access keys are kept only with
---key-secret-file.
+--key-secret-file, and encrypted objects need --files-key-file.
 
 Topics keep their messages, and consumer groups their offsets.
 
@@ -77,7 +78,8 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 9] = [
+const OF_NEW_CLUSTER: [&str; 10] = [
+    "files_key_file",
     "skip_sagas",
     "skip_streams",
     "keys_first",
@@ -122,6 +124,12 @@ pub struct Restore {
     /// Omit the objects that are damaged in the backup, and exit with 4
     #[arg(long, conflicts_with_all = ["keyspace", "keys_first"])]
     skip_damaged_files: bool,
+    /// Omit the objects that are encrypted with a master key, and exit with 4
+    #[arg(long, conflicts_with_all = ["keyspace", "keys_first", "files_key_file"])]
+    skip_encrypted_files: bool,
+    /// The nodes' --files-key-file, if the backup has encrypted objects
+    #[arg(long, value_name = "FILE")]
+    files_key_file: Option<PathBuf>,
     /// Key spaces to omit from the new cluster, such as damaged ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     skip_keyspaces: Vec<String>,
@@ -217,6 +225,9 @@ impl Restore {
             member.data_directory.display(),
             urls.join(",")
         );
+        if let Some(file) = &self.files_key_file {
+            eprintln!("  --files-key-file {}", file.display());
+        }
         let (cluster, store) = (restored.cluster.to_string(), format!("{:x}", restored.store.0));
         let json = json!({ "backup": name, "cluster": cluster, "member": store });
         let row = vec![name, cluster, store];
@@ -262,7 +273,17 @@ impl Restore {
         member.lacks_files = self.keys_first && manifest.mentions_files();
         let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
         let unfinished = unfinished.map_err(not_restored)?.flatten();
-        let check = || Verified::check(&backup, None, self.skip_damaged_files);
+        let check = || {
+            let keys = self.master_keys(&backup, &member)?;
+            Ok::<_, Problem>((
+                Verified::check(
+                    &backup,
+                    None,
+                    [self.skip_damaged_files, self.skip_encrypted_files],
+                )?,
+                keys,
+            ))
+        };
         let files = member.awaits_files.then(check).transpose()?;
         let cluster = match unfinished {
             Some(cluster) => {
@@ -280,7 +301,7 @@ impl Restore {
                 cluster
             }
         };
-        let exit_code = files.as_ref().and_then(Verified::exit_code);
+        let exit_code = files.as_ref().and_then(|(verified, _)| verified.exit_code());
         let exit_code = exit_code.or(self.misses_groups(&backup).then_some(4));
         if let Some(files) = files {
             let restored = files_offline::restore(&member, files, services).await?;
@@ -316,6 +337,22 @@ impl Restore {
             )));
         }
         Ok(backup.manifest().files.is_some() && !self.keys_first)
+    }
+
+    /// The keys of `--files-key-file`, if the backup needs no others.
+    fn master_keys(&self, backup: &Backup, member: &FirstMember) -> Result<MasterKeys, Problem> {
+        let keys =
+            self.files_key_file.as_ref().map(|file| read_master_keys(file, &member.data_directory));
+        let keys = keys.transpose().map_err(Problem::Usage)?.unwrap_or_default();
+        let mut needed = backup.manifest().files.iter().flat_map(|it| &it.master_keys);
+        match needed.find(|id| !self.skip_encrypted_files && !keys.has(**id)) {
+            None => Ok(keys),
+            Some(id) => Err(Problem::Refused(format!(
+                "the backup {} has objects that are encrypted with the master key {id:016x}, which backups omit. Give the nodes' \
+                 file with --files-key-file, or if it is lost, restore the rest with --skip-encrypted-files",
+                backup.name()
+            ))),
+        }
     }
 
     fn add_master_secret(&self, accounts: &mut Accounts) -> Result<(), Problem> {

@@ -3,7 +3,8 @@
 use super::settings::ClusterSettings;
 use super::{DEFAULT_PORT, DevFlags, Failed};
 use std::fs;
-use std::io;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use synod_cli::exit::Exit;
 use synod_storage::{DirectoryLock, LockError};
@@ -13,6 +14,9 @@ const MARKER_FILE: &str = "SYNOD-DEV";
 
 /// The same file while it is written.
 const NEW_MARKER_FILE: &str = "SYNOD-DEV.new";
+
+/// The nodes' `--files-key-file`, beside their data directories.
+pub(super) const MASTER_KEY_FILE: &str = "files.key";
 
 /// A data directory. It is locked until this value is dropped.
 #[derive(Debug)]
@@ -56,6 +60,12 @@ impl Directory {
         if !resumed {
             directory.save()?;
         }
+        create_master_key(&directory.root.join(MASTER_KEY_FILE)).map_err(|error| {
+            Failed::new(
+                Exit::CannotStart,
+                format!("cannot write {MASTER_KEY_FILE} in {}: {error}", directory.root.display()),
+            )
+        })?;
         Ok(directory)
     }
 
@@ -74,6 +84,19 @@ impl Directory {
             Failed::new(Exit::CannotStart, text)
         })
     }
+}
+
+/// Writes a new key unless there is one. It stays with `--fresh`, because backups may need it.
+fn create_master_key(path: &Path) -> io::Result<()> {
+    if fs::metadata(path).is_ok_and(|it| it.len() > 0) {
+        return Ok(());
+    }
+    let key: [u8; 32] =
+        synod_access::draw().map_err(|_| io::Error::other("the system has no random numbers"))?;
+    let mut file =
+        fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    file.write_all((key.map(|it| format!("{it:02x}")).concat() + "\n").as_bytes())?;
+    file.sync_all()
 }
 
 fn lock(root: &Path) -> Result<DirectoryLock, Failed> {
@@ -103,7 +126,7 @@ fn refuse_foreign(root: &Path) -> io::Result<Result<(), Failed>> {
     for item in fs::read_dir(root)? {
         let item = item?;
         // An earlier `synod dev` may have ended between the lock and the marker.
-        if !["LOCK", NEW_MARKER_FILE].iter().any(|own| item.file_name() == *own) {
+        if !["LOCK", NEW_MARKER_FILE, MASTER_KEY_FILE].iter().any(|own| item.file_name() == *own) {
             let text = format!(
                 "the data directory {} holds files that `synod dev` did not create: choose \
                  another with --data-dir",

@@ -163,6 +163,9 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         format!("--streams-reserve-bytes={RESERVE_BYTES}"),
         format!("--saga-urls={SAGA_URLS}"),
     ];
+    // Scratch clusters have none.
+    let key = plan.data.with_file_name(super::directory::MASTER_KEY_FILE);
+    arguments.extend(key.is_file().then(|| format!("--files-key-file={}", key.display())));
     let ports = [
         ("s3", plan.s3_port),
         ("webhdfs", plan.webhdfs_port),

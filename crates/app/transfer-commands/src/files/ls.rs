@@ -55,7 +55,7 @@ impl Ls {
     }
 }
 
-fn bucket(pb::Bucket { name, created_ms }: pb::Bucket, format: Format) -> Line {
+fn bucket(pb::Bucket { name, created_ms, .. }: pb::Bucket, format: Format) -> Line {
     let created = (format == Format::Table).then(|| time(created_ms));
     let cells = created.into_iter().chain([format!("{name}/")]).collect();
     (cells, json!({ "bucket": name, "created": time(created_ms) }))
@@ -68,10 +68,13 @@ fn lines(prefix: &Location, page: &pb::ListResponse) -> Vec<Line> {
         let cells = vec![String::new(), String::new(), prefix.with_key(key).to_string()];
         (key, (cells, json!({ "bucket": bucket, "prefix": key })))
     });
-    let objects = page.objects.iter().map(|pb::Object { key, size, modified_ms, etag, .. }| {
+    let objects = page.objects.iter().map(|pb::Object { key, size, modified_ms, etag, has_public_acl, .. }| {
         let modified = time(*modified_ms);
-        let json =
+        let mut json =
             json!({ "bucket": bucket, "key": key, "bytes": size, "modified": modified, "etag": etag });
+        if *has_public_acl {
+            json["acl"] = "public-read".into();
+        }
         (key, (vec![modified, size.to_string(), prefix.with_key(key).to_string()], json))
     });
     let mut lines: Vec<_> = directories.chain(objects).collect();

@@ -64,14 +64,20 @@ impl Access {
     /// Refuses the request for this reason, and returns it.
     pub fn refuse_with(&self, reason: Denied) -> Denied {
         // These two are about the cluster, not about the caller.
-        let is_logged = !matches!(reason, Denied::NotEnabled | Denied::VerifiesOnly);
-        if let Some(request) = self.request.as_deref().filter(|_| is_logged)
+        if !matches!(reason, Denied::NotEnabled | Denied::VerifiesOnly) {
+            self.log_refusal(&reason);
+        }
+        reason
+    }
+
+    /// Logs that the request is refused by a rule of its service, such as a lock.
+    pub fn log_refusal(&self, reason: &dyn fmt::Display) {
+        if let Some(request) = self.request.as_deref()
             && !request.is_refused.swap(true, Ordering::Relaxed)
         {
             let event = self.event(request, AuditResult::Refused(reason.to_string()));
             self.access_control.audit().refusal(event);
         }
-        reason
     }
 
     /// Passes on a failure, and logs it if it is a denial.

@@ -93,6 +93,16 @@ impl<'a> FilesWriter<'a> {
         self.add(record, Content::Definition, None)
     }
 
+    /// Notes that a record needs cluster version 4, and the master key that its bytes need. Older releases then refuse the backup.
+    pub fn note_version_4(&mut self, master_key: Option<u64>) {
+        self.part.needs_version_4 = true;
+        if let Some((id, Err(at))) =
+            master_key.map(|id| (id, self.part.master_keys.binary_search(&id)))
+        {
+            self.part.master_keys.insert(at, id);
+        }
+    }
+
     /// Creates the directories before the first record.
     fn create_directories(&self) -> Result<(), BackupError> {
         if self.part.records() > 0 {

@@ -211,7 +211,7 @@ pub(crate) fn kind_of(event: &Event) -> EventKind {
 
 impl Reader {
     /// Every event from revision `from` to `to`, both inclusive, with the key's previous value
-    /// unless that is compacted. For checks: reads the engine, even for events that are in memory.
+    /// unless that is compacted. It reads the engine, even for events that are in memory.
     pub fn events(&self, from: Revision, to: Revision) -> Result<Vec<EventAndPrevious>, ReadError> {
         self.check_all_shown()?;
         if from < self.compact_revision() {

@@ -80,12 +80,12 @@ async fn back_up_often(world: Rc<World>) {
     }
 }
 
-/// Reads all objects of one state, slowly. None may be gone if the hold has lasted.
+/// Reads all versions of one state, slowly. None may be gone if the hold has lasted.
 async fn back_up(node: &Rc<Node>) -> Result<(), Error> {
     let hold = node.begin_leased(Leased::Hold).await?;
     let (state, mut checked) = (node.confirmed_state().await?, Ok(()));
     node.world.sleep_ms(0, 1000).await;
-    for found in state.objects() {
+    for found in state.versions() {
         let (name, object) = found?;
         match node.download(&state, &object).await {
             Ok(bytes) if digests(&bytes).crc64() == object.crc64 => {}

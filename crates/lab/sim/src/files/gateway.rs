@@ -19,7 +19,7 @@ use synod_files_rules::{
     Hasher, Leased, Now, Object, Piece, PieceId, PutOptions, Refusal, Stamp, State, Upload,
     WriterId, md5,
 };
-use synod_mvcc::CompareTarget;
+use synod_mvcc::{CompareTarget, Put, TxnOperation};
 
 pub(super) const CHUNK_BYTES: usize = 32;
 
@@ -58,11 +58,7 @@ impl Node {
                 self.write(id, |state, now| state.rename(&from, &to, &conditions, now)).await?;
             }
             Operation::CreateUpload { upload: (key, blob) } => {
-                let upload = Upload {
-                    created_ms: self.world.time_ms(),
-                    checksum: None,
-                    headers: Vec::new(),
-                };
+                let upload = Upload { created_ms: self.world.time_ms(), ..Upload::default() };
                 self.write(id, |state, _| state.create_upload(&name(key), blob, &upload)).await?;
             }
             Operation::PutPart { upload, part, body } => {
@@ -122,7 +118,7 @@ impl Node {
     ) -> Result<(), Error> {
         let options = PutOptions { conditions: conditions(condition), ..PutOptions::default() };
         let (name, blob) = (name(key), self.world.new_blob());
-        self.check(|state| state.check_put(&name, &options)).await?;
+        self.check(|state| state.check_put(&name, &options).map(drop)).await?;
         let (content, _writer) = if is_inline {
             (Content::Inline(body.clone(), digests(&body)), None)
         } else {
@@ -288,7 +284,7 @@ impl Node {
     }
 
     fn now(&self) -> Now {
-        Now { time_ms: self.world.time_ms(), write_id: self.world.draw() }
+        Now { time_ms: self.world.time_ms(), write_id: self.world.draw(), confirmed_ms: None }
     }
 
     async fn write<T>(
@@ -349,8 +345,20 @@ impl Node {
         entry.took_effect(&self.state())?.ok_or(Error::Unknown)
     }
 
-    /// Injects the faults that concern the conditions of an entry.
+    /// Injects the faults that concern an entry.
     fn weaken(&self, entry: &mut Entry) {
+        if self.world.injects(FilesFault::FreeOldVersion) {
+            let deletion = |operation: &TxnOperation| {
+                let TxnOperation::Put(put) = operation else { return None };
+                let old =
+                    Object::decode(put.value.clone()).ok().filter(|_| put.key.starts_with(b"v"))?;
+                let key =
+                    [&b"d"[..], &old.version.replaced_ms?.to_be_bytes(), &old.blob.0].concat();
+                Some(TxnOperation::Put(Put { key: key.into(), ..Put::default() }))
+            };
+            let deletions: Vec<_> = entry.txn.success.iter().filter_map(deletion).collect();
+            entry.txn.success.extend(deletions);
+        }
         if self.world.injects(FilesFault::CommitWithoutWriter) {
             entry.txn.compares.retain(|compare| !compare.range.start.starts_with(b"w"));
         }

@@ -3,7 +3,7 @@
 //! The log gives the order: a request whose entry takes effect is linearized there. Any other response must fit one of the
 //! states between the request and the response.
 
-use super::model::{Model, Operation, name};
+use super::model::{BUCKET, Model, Operation, name};
 use super::node::Error;
 use bytes::Bytes;
 use synod_files_rules::{Refusal, State};
@@ -66,12 +66,20 @@ impl History {
     pub(super) fn apply(&mut self, id: RequestId, state: &State) -> Result<(), String> {
         let (operation, mut model) = (&self.requests[id].operation, self.recent(0).clone());
         model.apply(operation).map_err(|why| format!("{operation:?} took effect, but {why}"))?;
-        let expected: Vec<_> =
+        let mut expected: Vec<_> =
             model.objects.iter().map(|(at, it)| (name(*at), it.etag())).collect();
-        let found = state.objects().map(|found| found.map(|(name, object)| (name, object.etag)));
+        if state.bucket(BUCKET).is_ok_and(|it| it.settings.is_versioned()) {
+            let old = model.replaced.iter();
+            expected.extend(old.flat_map(|(at, all)| all.iter().map(|it| (name(*at), *it))));
+        }
+        let found =
+            state.versions().filter(|it| !it.as_ref().is_ok_and(|it| it.1.version.is_marker));
+        let found = found.map(|found| found.map(|(name, object)| (name, object.etag)));
         let found = found.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
         if found != expected {
-            return Err(format!("after {operation:?} the objects are {found:?}, not {expected:?}"));
+            return Err(format!(
+                "after {operation:?} the versions are {found:?}, not {expected:?}"
+            ));
         }
         self.models.push(model);
         Ok(())

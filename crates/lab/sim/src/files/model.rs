@@ -56,6 +56,8 @@ impl Value {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Model {
     pub(super) objects: BTreeMap<Key, Value>,
+    /// What was replaced or deleted, the newest first. A bucket with versioning keeps it.
+    pub(super) replaced: BTreeMap<Key, Vec<Etag>>,
     pub(super) uploads: BTreeMap<UploadId, BTreeMap<u16, Bytes>>,
 }
 
@@ -66,17 +68,17 @@ impl Model {
             Operation::Get { key } => return Ok(Some(self.object(key)?.body)),
             Operation::Put { key, body, condition, .. } => {
                 self.check(key, &condition)?;
-                self.objects.insert(key, Value { body, source: None });
+                self.replace(key, Some(Value { body, source: None }));
             }
             Operation::Delete { key, condition } => {
                 self.check(key, &condition)?;
-                self.objects.remove(&key);
+                self.replace(key, None);
             }
             Operation::Rename { from, to, condition } => {
                 let value = self.object(from)?;
                 self.check(to, &condition)?;
                 self.objects.remove(&from);
-                self.objects.insert(to, value);
+                self.replace(to, Some(value));
             }
             Operation::CreateUpload { upload } => {
                 self.uploads.insert(upload, BTreeMap::new());
@@ -110,8 +112,15 @@ impl Model {
         }
         self.check(key, condition)?;
         self.uploads.remove(&upload);
-        self.objects.insert(key, value);
+        self.replace(key, Some(value));
         Ok(())
+    }
+
+    fn replace(&mut self, key: Key, new: Option<Value>) {
+        if let Some(old) = self.objects.remove(&key) {
+            self.replaced.entry(key).or_default().insert(0, old.etag());
+        }
+        self.objects.extend(new.map(|new| (key, new)));
     }
 
     fn object(&self, key: Key) -> Result<Value, Refusal> {

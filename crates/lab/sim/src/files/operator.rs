@@ -15,7 +15,7 @@ use synod_catalog::{
     have_fetched, set_away, set_draining,
 };
 use synod_consensus::StoreId;
-use synod_files_rules::{Decision, Entry, Now, State};
+use synod_files_rules::{BucketChange, Decision, Entry, Now, State};
 use synod_mvcc::{Command, KeyRange, Range, Reader};
 use synod_storage::{MemoryEngine, SimDisk};
 
@@ -50,12 +50,16 @@ pub(super) fn bootstrap(world: &Rc<World>) {
     let members = (1..=world.scenario.stores as u64).map(StoreId).collect();
     let table = SlotTable::create(&GroupRecords::default(), &members, SLOTS);
     world.commit(Group::Meta, &table.expect("all members are open"), None);
-    let bucket =
-        State(world.newest(Group::Files)).create_bucket(BUCKET, Now { time_ms: 0, write_id: 0 });
-    let Ok(Decision::Propose(entry, ())) = bucket else {
-        panic!("no bucket is created: {bucket:?}")
+    let now = Now { time_ms: 0, write_id: 0, confirmed_ms: None };
+    let commit = |decision| {
+        let Ok(Decision::Propose(entry, ())) = decision else { panic!("no entry: {decision:?}") };
+        world.commit(Group::Files, &Entry::command(&[entry]), None);
     };
-    world.commit(Group::Files, &Entry::command(&[entry]), None);
+    let state = || State(world.newest(Group::Files));
+    commit(state().create_bucket(BUCKET, now));
+    if world.scenario.keeps_versions() {
+        commit(state().change_bucket(BUCKET, &BucketChange::Versioning(true), now));
+    }
     members.iter().for_each(|_| add_member(world));
     if world.scenario.destroys_members() {
         world.spawn(replace_members(Rc::clone(world)));

@@ -26,6 +26,12 @@ impl FilesScenario {
     pub fn destroys_members(self) -> bool {
         self.seed % 8 == 7
     }
+
+    /// Whether the bucket has versioning enabled.
+    #[must_use]
+    pub fn keeps_versions(self) -> bool {
+        self.seed % 3 == 1
+    }
 }
 
 /// An injected fault of gateways or stores.
@@ -55,6 +61,8 @@ pub enum FilesFault {
     CollectDespiteHold,
     /// A deletion is decided on the local state, so an older deletion can pass for its unknown outcome.
     DeleteByUnconfirmedState,
+    /// The entry that replaces an object gives up its pieces, although it keeps the old version.
+    FreeOldVersion,
     /// The verdict on members knows only their groups.
     VerdictWithoutChunks,
     /// The verdict on members takes every replica for current, and with it the pieces that a store has compared.

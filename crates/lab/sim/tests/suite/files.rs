@@ -144,3 +144,8 @@ fn injected_collection_despite_a_hold() {
 fn injected_deletion_by_an_unconfirmed_state() {
     is_caught(FilesFault::DeleteByUnconfirmedState, Property::Linearizability, 6);
 }
+
+#[test]
+fn injected_freeing_of_an_old_version() {
+    is_caught(FilesFault::FreeOldVersion, Property::Integrity, 1);
+}

@@ -19,6 +19,9 @@ pub struct FileRight {
     /// Empty for the whole bucket.
     #[prost(string, tag = "3")]
     pub prefix: ::prost::alloc::string::String,
+    /// With READWRITE: also to delete versions, to end locks, and to change the settings of a whole bucket.
+    #[prost(bool, tag = "4")]
+    pub manages: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StreamRight {

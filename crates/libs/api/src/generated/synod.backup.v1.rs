@@ -59,12 +59,15 @@ pub mod restore_files_request {
         Data(::prost::bytes::Bytes),
     }
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestoreFilesStart {
     /// Identifies the backup. The cluster records how far its restore has come, and leaves out what clients have deleted since it
     /// first began. The restore is pending until Files.EndRestore. Without it, nothing is recorded or left out.
     #[prost(uint64, optional, tag = "1")]
     pub backup: ::core::option::Option<u64>,
+    /// The ids of the master keys that its objects are encrypted with. A member that lacks one refuses the restore.
+    #[prost(uint64, repeated, tag = "2")]
+    pub master_keys: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestoreFilesResponse {

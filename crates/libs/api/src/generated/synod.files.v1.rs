@@ -21,6 +21,9 @@ pub struct Object {
     /// Identifies the bytes: an object that replaces this one has another blob.
     #[prost(string, tag = "6")]
     pub blob: ::prost::alloc::string::String,
+    /// It has the ACL public-read, which counts unless its bucket blocks that.
+    #[prost(bool, tag = "7")]
+    pub has_public_acl: bool,
 }
 /// The chunks on one member's disk.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -224,6 +227,184 @@ pub struct Bucket {
     pub name: ::prost::alloc::string::String,
     #[prost(uint64, tag = "2")]
     pub created_ms: u64,
+    /// Absent if the user has no right to the whole bucket, and until the objects of an older release are counted.
+    #[prost(message, optional, tag = "3")]
+    pub usage: ::core::option::Option<Usage>,
+    #[prost(uint64, optional, tag = "4")]
+    pub quota_bytes: ::core::option::Option<u64>,
+    #[prost(enumeration = "bucket::Versioning", tag = "5")]
+    pub versioning: i32,
+    #[prost(enumeration = "bucket::PublicAccess", tag = "6")]
+    pub public_access: i32,
+    #[prost(bool, tag = "7")]
+    pub has_lock: bool,
+    #[prost(bool, tag = "8")]
+    pub encrypts: bool,
+}
+/// Nested message and enum types in `Bucket`.
+pub mod bucket {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Versioning {
+        Never = 0,
+        Enabled = 1,
+        Suspended = 2,
+    }
+    impl Versioning {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Never => "NEVER",
+                Self::Enabled => "ENABLED",
+                Self::Suspended => "SUSPENDED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "NEVER" => Some(Self::Never),
+                "ENABLED" => Some(Self::Enabled),
+                "SUSPENDED" => Some(Self::Suspended),
+                _ => None,
+            }
+        }
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum PublicAccess {
+        Blocked = 0,
+        /// Not all of it is blocked, and nothing is public.
+        Allowed = 1,
+        /// Single objects have a public ACL.
+        Objects = 2,
+        /// Its policy or ACL gives a right to everybody.
+        Public = 3,
+    }
+    impl PublicAccess {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Blocked => "BLOCKED",
+                Self::Allowed => "ALLOWED",
+                Self::Objects => "OBJECTS",
+                Self::Public => "PUBLIC",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "BLOCKED" => Some(Self::Blocked),
+                "ALLOWED" => Some(Self::Allowed),
+                "OBJECTS" => Some(Self::Objects),
+                "PUBLIC" => Some(Self::Public),
+                _ => None,
+            }
+        }
+    }
+}
+/// Sizes are those that clients see, of one replica. The quota limits their sum.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Usage {
+    #[prost(uint64, tag = "1")]
+    pub objects: u64,
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+    /// Old versions and delete markers.
+    #[prost(uint64, tag = "3")]
+    pub versions: u64,
+    #[prost(uint64, tag = "4")]
+    pub version_bytes: u64,
+    /// The parts of open uploads.
+    #[prost(uint64, tag = "5")]
+    pub upload_bytes: u64,
+    /// Objects and old versions with the ACL public-read.
+    #[prost(uint64, tag = "6")]
+    pub public_objects: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeBucketRequest {
+    #[prost(string, tag = "1")]
+    pub bucket: ::prost::alloc::string::String,
+    #[prost(oneof = "change_bucket_request::Change", tags = "2, 3, 4")]
+    pub change: ::core::option::Option<change_bucket_request::Change>,
+}
+/// Nested message and enum types in `ChangeBucketRequest`.
+pub mod change_bucket_request {
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Change {
+        /// For administrators. 0 removes the quota.
+        #[prost(uint64, tag = "2")]
+        QuotaBytes(u64),
+        #[prost(bool, tag = "3")]
+        BlocksPublicAccess(bool),
+        /// False suspends versioning.
+        #[prost(bool, tag = "4")]
+        KeepsVersions(bool),
+    }
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeBucketResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UndeleteRequest {
+    #[prost(string, tag = "1")]
+    pub bucket: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub prefix: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "3")]
+    pub at_ms: u64,
+    /// The `next` of the response before.
+    #[prost(string, tag = "4")]
+    pub after: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UndeleteResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The objects that are back.
+    #[prost(uint64, tag = "2")]
+    pub objects: u64,
+    /// Names that were deleted after the time, but had no object at that time.
+    #[prost(uint64, tag = "3")]
+    pub too_new: u64,
+    /// Objects that only a client with their customer's key can copy back.
+    #[prost(uint64, tag = "4")]
+    pub need_key: u64,
+    /// Empty at the end.
+    #[prost(string, tag = "5")]
+    pub next: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListBucketsRequest {}
@@ -758,6 +939,31 @@ pub mod files_client {
                 .insert(GrpcMethod::new("synod.files.v1.Files", "DeleteBucket"));
             self.inner.unary(req, path, codec).await
         }
+        /// Can be repeated.
+        pub async fn change_bucket(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangeBucketRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeBucketResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/ChangeBucket",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "ChangeBucket"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn list(
             &mut self,
             request: impl tonic::IntoRequest<super::ListRequest>,
@@ -838,6 +1044,31 @@ pub mod files_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("synod.files.v1.Files", "Delete"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Brings back the next deleted objects of a bucket with versions, as they were at a time. Can be repeated.
+        pub async fn undelete(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UndeleteRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UndeleteResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/Undelete",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "Undelete"));
             self.inner.unary(req, path, codec).await
         }
         /// Atomic. Replaces an object with the new name.
@@ -1050,6 +1281,14 @@ pub mod files_server {
             tonic::Response<super::DeleteBucketResponse>,
             tonic::Status,
         >;
+        /// Can be repeated.
+        async fn change_bucket(
+            &self,
+            request: tonic::Request<super::ChangeBucketRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeBucketResponse>,
+            tonic::Status,
+        >;
         async fn list(
             &self,
             request: tonic::Request<super::ListRequest>,
@@ -1074,6 +1313,14 @@ pub mod files_server {
             &self,
             request: tonic::Request<super::DeleteRequest>,
         ) -> std::result::Result<tonic::Response<super::DeleteResponse>, tonic::Status>;
+        /// Brings back the next deleted objects of a bucket with versions, as they were at a time. Can be repeated.
+        async fn undelete(
+            &self,
+            request: tonic::Request<super::UndeleteRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UndeleteResponse>,
+            tonic::Status,
+        >;
         /// Atomic. Replaces an object with the new name.
         async fn rename(
             &self,
@@ -1541,6 +1788,51 @@ pub mod files_server {
                     };
                     Box::pin(fut)
                 }
+                "/synod.files.v1.Files/ChangeBucket" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangeBucketSvc<T: Files>(pub Arc<T>);
+                    impl<
+                        T: Files,
+                    > tonic::server::UnaryService<super::ChangeBucketRequest>
+                    for ChangeBucketSvc<T> {
+                        type Response = super::ChangeBucketResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangeBucketRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::change_bucket(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangeBucketSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/synod.files.v1.Files/List" => {
                     #[allow(non_camel_case_types)]
                     struct ListSvc<T: Files>(pub Arc<T>);
@@ -1703,6 +1995,49 @@ pub mod files_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/Undelete" => {
+                    #[allow(non_camel_case_types)]
+                    struct UndeleteSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::UndeleteRequest>
+                    for UndeleteSvc<T> {
+                        type Response = super::UndeleteResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UndeleteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::undelete(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UndeleteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

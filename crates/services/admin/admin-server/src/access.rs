@@ -82,7 +82,8 @@ impl pb::access_server::Access for Access {
     ) -> Result<Response<pb::GrantFilesResponse>, Status> {
         let (call, pb::GrantFilesRequest { role, right }) = self.0.admit(request)?;
         let right = right.unwrap_or_default();
-        let permission = allowed_by(right.perm_type());
+        let permission =
+            if right.manages { Permission::Manage } else { allowed_by(right.perm_type()) };
         let resource = Resource::Files { bucket: right.bucket, prefix: right.prefix };
         let grant = Grant { resource, permission };
         let header = change(&call, Change::GrantRight { role, grant }).await?;
@@ -166,7 +167,12 @@ fn keys(accounts: &Accounts, user: &str) -> Option<Vec<pb::Key>> {
 
 fn file_right(Grant { resource, permission }: &Grant) -> Option<pb::FileRight> {
     let Resource::Files { bucket, prefix } = resource.clone() else { return None };
-    Some(pb::FileRight { perm_type: type_allowing(*permission).into(), bucket, prefix })
+    Some(pb::FileRight {
+        perm_type: type_allowing(*permission).into(),
+        bucket,
+        prefix,
+        manages: *permission == Permission::Manage,
+    })
 }
 
 fn stream_resource(kind: i32, pattern: String) -> Result<Resource, Status> {

@@ -20,8 +20,8 @@ use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{Call, ServiceBase};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, PARTS_MAX};
 use synod_files_server::{
-    Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Etags, ListRequest, Listed,
-    Name, Problems, Refusal,
+    Action, Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Deletion, Etags,
+    ListRequest, Listed, Name, Problems, PutOptions, Refusal, Undeleted,
 };
 use tonic::{Request, Response, Status, Streaming};
 
@@ -125,7 +125,15 @@ impl pb::files_server::Files for Files {
     ) -> Result<Response<pb::ListBucketsResponse>, Status> {
         let (call, files, pb::ListBucketsRequest {}) = self.admit(request).await?;
         let buckets = files.buckets(&call.access).await.map_err(status_of)?.into_iter();
-        let buckets = buckets.map(|it| pb::Bucket { name: it.name, created_ms: it.created_ms });
+        let sizes = files.usage().await.map_err(status_of)?;
+        let buckets = buckets.map(|it| {
+            let usage = sizes.as_ref().map(|all| all.get(&it.name).copied().unwrap_or_default());
+            let mut rights = [Action::LIST_BUCKET, Action::PUT_OBJECT]
+                .into_iter()
+                .map(|action| action.in_bucket(&it.name));
+            let shows_usage = rights.any(|right| files.allows(&call.access, &right));
+            convert::bucket(it, usage, shows_usage)
+        });
         let buckets = buckets.collect();
         Ok(Response::new(pb::ListBucketsResponse { header: header(&call), buckets }))
     }
@@ -146,6 +154,30 @@ impl pb::files_server::Files for Files {
         let (call, files, pb::DeleteBucketRequest { bucket }) = self.admit(request).await?;
         files.delete_bucket(&call.access, &bucket).await.map_err(status_of)?;
         Ok(Response::new(pb::DeleteBucketResponse { header: header(&call) }))
+    }
+
+    async fn change_bucket(
+        &self,
+        request: Request<pb::ChangeBucketRequest>,
+    ) -> Result<Response<pb::ChangeBucketResponse>, Status> {
+        let (call, files, pb::ChangeBucketRequest { bucket, change }) = self.admit(request).await?;
+        files
+            .change_bucket(&call.access, &bucket, &convert::change_of(change)?)
+            .await
+            .map_err(status_of)?;
+        Ok(Response::new(pb::ChangeBucketResponse { header: header(&call) }))
+    }
+
+    async fn undelete(
+        &self,
+        request: Request<pb::UndeleteRequest>,
+    ) -> Result<Response<pb::UndeleteResponse>, Status> {
+        let (call, files, pb::UndeleteRequest { bucket, prefix, at_ms, after }) =
+            self.admit(request).await?;
+        let undeleted = files.undelete(&call.access, [bucket, prefix, after], at_ms).await;
+        let Undeleted { objects, too_new, need_key, next } = undeleted.map_err(status_of)?;
+        let (header, next) = (header(&call), next.unwrap_or_default());
+        Ok(Response::new(pb::UndeleteResponse { header, objects, too_new, need_key, next }))
     }
 
     async fn list(
@@ -187,7 +219,10 @@ impl pb::files_server::Files for Files {
         }
         // The condition tells the objects that did not exist from the others.
         let exists = Conditions { if_match: Some(Etags::Any), ..Conditions::default() };
-        let object = |key| Name::new(&bucket, key).map(|name| (name, exists.clone()));
+        let object = |key| {
+            Name::new(&bucket, key)
+                .map(|name| Deletion { conditions: exists.clone(), ..Deletion::of(name) })
+        };
         let objects = keys.into_iter().map(object).collect::<Result<Vec<_>, _>>();
         let results = files.delete_many(&call.access, &objects.map_err(status_of)?).await;
         let deleted = errors::count_deleted(&results)?;
@@ -246,8 +281,15 @@ impl pb::files_server::Files for Files {
             self.admit(request).await?;
         let (name, headers) = (name_of(name)?, headers(content_type)?);
         let checksum = Some((Algorithm::Crc64Nvme, ChecksumType::FullObject));
-        let upload = files.create_upload(&call.access, &name, headers, checksum).await;
-        let upload = upload.map_err(status_of)?.to_string();
+        let upload = files
+            .create_upload(
+                &call.access,
+                &name,
+                PutOptions { headers, ..PutOptions::default() },
+                checksum,
+            )
+            .await;
+        let upload = upload.map_err(status_of)?.0.to_string();
         Ok(Response::new(pb::CreateUploadResponse { header: header(&call), upload }))
     }
 

@@ -119,3 +119,6 @@ pub(crate) const STREAM_SERIES_SHARED_FOR: Duration = Duration::from_secs(1);
 
 /// After so many offsets of consumer groups, one request reads no further group. Each makes two series.
 pub(crate) const POSITIONS_READ_MAX: usize = STREAM_SERIES_MAX / 2;
+
+/// The number of buckets in the metrics: those with a quota, and then the largest. Each has five series on every member.
+pub(crate) const BUCKETS_IN_METRICS_MAX: usize = 500;

@@ -1,22 +1,29 @@
-//! The records of a backup, and the decisions of a restore. `docs/format/backup.md` has their bytes.
+//! The records of a backup. `docs/format/backup.md` has their bytes.
 
-use crate::codec::{decode_definition, encode_bucket, encode_definition};
+use crate::codec::{
+    decode_definition, encode_definition, extension, read_settings, write_settings,
+};
 use crate::definitions::definition_of;
-use crate::limits::{CORS_BYTES_MAX, PAGE_BYTES_MAX, PAGE_RESULTS_MAX};
+use crate::limits::{CORS_BYTES_MAX, PAGE_BYTES_MAX, PAGE_RESULTS_MAX, PART_BYTES_MIN};
 use crate::state::{bucket_of, decoded, name_of};
 use crate::{
-    Bucket, Decision, Definition, Entry, Error, Name, Now, Object, State, check_bucket_name, keys,
+    Bucket, Definition, Document, Error, Name, Object, Settings, State, check_bucket_name, keys,
 };
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use synod_codec::{DecodeError, Reader, Writer};
-use synod_mvcc::{KeyRange, Revision};
+use synod_mvcc::KeyRange;
 
-/// What a backup saves, beside the bytes of objects. Keys order buckets first, then objects, then definitions.
+/// The large settings that a bucket has.
+pub type Documents = BTreeMap<Document, Bytes>;
+
+/// What a backup saves, beside the bytes of objects. Keys order buckets first, then objects, definitions and old versions.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 pub enum Saved {
-    /// A bucket with its CORS configuration.
-    Bucket(Bucket, Option<Bytes>),
-    /// An object.
+    /// A bucket.
+    Bucket(Bucket, Documents),
+    /// An object, an old version or a delete marker.
     Object(Name, Object),
     /// A table or view.
     Definition(Definition),
@@ -28,7 +35,7 @@ impl Saved {
     pub fn key(&self) -> Bytes {
         match self {
             Self::Bucket(bucket, _) => keys::bucket(&bucket.name),
-            Self::Object(name, _) => keys::object(name),
+            Self::Object(name, object) => keys::version(name, object.version),
             Self::Definition(definition) => keys::definition(&definition.name),
         }
     }
@@ -37,9 +44,15 @@ impl Saved {
     #[must_use]
     pub fn value(&self) -> Bytes {
         match self {
-            Self::Bucket(bucket, cors) => {
+            Self::Bucket(bucket, documents) => {
+                let [cors, others @ ..] =
+                    Document::ALL.map(|it| documents.get(&it).map_or(&[][..], |it| it));
                 let mut out = Writer::new();
-                out.varint(bucket.created_ms).bytes(cors.as_deref().unwrap_or_default());
+                out.varint(bucket.created_ms).bytes(cors);
+                if self.needs_version_4() {
+                    write_settings(&mut out, bucket.settings);
+                    others.into_iter().fold(&mut out, Writer::bytes);
+                }
                 out.into_bytes()
             }
             Self::Object(_, object) => object.encode(),
@@ -61,21 +74,52 @@ impl Saved {
             let mut fields = Reader::new(value);
             let (created_ms, cors) = (fields.varint()?, fields.bytes()?);
             let name = name.filter(|_| cors.len() <= CORS_BYTES_MAX).ok_or(invalid)?.to_owned();
-            return Ok(Self::Bucket(
-                Bucket { name, created_ms },
-                (!cors.is_empty()).then_some(cors),
-            ));
+            let (settings, mut texts) = (extension(&mut fields, read_settings)?, vec![cors]);
+            while fields.remaining() > 0 && texts.len() < Document::ALL.len() {
+                texts.push(fields.bytes()?);
+            }
+            let documents =
+                Document::ALL.into_iter().zip(texts).filter(|(_, text)| !text.is_empty());
+            return Ok(Self::Bucket(Bucket { name, created_ms, settings }, documents.collect()));
         }
         let (name, object) = (keys::name_in(key), Object::decode(value)?);
         let size = object.pieces().last().map_or(object.size, |(_, bytes)| bytes.end);
-        let name = name.filter(|name| keys::object(name) == key && size == object.size);
+        let name =
+            name.filter(|name| keys::version(name, object.version) == key && size == object.size);
         Ok(Self::Object(name.ok_or(invalid)?, object))
     }
 
-    /// Whether a key is that of this bucket, or of one of its objects with this prefix.
+    /// Whether a release without cluster version 4 would restore it in part, or not at all.
+    #[must_use]
+    pub fn needs_version_4(&self) -> bool {
+        match self {
+            Self::Bucket(bucket, documents) => {
+                bucket.settings != Settings::default()
+                    || documents.keys().any(|it| *it != Document::Cors)
+            }
+            // Those releases upload the pieces as parts, and an append leaves small ones.
+            Self::Object(_, object) => {
+                let is_small = |(_, bytes): (_, std::ops::Range<u64>)| {
+                    bytes.end < object.size && bytes.end - bytes.start < PART_BYTES_MIN
+                };
+                object.is_extended() || object.pieces().any(is_small)
+            }
+            Self::Definition(_) => false,
+        }
+    }
+
+    /// The id of the master key without which its bytes cannot be read.
+    #[must_use]
+    pub fn master_key_id(&self) -> Option<u64> {
+        let Self::Object(_, object) = self else { return None };
+        object.properties.envelope?.master_key_id()
+    }
+
+    /// Whether a key is that of this bucket, or of one of its versions with this prefix.
     #[must_use]
     pub fn is_within(key: &[u8], bucket: &str, prefix: &str) -> bool {
-        keys::bucket(bucket) == key || key.starts_with(&keys::within(keys::OBJECTS, bucket, prefix))
+        let is_of_kind = |kind: &&[u8]| key.starts_with(&keys::within(kind, bucket, prefix));
+        keys::bucket(bucket) == key || keys::ALL_VERSIONS.iter().any(is_of_kind)
     }
 
     /// The name in the key of an object.
@@ -83,15 +127,6 @@ impl Saved {
     pub fn name_in(key: &[u8]) -> Option<Name> {
         keys::name_in(key)
     }
-}
-
-/// How far the restore of one backup has come.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Progress {
-    /// The revision at which it first began.
-    pub begun: Revision,
-    /// The key up to which it has dealt with all records; empty at first.
-    pub position: Bytes,
 }
 
 impl State {
@@ -107,16 +142,20 @@ impl State {
         };
         let buckets = rest(keys::BUCKETS).map(|found| {
             let bucket = bucket_of(&found?)?;
-            self.cors(&bucket.name).map(|cors| Saved::Bucket(bucket, cors))
+            self.documents(&bucket.name).map(|documents| Saved::Bucket(bucket, documents))
         });
-        let objects = rest(keys::OBJECTS).map(|found| {
-            let found = found?;
-            Ok(Saved::Object(name_of(&found)?, decoded(&found, Object::decode)?))
+        let [objects, versions] = [keys::OBJECTS, keys::VERSIONS].map(|kind| {
+            rest(kind).map(|found| {
+                let found = found?;
+                Ok(Saved::Object(name_of(&found)?, decoded(&found, Object::decode)?))
+            })
         });
         let definitions =
             rest(keys::DEFINITIONS).map(|found| definition_of(&found?).map(Saved::Definition));
         let (mut page, mut bytes) = (Vec::new(), 0);
-        for saved in buckets.chain(objects).chain(definitions).take(PAGE_RESULTS_MAX) {
+        for saved in
+            buckets.chain(objects).chain(definitions).chain(versions).take(PAGE_RESULTS_MAX)
+        {
             let saved = saved?;
             bytes += saved.key().len() + saved.value().len();
             page.push(saved);
@@ -127,59 +166,16 @@ impl State {
         Ok(page)
     }
 
+    pub(crate) fn documents(&self, bucket: &str) -> Result<Documents, Error> {
+        let find = |kind| Ok(self.find(keys::document(kind, bucket))?.map(|it| (kind, it.value)));
+        Document::ALL.into_iter().map(find).filter_map(Result::transpose).collect()
+    }
+
     /// Whether there is a bucket or a definition, and so anything to save.
     ///
     /// # Errors
     /// The state cannot be read.
     pub fn has_saved_records(&self) -> Result<bool, Error> {
         Ok(self.count(keys::BUCKETS)? + self.count(keys::DEFINITIONS)? > 0)
-    }
-
-    /// How far the restore of a backup has come; `None` if it has not begun.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn progress(&self, backup: u64) -> Result<Option<Progress>, Error> {
-        let found = self.find(keys::restore(backup))?;
-        Ok(found.map(|it| Progress { begun: it.create_revision, position: it.value }))
-    }
-
-    /// Records that the restore of a backup has reached a position, unless it is further.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn advance_restore(&self, backup: u64, position: &Bytes) -> Result<Decision<()>, Error> {
-        if self.progress(backup)?.is_some_and(|progress| progress.position >= *position) {
-            return Ok(Decision::Done(()));
-        }
-        Ok(Decision::Propose(Entry::putting(self, keys::restore(backup), position.clone()), ()))
-    }
-
-    /// Whether a saved record was written or deleted after a revision, as far as the history goes back.
-    ///
-    /// # Errors
-    /// The state cannot be read.
-    pub fn has_changed(&self, saved: &Saved, since: Revision) -> Result<bool, Error> {
-        let since = since.max(self.0.compact_revision());
-        Ok(self.0.first_change_after(&saved.key(), since)?.is_some())
-    }
-
-    /// Creates a bucket as it was. One that exists only gets the CORS configuration, and only if it has none.
-    ///
-    /// # Errors
-    /// As [`State::create_bucket`].
-    pub fn restore_bucket(
-        &self,
-        Bucket { name, created_ms }: &Bucket,
-        cors: Option<&Bytes>,
-        now: Now,
-    ) -> Result<Decision<()>, Error> {
-        if let Decision::Done(()) = self.create_bucket(name, now)? {
-            return self.set_cors(name, self.cors(name)?.as_ref().or(cors));
-        }
-        let record = encode_bucket(*created_ms, now.write_id);
-        let entry = Entry::putting(self, keys::bucket(name), record);
-        let with_cors = |entry: Entry, cors: &Bytes| entry.put(keys::cors(name), cors.clone());
-        Ok(Decision::Propose(cors.into_iter().fold(entry, with_cors), ()))
     }
 }

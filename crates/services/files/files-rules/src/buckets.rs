@@ -2,9 +2,94 @@
 
 use crate::codec::encode_bucket;
 use crate::entry::{Witness, is_empty};
-use crate::limits::{BUCKETS_MAX, CORS_BYTES_MAX};
-use crate::{Decision, Entry, Error, Now, Refusal, State, check_bucket_name, keys};
+use crate::limits::{BUCKETS_MAX, CORS_BYTES_MAX, LIFECYCLE_BYTES_MAX};
+use crate::{
+    Action, Decision, DefaultRetention, Document, Entry, Error, Lifecycle, Now, Policy,
+    PublicAccessBlock, Refusal, Settings, State, Versioning, check_bucket_name, keys,
+};
 use bytes::Bytes;
+
+/// A change of one setting. `None` removes it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BucketChange {
+    /// See [`Document::Cors`].
+    Cors(Option<Bytes>),
+    /// See [`Document::Tags`].
+    Tags(Option<Bytes>),
+    /// The policy.
+    Policy(Option<Policy>),
+    /// The lifecycle rules.
+    Lifecycle(Option<Lifecycle>),
+    /// Enables or suspends versioning.
+    Versioning(bool),
+    /// See [`Settings::block`].
+    Block(Option<PublicAccessBlock>),
+    /// See [`Settings::has_public_acl`].
+    PublicAcl(bool),
+    /// Enables object lock for good, with this default.
+    Lock(Option<DefaultRetention>),
+    /// See [`Settings::encrypts`].
+    Encryption(bool),
+    /// See [`Settings::quota_bytes`].
+    Quota(Option<u64>),
+}
+
+impl BucketChange {
+    /// What the caller must be allowed.
+    #[must_use]
+    pub fn action(&self) -> Action {
+        match self {
+            Self::Cors(_) => Action::PUT_BUCKET_CORS,
+            Self::Tags(_) => Action::PUT_BUCKET_TAGGING,
+            Self::Policy(Some(_)) => Action::PUT_BUCKET_POLICY,
+            Self::Policy(None) => Action::DELETE_BUCKET_POLICY,
+            Self::Lifecycle(_) => Action::PUT_LIFECYCLE,
+            Self::Versioning(_) => Action::PUT_VERSIONING,
+            Self::Block(_) => Action::PUT_PUBLIC_ACCESS_BLOCK,
+            Self::PublicAcl(_) => Action::PUT_BUCKET_ACL,
+            Self::Lock(_) => Action::PUT_LOCK_CONFIGURATION,
+            Self::Encryption(_) => Action::PUT_ENCRYPTION,
+            Self::Quota(_) => Action::ROOT,
+        }
+    }
+
+    fn document(&self) -> Option<(Document, Option<Bytes>)> {
+        Some(match self {
+            Self::Cors(rules) => (Document::Cors, rules.clone()),
+            Self::Tags(tags) => (Document::Tags, tags.clone()),
+            Self::Policy(policy) => (Document::Policy, policy.as_ref().map(Policy::text)),
+            Self::Lifecycle(rules) => (Document::Lifecycle, rules.as_ref().map(Lifecycle::encode)),
+            _ => return None,
+        })
+    }
+
+    fn applied_to(&self, old: Settings) -> Result<Settings, Refusal> {
+        Ok(match *self {
+            Self::Cors(_) | Self::Tags(_) | Self::Lifecycle(_) => old,
+            Self::Policy(ref policy) => {
+                let has_public_policy = policy.as_ref().is_some_and(Policy::is_public);
+                if has_public_policy && old.blocked().refuses_policy {
+                    return Err(Refusal::PublicAccessBlocked);
+                }
+                Settings { has_policy: policy.is_some(), has_public_policy, ..old }
+            }
+            Self::Versioning(true) => Settings { versioning: Versioning::Enabled, ..old },
+            Self::Versioning(false) if old.has_lock => return Err(Refusal::LockNeedsVersioning),
+            Self::Versioning(false) => Settings { versioning: Versioning::Suspended, ..old },
+            Self::Block(block) => Settings { block, ..old },
+            Self::PublicAcl(true) if old.blocked().refuses_acls => {
+                return Err(Refusal::PublicAccessBlocked);
+            }
+            Self::PublicAcl(has_public_acl) => Settings { has_public_acl, ..old },
+            Self::Lock(_) if old.versioning != Versioning::Enabled => {
+                return Err(Refusal::LockNeedsVersioning);
+            }
+            Self::Lock(default_retention) => Settings { has_lock: true, default_retention, ..old },
+            Self::Encryption(encrypts) => Settings { encrypts, ..old },
+            Self::Quota(quota_bytes) => Settings { quota_bytes, ..old },
+        })
+    }
+}
 
 impl State {
     /// Creates a bucket, unless it exists.
@@ -12,61 +97,118 @@ impl State {
     /// # Errors
     /// [`Refusal::InvalidBucketName`] or [`Refusal::TooManyBuckets`].
     pub fn create_bucket(&self, name: &str, now: Now) -> Result<Decision<()>, Error> {
+        self.create_bucket_with(name, Settings::default(), now)
+    }
+
+    /// Creates a bucket with versioning and object lock, unless it exists with both.
+    ///
+    /// # Errors
+    /// As [`State::create_bucket`], and [`Refusal::ExistsWithoutLock`].
+    pub fn create_bucket_with_lock(&self, name: &str, now: Now) -> Result<Decision<()>, Error> {
+        if self.find_bucket(name)?.is_some_and(|it| !it.bucket.settings.has_lock) {
+            return Err(Refusal::ExistsWithoutLock.into());
+        }
+        let settings =
+            Settings { versioning: Versioning::Enabled, has_lock: true, ..Settings::default() };
+        self.create_bucket_with(name, settings, now)
+    }
+
+    fn create_bucket_with(
+        &self,
+        name: &str,
+        settings: Settings,
+        now: Now,
+    ) -> Result<Decision<()>, Error> {
         if self.find(keys::bucket(name))?.is_some() {
             return Ok(Decision::Done(()));
         }
-        Ok(Decision::Propose(
-            Entry::putting(self, keys::bucket(name), self.new_bucket(name, now)?),
-            (),
-        ))
+        let record = self.new_bucket(name, settings, now)?;
+        Ok(Decision::Propose(Entry::putting(self, keys::bucket(name), record), ()))
     }
 
     /// The record of a bucket that does not exist yet.
-    pub(crate) fn new_bucket(&self, name: &str, now: Now) -> Result<Bytes, Error> {
+    pub(crate) fn new_bucket(
+        &self,
+        name: &str,
+        settings: Settings,
+        now: Now,
+    ) -> Result<Bytes, Error> {
         check_bucket_name(name)?;
         if self.count(keys::BUCKETS)? >= BUCKETS_MAX {
             return Err(Refusal::TooManyBuckets.into());
         }
-        Ok(encode_bucket(now.time_ms, now.write_id))
+        Ok(encode_bucket(now.time_ms, now.write_id, settings))
     }
 
     /// Takes the next step of deleting a bucket: aborts one of its uploads, or deletes it. The result says whether it is gone.
     ///
     /// # Errors
-    /// [`Refusal::NoSuchBucket`] or [`Refusal::BucketNotEmpty`].
+    /// [`Refusal::NoSuchBucket`], [`Refusal::BucketNotEmpty`] or [`Refusal::BucketHasVersions`].
     pub fn delete_bucket(&self, name: &str, now: Now) -> Result<Decision<bool>, Error> {
-        let bucket = self.bucket_key(name)?;
-        let [objects, uploads] = [keys::OBJECTS, keys::UPLOADS]
+        let bucket = self.stored_bucket(name)?;
+        let [objects, versions, uploads] = [keys::OBJECTS, keys::VERSIONS, keys::UPLOADS]
             .map(|kind| keys::prefixed(&keys::within(kind, name, "")));
-        if !self.page(objects.clone(), 1)?.keys.is_empty() {
+        if self.first(objects.clone())?.is_some() {
             return Err(Refusal::BucketNotEmpty.into());
         }
-        if let Some(upload) = self.page(uploads.clone(), 1)?.keys.first() {
-            return Ok(Decision::Propose(self.abortion(upload, now)?, false));
+        if self.first(versions.clone())?.is_some() {
+            return Err(Refusal::BucketHasVersions.into());
         }
-        let entry = Entry::new(self, bucket.key.clone(), Witness::DeletionOfEmpty)
-            .if_unchanged(bucket.key.clone())
-            .only_if(is_empty(objects))
-            .only_if(is_empty(uploads));
-        Ok(Decision::Propose(entry.delete(bucket.key).delete(keys::cors(name)), true))
+        // Whoever could create it again would be rid of its settings.
+        let action = match bucket.bucket.settings {
+            Settings { quota_bytes: Some(_), .. } => Some(Action::ROOT),
+            settings => {
+                (settings != Settings::default()).then_some(Action::DELETE_CONFIGURED_BUCKET)
+            }
+        };
+        let guarded = |mut entry: Entry| {
+            entry.rights.extend(action.map(|it| it.in_bucket(name)));
+            entry.within(&bucket)
+        };
+        if let Some(upload) = self.first(uploads.clone())? {
+            return Ok(Decision::Propose(guarded(self.abortion(&upload, now)?), false));
+        }
+        let key = keys::bucket(name);
+        let entry = guarded(Entry::new(self, key.clone(), Witness::DeletionOfEmpty));
+        let entry =
+            [objects, versions, uploads].map(is_empty).into_iter().fold(entry, Entry::only_if);
+        let documents = Document::ALL.map(|kind| keys::document(kind, name));
+        Ok(Decision::Propose(documents.into_iter().fold(entry.delete(key), Entry::delete), true))
     }
 
-    /// Replaces or deletes the CORS configuration of a bucket.
+    /// Changes a setting of a bucket.
     ///
     /// # Errors
-    /// [`Refusal::NoSuchBucket`] or [`Refusal::MetadataTooLarge`].
-    pub fn set_cors(&self, name: &str, cors: Option<&Bytes>) -> Result<Decision<()>, Error> {
-        let (bucket, key) = (self.bucket_key(name)?, keys::cors(name));
-        let entry = match cors {
-            _ if self.cors(name)?.as_ref() == cors => return Ok(Decision::Done(())),
-            Some(cors) if cors.len() > CORS_BYTES_MAX => {
-                return Err(Refusal::MetadataTooLarge.into());
-            }
-            Some(cors) => Entry::putting(self, key, cors.clone()),
-            None => Entry::new(self, key.clone(), Witness::Deletion)
-                .if_unchanged(key.clone())
-                .delete(key),
+    /// [`Refusal::NoSuchBucket`], [`Refusal::MetadataTooLarge`], [`Refusal::PublicAccessBlocked`] or
+    /// [`Refusal::LockNeedsVersioning`].
+    pub fn change_bucket(
+        &self,
+        name: &str,
+        change: &BucketChange,
+        now: Now,
+    ) -> Result<Decision<()>, Error> {
+        let bucket = self.stored_bucket(name)?;
+        let (old, document) = (bucket.bucket.settings, change.document());
+        let settings = change.applied_to(old)?;
+        let is_same = match &document {
+            Some((kind, text)) => self.document(name, *kind)? == *text,
+            None => settings == old,
         };
-        Ok(Decision::Propose(entry.if_created(bucket.key, bucket.create_revision), ()))
+        if is_same {
+            return Ok(Decision::Done(()));
+        }
+        // The record changes with every document too, which refuses the entries that were decided by the old one.
+        let record = encode_bucket(bucket.bucket.created_ms, now.write_id, settings);
+        let entry = Entry::putting(self, keys::bucket(name), record);
+        let Some((kind, text)) = document else { return Ok(Decision::Propose(entry, ())) };
+        let bytes_max =
+            if kind == Document::Lifecycle { LIFECYCLE_BYTES_MAX } else { CORS_BYTES_MAX };
+        let key = keys::document(kind, name);
+        let entry = match text {
+            Some(text) if text.len() > bytes_max => return Err(Refusal::MetadataTooLarge.into()),
+            Some(text) => entry.put(key, text),
+            None => entry.delete(key),
+        };
+        Ok(Decision::Propose(entry, ()))
     }
 }

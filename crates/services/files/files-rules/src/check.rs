@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The result of [`State::check`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RecordCheck {
-    /// The number of objects.
+    /// The number of objects and old versions.
     pub objects: u64,
     /// Their size in bytes.
     pub bytes: u64,
@@ -27,9 +27,9 @@ impl State {
     /// The state cannot be read.
     pub fn check(&self) -> Result<RecordCheck, Error> {
         let (mut check, mut owned) = (RecordCheck::default(), 0);
-        for found in self.objects() {
+        for found in self.versions() {
             let (name, object) = found?;
-            check.objects += 1;
+            check.objects += u64::from(!object.version.is_marker);
             check.bytes += object.size;
             if self.is_whole(&object)? {
                 owned += u64::from(object.size > 0 || !object.runs.is_empty());
@@ -56,7 +56,7 @@ impl State {
     /// # Errors
     /// The state cannot be read.
     pub fn names_of(&self, blobs: &BTreeSet<Blob>) -> Result<Vec<Name>, Error> {
-        let objects = self.objects().map(|found| found.map(|(name, object)| (name, object.blob)));
+        let objects = self.versions().map(|found| found.map(|(name, object)| (name, object.blob)));
         let uploads = self.scan(keys::prefixed(keys::UPLOADS)).map(|found| {
             let found = found?;
             Ok((name_of(&found)?, blob_of(&found)?))

@@ -80,7 +80,8 @@ impl Checksum {
     }
 
     /// The value of a CRC.
-    pub(crate) fn crc(&self) -> u64 {
+    #[must_use]
+    pub fn crc(&self) -> u64 {
         self.value.iter().fold(0, |crc, byte| crc << 8 | u64::from(*byte))
     }
 
@@ -166,6 +167,8 @@ pub struct Digests {
     pub md5: [u8; 16],
     /// CRC-64/NVME first, then those that were asked for.
     pub checksums: Vec<Checksum>,
+    /// If the bytes are stored encrypted: the CRC-64/NVME of what is stored.
+    pub sealed_crc64: Option<u64>,
 }
 
 impl Digests {
@@ -179,6 +182,18 @@ impl Digests {
     #[must_use]
     pub fn crc64(&self) -> u64 {
         self.checksum(Algorithm::Crc64Nvme).map_or(0, Checksum::crc)
+    }
+
+    /// The number of bytes that are stored.
+    #[must_use]
+    pub fn stored_size(&self) -> u64 {
+        if self.sealed_crc64.is_some() { crate::sealed_size(self.size) } else { self.size }
+    }
+
+    /// Their CRC-64/NVME.
+    #[must_use]
+    pub fn stored_crc64(&self) -> u64 {
+        self.sealed_crc64.unwrap_or_else(|| self.crc64())
     }
 }
 
@@ -214,7 +229,7 @@ impl Hasher {
     #[must_use]
     pub fn finish(self) -> Digests {
         let checksums = self.checksums.into_iter().map(ChecksumHasher::finish).collect();
-        Digests { size: self.size, md5: self.md5.finalize().into(), checksums }
+        Digests { size: self.size, md5: self.md5.finalize().into(), checksums, sealed_crc64: None }
     }
 }
 

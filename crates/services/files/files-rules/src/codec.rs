@@ -1,8 +1,11 @@
 //! The bytes of the records, as in `docs/format/files.md`. Readers ignore what follows the fields that they know.
+//!
+//! The fields of cluster version 4 come last, and are left out if they have their defaults.
 
 use crate::{
-    Algorithm, Blob, Checksum, ChecksumType, Definition, DefinitionKind, Digests, Etag, Headers,
-    Object, Piece, Run, Stamp, Upload, WriterId,
+    Algorithm, Blob, Checksum, ChecksumType, DefaultRetention, Definition, DefinitionKind, Digests,
+    Envelope, Etag, Headers, Mode, Object, Piece, Properties, PublicAccessBlock, Retention, Run,
+    Settings, Stamp, Upload, Usage, Version, Versioning, WriterId,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -24,6 +27,14 @@ impl Object {
         for run in &self.runs {
             out.u16(run.first).u16(run.count).varint(run.size);
         }
+        if self.is_extended() {
+            let Version { order, has_id, is_marker, replaced_ms } = self.version;
+            write_number(out.u64(order).bool(has_id).bool(is_marker), replaced_ms);
+            write_properties(&mut out, &self.properties);
+            if self.properties.envelope.is_some() {
+                out.u64(self.stored_crc64);
+            }
+        }
         out.into_bytes()
     }
 
@@ -31,7 +42,7 @@ impl Object {
     /// The bytes are no such record.
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let fields = &mut open(bytes)?;
-        Ok(Self {
+        let mut object = Self {
             blob: Blob(array(fields)?),
             write_id: fields.u64()?,
             size: fields.varint()?,
@@ -43,7 +54,21 @@ impl Object {
             runs: list(fields, |it| {
                 Ok(Run { first: it.u16()?, count: it.u16()?, size: it.varint()? })
             })?,
-        })
+            version: extension(fields, |it| {
+                let (order, has_id, is_marker) = (it.u64()?, it.bool()?, it.bool()?);
+                Ok(Version { order, has_id, is_marker, replaced_ms: optional(it, Reader::varint)? })
+            })?,
+            properties: extension(fields, read_properties)?,
+            stored_crc64: 0,
+        };
+        object.stored_crc64 =
+            if object.properties.envelope.is_some() { fields.u64()? } else { object.crc64 };
+        Ok(object)
+    }
+
+    /// Whether the record has the fields of cluster version 4.
+    pub(crate) fn is_extended(&self) -> bool {
+        self.version != Version::default() || self.properties != Properties::default()
     }
 }
 
@@ -55,6 +80,9 @@ impl Upload {
             out.u8(algorithm as u8).u8(kind as u8);
         }
         write_headers(&mut out, &self.headers);
+        if self.properties != Properties::default() {
+            write_properties(&mut out, &self.properties);
+        }
         out.into_bytes()
     }
 
@@ -64,18 +92,22 @@ impl Upload {
             created_ms: fields.varint()?,
             checksum: optional(fields, |it| Ok((read_algorithm(it)?, read_type(it)?)))?,
             headers: read_headers(fields)?,
+            properties: extension(fields, read_properties)?,
         })
     }
 }
 
 impl Piece {
     pub(crate) fn encode(&self) -> Bytes {
-        let Digests { size, md5, checksums } = &self.digests;
+        let Digests { size, md5, checksums, sealed_crc64 } = &self.digests;
         let mut out = begin();
         out.u64(self.stamp.writer.0).u32(self.stamp.number).u16(self.slot).u32(self.chunk_bytes);
         out.varint(self.written_ms).varint(*size).raw(md5).varint(checksums.len() as u64);
         for checksum in checksums {
             write_checksum(&mut out, checksum);
+        }
+        if let Some(crc64) = sealed_crc64 {
+            out.u64(*crc64);
         }
         out.into_bytes()
     }
@@ -91,6 +123,7 @@ impl Piece {
                 size: fields.varint()?,
                 md5: array(fields)?,
                 checksums: list(fields, read_checksum)?,
+                sealed_crc64: extension(fields, |it| it.u64().map(Some))?,
             },
         };
         if piece.chunk_bytes == 0 {
@@ -102,15 +135,113 @@ impl Piece {
 }
 
 /// The record of a bucket.
-pub(crate) fn encode_bucket(created_ms: u64, write_id: u64) -> Bytes {
+pub(crate) fn encode_bucket(created_ms: u64, write_id: u64, settings: Settings) -> Bytes {
     let mut out = begin();
     out.varint(created_ms).u64(write_id);
+    if settings != Settings::default() {
+        write_settings(&mut out, settings);
+    }
     out.into_bytes()
 }
 
-/// When a bucket was created.
-pub(crate) fn decode_bucket(bytes: Bytes) -> Result<u64, DecodeError> {
-    open(bytes)?.varint()
+/// When a bucket was created, and its settings.
+pub(crate) fn decode_bucket(bytes: Bytes) -> Result<(u64, Settings), DecodeError> {
+    let fields = &mut open(bytes)?;
+    let (created_ms, _write_id) = (fields.varint()?, fields.u64()?);
+    Ok((created_ms, extension(fields, read_settings)?))
+}
+
+pub(crate) fn write_settings(out: &mut Writer, settings: Settings) {
+    out.u8(settings.versioning as u8).bool(settings.block.is_some());
+    if let Some(block) = settings.block {
+        out.bool(block.refuses_acls)
+            .bool(block.ignores_acls)
+            .bool(block.refuses_policy)
+            .bool(block.ignores_policy);
+    }
+    out.bool(settings.has_public_acl).bool(settings.has_policy).bool(settings.has_public_policy);
+    out.bool(settings.has_lock).bool(settings.default_retention.is_some());
+    if let Some(DefaultRetention { mode, count, is_in_years }) = settings.default_retention {
+        out.u8(mode as u8).u32(count).bool(is_in_years);
+    }
+    write_number(out.bool(settings.encrypts), settings.quota_bytes);
+}
+
+pub(crate) fn read_settings(fields: &mut Reader) -> Result<Settings, DecodeError> {
+    let tag = fields.u8()?;
+    let versioning = [Versioning::Never, Versioning::Enabled, Versioning::Suspended]
+        .into_iter()
+        .find(|it| *it as u8 == tag);
+    Ok(Settings {
+        versioning: versioning.ok_or(DecodeError::UnknownTag("versioning", tag.into()))?,
+        block: optional(fields, |it| {
+            let (refuses_acls, ignores_acls) = (it.bool()?, it.bool()?);
+            Ok(PublicAccessBlock {
+                refuses_acls,
+                ignores_acls,
+                refuses_policy: it.bool()?,
+                ignores_policy: it.bool()?,
+            })
+        })?,
+        has_public_acl: fields.bool()?,
+        has_policy: fields.bool()?,
+        has_public_policy: fields.bool()?,
+        has_lock: fields.bool()?,
+        default_retention: optional(fields, |it| {
+            Ok(DefaultRetention { mode: read_mode(it)?, count: it.u32()?, is_in_years: it.bool()? })
+        })?,
+        encrypts: fields.bool()?,
+        quota_bytes: optional(fields, Reader::varint)?,
+    })
+}
+
+fn write_properties(out: &mut Writer, properties: &Properties) {
+    out.bool(properties.is_public).varint(properties.tags.len() as u64);
+    for (key, value) in &properties.tags {
+        out.string(key).string(value);
+    }
+    out.bool(properties.retention.is_some());
+    if let Some(Retention { mode, until_ms }) = properties.retention {
+        out.u8(mode as u8).varint(until_ms);
+    }
+    write_number(out, properties.legal_hold.map(u64::from)).bool(properties.envelope.is_some());
+    if let Some(Envelope { is_of_customer, key_id, salt }) = properties.envelope {
+        out.bool(is_of_customer).u64(key_id).raw(&salt);
+    }
+}
+
+fn read_properties(fields: &mut Reader) -> Result<Properties, DecodeError> {
+    Ok(Properties {
+        is_public: fields.bool()?,
+        tags: list(fields, |it| Ok((it.string()?, it.string()?)))?,
+        retention: optional(fields, |it| {
+            Ok(Retention { mode: read_mode(it)?, until_ms: it.varint()? })
+        })?,
+        legal_hold: optional(fields, Reader::bool)?,
+        envelope: optional(fields, |it| {
+            Ok(Envelope { is_of_customer: it.bool()?, key_id: it.u64()?, salt: array(it)? })
+        })?,
+    })
+}
+
+fn read_mode(fields: &mut Reader) -> Result<Mode, DecodeError> {
+    let tag = fields.u8()?;
+    let found = [Mode::Governance, Mode::Compliance].into_iter().find(|it| *it as u8 == tag);
+    found.ok_or(DecodeError::UnknownTag("mode of a retention", tag.into()))
+}
+
+pub(crate) fn encode_usage(mut usage: Usage) -> Bytes {
+    let mut out = begin();
+    usage.fields().map(|it| *it).into_iter().fold(&mut out, Writer::varint);
+    out.into_bytes()
+}
+
+pub(crate) fn decode_usage(bytes: Bytes) -> Result<Usage, DecodeError> {
+    let (fields, mut usage) = (&mut open(bytes)?, Usage::default());
+    for field in usage.fields() {
+        *field = fields.varint()?;
+    }
+    Ok(usage)
 }
 
 /// The record of a definition. Its name is in the key.
@@ -152,6 +283,15 @@ fn array<const N: usize>(fields: &mut Reader) -> Result<[u8; N], DecodeError> {
 
 fn optional<T>(fields: &mut Reader, read: Field<T>) -> Result<Option<T>, DecodeError> {
     fields.bool()?.then(|| read(fields)).transpose()
+}
+
+/// Fields that a record may end before.
+pub(crate) fn extension<T: Default>(fields: &mut Reader, read: Field<T>) -> Result<T, DecodeError> {
+    if fields.remaining() == 0 { Ok(T::default()) } else { read(fields) }
+}
+
+fn write_number(out: &mut Writer, number: Option<u64>) -> &mut Writer {
+    number.into_iter().fold(out.bool(number.is_some()), Writer::varint)
 }
 
 fn list<T>(fields: &mut Reader, read: Field<T>) -> Result<Vec<T>, DecodeError> {

@@ -5,15 +5,20 @@
 //! - An entry that was refused is refused ever after. Only the deletion of a bucket is not, and says so. An entry with
 //!   other conditions that may hold again later is [fenced](Entry::fenced).
 
-use crate::{Error, State, keys};
+use crate::state::StoredBucket;
+use crate::{Action, Error, Name, Right, State, keys};
 use bytes::Bytes;
 use synod_mvcc::{
     Applied, Command, Compare, CompareOperator, CompareTarget, Delete, Event, KeyRange, Put,
     ReadError, Reply, Revision, Txn, TxnOperation, TxnOperationReply,
 };
 
+/// What the log adds to the key and value of a compare or write at most, in bytes.
+const OPERATION_BYTES: usize = 16;
+
 /// What a state makes of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 pub enum Decision<T> {
     /// The request has this result if the entry takes effect. Otherwise it must be decided again.
     Propose(Entry, T),
@@ -26,8 +31,12 @@ pub enum Decision<T> {
 pub struct Entry {
     /// Its conditions and writes.
     pub txn: Txn,
+    /// What its caller needs beyond the rights that the request itself shows.
+    pub rights: Vec<Right>,
+    /// A bucket that grows, and by how many bytes. The proposer checks its quota.
+    pub growth: Option<(String, u64)>,
     seen: Revision,
-    witness: (Bytes, Witness),
+    witness: Option<(Bytes, Witness)>,
 }
 
 /// The first change of a key after the state, by which an entry is recognized.
@@ -45,13 +54,63 @@ pub(crate) enum Witness {
 
 impl Entry {
     pub(crate) fn new(state: &State, key: Bytes, witness: Witness) -> Self {
-        Self { txn: Txn::default(), seen: state.revision(), witness: (key, witness) }
+        Self { witness: Some((key, witness)), ..Self::blank(state) }
+    }
+
+    /// An entry that is recognized by its first [unique put](Self::put_unique).
+    pub(crate) fn blank(state: &State) -> Self {
+        Self {
+            txn: Txn::default(),
+            rights: Vec::new(),
+            growth: None,
+            seen: state.revision(),
+            witness: None,
+        }
+    }
+
+    /// Puts a value that no other request writes, to a key that the entry requires unchanged.
+    pub(crate) fn put_unique(mut self, key: Bytes, value: Bytes) -> Self {
+        self.witness.get_or_insert_with(|| (key.clone(), Witness::Put(value.clone())));
+        self.put(key, value)
+    }
+
+    /// Requires a bucket with the settings that the decision has seen.
+    pub(crate) fn within(self, stored: &StoredBucket) -> Self {
+        let compare = Compare {
+            range: KeyRange::single(keys::bucket(&stored.bucket.name)),
+            operator: CompareOperator::Equal,
+            target: CompareTarget::Mod(stored.revision),
+        };
+        if self.txn.compares.contains(&compare) { self } else { self.only_if(compare) }
+    }
+
+    pub(crate) fn needing_if(mut self, is_needed: bool, action: Action, name: &Name) -> Self {
+        self.rights.extend(is_needed.then(|| action.on(name)));
+        self
+    }
+
+    pub(crate) fn growing(mut self, bucket: &str, bytes: u64) -> Self {
+        if bytes > 0 {
+            self.growth.get_or_insert_with(|| (bucket.to_owned(), 0)).1 += bytes;
+        }
+        self
+    }
+
+    /// About its size in the log, in bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let compares = self.txn.compares.iter().map(|it| it.range.start.len());
+        let writes = self.txn.success.iter().map(|operation| match operation {
+            TxnOperation::Put(put) => put.key.len() + put.value.len(),
+            TxnOperation::Delete(delete) => delete.range.start.len(),
+            _ => 0,
+        });
+        compares.chain(writes).map(|bytes| bytes + OPERATION_BYTES).sum()
     }
 
     /// An entry that puts a value, unless the key has changed since the state.
     pub(crate) fn putting(state: &State, key: Bytes, value: Bytes) -> Self {
-        let entry = Self::new(state, key.clone(), Witness::Put(value.clone()));
-        entry.if_unchanged(key.clone()).put(key, value)
+        Self::blank(state).if_unchanged(key.clone()).put_unique(key, value)
     }
 
     /// Requires that the key was neither written nor deleted since the state.
@@ -100,26 +159,42 @@ impl Entry {
         self
     }
 
-    /// The buckets, objects and directories that it changes.
+    /// The rights to the buckets, objects and directories that it changes. With `reads`, also to read those that it removes.
     #[must_use]
-    pub fn changed_names(&self) -> Vec<ChangedName> {
-        let mut names = Vec::new();
+    pub fn rights_to_changes(&self, reads: bool) -> Vec<Right> {
+        let mut rights = Vec::new();
+        let mut add = |key: &[u8], is_removed, is_prefix| {
+            let Some(name) =
+                key.strip_prefix(keys::OBJECTS).or_else(|| key.strip_prefix(keys::BUCKETS))
+            else {
+                return;
+            };
+            let name = String::from_utf8_lossy(name);
+            let (bucket, key, writing, removing) = match name.split_once('\0') {
+                Some((bucket, key)) => (bucket, key, Action::PUT_OBJECT, Action::DELETE_OBJECT),
+                None => (&*name, "", Action::CREATE_BUCKET, Action::DELETE_BUCKET),
+            };
+            let right = |action: Action| Right {
+                is_prefix: is_prefix || key.is_empty(),
+                ..action.below(bucket, key)
+            };
+            rights.push(right(if is_removed { removing } else { writing }));
+            rights.extend((reads && is_removed).then(|| right(Action::GET_OBJECT)));
+        };
         for operation in &self.txn.success {
             match operation {
-                TxnOperation::Put(put) => names.extend(ChangedName::of(&put.key, false)),
-                TxnOperation::Delete(delete) => {
-                    names.extend(ChangedName::of(&delete.range.start, true))
-                }
+                TxnOperation::Put(put) => add(&put.key, false, false),
+                TxnOperation::Delete(delete) => add(&delete.range.start, true, false),
                 TxnOperation::Move(moved) => {
-                    names.extend(ChangedName::of(&moved.from, true));
-                    names.extend(ChangedName::of(&moved.to, false));
+                    add(&moved.from, true, true);
+                    add(&moved.to, false, true);
                 }
                 TxnOperation::Range(_) | TxnOperation::Txn(_) => {
                     unreachable!("an entry only writes")
                 }
             }
         }
-        names
+        rights
     }
 
     /// The command for entries that change different keys. Each takes effect or not by itself.
@@ -148,7 +223,7 @@ impl Entry {
     /// # Errors
     /// The state cannot be read.
     pub fn took_effect(&self, state: &State) -> Result<Option<bool>, Error> {
-        let (key, witness) = &self.witness;
+        let Some((key, witness)) = &self.witness else { return Ok(None) };
         let first = match state.0.first_change_after(key, self.seen) {
             Err(ReadError::Refused(_)) => return Ok(None),
             first => first?,
@@ -162,26 +237,6 @@ impl Entry {
             | (Witness::DeletionOfEmpty, _) => None,
             _ => Some(false),
         })
-    }
-}
-
-/// See [`Entry::changed_names`].
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ChangedName {
-    /// The bucket.
-    pub bucket: String,
-    /// A key, a prefix of keys, or empty for the bucket itself.
-    pub key: String,
-    /// Whether the name is gone afterwards.
-    pub is_removed: bool,
-}
-
-impl ChangedName {
-    fn of(key: &[u8], is_removed: bool) -> Option<Self> {
-        let name = key.strip_prefix(keys::OBJECTS).or_else(|| key.strip_prefix(keys::BUCKETS))?;
-        let name = String::from_utf8_lossy(name);
-        let (bucket, key) = name.split_once('\0').unwrap_or((&name, ""));
-        Some(Self { bucket: bucket.to_owned(), key: key.to_owned(), is_removed })
     }
 }
 
@@ -206,4 +261,6 @@ pub struct Now {
     pub time_ms: u64,
     /// A random number for this decision alone.
     pub write_id: u64,
+    /// The time by which locks end and data expires; `None` while the cluster time is in doubt.
+    pub confirmed_ms: Option<u64>,
 }

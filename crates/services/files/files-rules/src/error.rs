@@ -1,5 +1,6 @@
 //! Why a request is not carried out. Protocols have their own codes for these.
 
+use crate::Mode;
 use crate::limits::*;
 use std::fmt;
 use synod_contract::files::NameError;
@@ -72,9 +73,74 @@ pub enum Refusal {
     OpenUploads,
     /// A stream has more than [`PARTS_MAX`] pieces.
     StreamTooLong,
+    /// The request needs a record of cluster version 4.
+    NeedsVersion4,
+    /// A `Deny` in the bucket's policy applies.
+    DeniedByPolicy,
+    /// The user lacks the right `manage`.
+    NeedsManage,
+    /// The bucket's [`PublicAccessBlock`](crate::PublicAccessBlock) refuses it.
+    PublicAccessBlocked,
+    /// The bucket would exceed its quota of so many bytes.
+    QuotaExceeded(u64),
+    /// The name has no version with this id.
+    NoSuchVersion,
+    /// The version is a delete marker.
+    IsDeleteMarker,
+    /// The bucket has never had versioning.
+    NotVersioned,
+    /// The bucket has old versions or delete markers.
+    BucketHasVersions,
+    /// A directory with versions has more than [`RENAMED_VERSIONS_MAX`] objects, or too long names for one entry.
+    TooManyVersions,
+    /// A bucket that would be renamed has settings.
+    HasSettings,
+    /// The version is locked by a retention.
+    Retained(Mode),
+    /// The version is locked by a legal hold.
+    LegalHold,
+    /// The bucket has no object lock.
+    NoObjectLock,
+    /// A bucket would have object lock without versioning.
+    LockNeedsVersioning,
+    /// A bucket that is to be created with object lock exists without it.
+    ExistsWithoutLock,
+    /// A retention ends in the past, or later than so many days from now.
+    InvalidRetention(u64),
+    /// The node has no master key.
+    NoMasterKey,
+    /// The node lacks the master key with this id.
+    OtherMasterKey(u64),
+    /// The object needs a customer's key, and the request has none.
+    NeedsCustomerKey,
+    /// The request has another key than the object.
+    WrongCustomerKey,
+    /// The request has a customer's key, and the object needs none.
+    UnwantedCustomerKey,
+    /// The bucket encrypts by default, and these bytes are not encrypted.
+    NotEncrypted,
+    /// The bucket began to encrypt by default during the upload.
+    EncryptionBegan,
+    /// Another request has changed the file since the append began.
+    ChangedDuringAppend,
 }
 
 impl Refusal {
+    /// Whether a right, a policy, a lock or a key forbids the request. The audit log gets these.
+    #[must_use]
+    pub fn is_denial(self) -> bool {
+        use Refusal::*;
+        matches!(
+            self,
+            DeniedByPolicy
+                | NeedsManage
+                | PublicAccessBlocked
+                | Retained(_)
+                | LegalHold
+                | WrongCustomerKey
+        )
+    }
+
     pub(crate) fn of_name(error: NameError) -> Self {
         match error {
             NameError::InvalidBucketName => Self::InvalidBucketName,
@@ -96,7 +162,7 @@ impl fmt::Display for Refusal {
             Self::KeyTooLong => NameError::KeyTooLong.fmt(f),
             Self::MetadataTooLarge => write!(
                 f,
-                "an object has at most {HEADERS_BYTES_MAX} bytes of headers, and a CORS configuration {CORS_BYTES_MAX} bytes"
+                "an object has at most {HEADERS_BYTES_MAX} bytes of headers, a CORS configuration {CORS_BYTES_MAX} bytes, and lifecycle rules {LIFECYCLE_BYTES_MAX} bytes"
             ),
             Self::TooLarge => f.write_str("a put or part has at most 5 GiB: use a multipart upload with smaller parts"),
             Self::TooManyBuckets => write!(f, "a cluster has at most {BUCKETS_MAX} buckets: use prefixes instead"),
@@ -124,7 +190,33 @@ impl fmt::Display for Refusal {
             Self::TooManyObjects => write!(f, "one rename moves at most {RENAMED_OBJECTS_MAX} files and directories: rename the parts of this directory separately"),
             Self::FileAtTop => f.write_str("a file cannot be directly in /, where each directory is a bucket: use a path such as /data/NAME"),
             Self::OpenUploads => f.write_str("the bucket has open uploads: `synod files uploads` lists and aborts them"),
-            Self::StreamTooLong => write!(f, "a file has at most {PARTS_MAX} GiB: split it"),
+            Self::StreamTooLong => write!(f, "a file has at most {PARTS_MAX} pieces, one for each GiB and for each append: split it, or copy it"),
+            Self::NeedsVersion4 => f.write_str("this needs cluster version 4: run `synod cluster upgrade` once all members run this release"),
+            Self::DeniedByPolicy => f.write_str("permission denied by the bucket's policy"),
+            Self::NeedsManage => f.write_str("permission denied: this needs `synod role grant-permission ROLE manage --files BUCKET`, or a policy that allows it"),
+            Self::PublicAccessBlocked => f.write_str("the bucket blocks public access: `synod files bucket BUCKET --public-access allowed` lifts the block, as does DeletePublicAccessBlock"),
+            Self::QuotaExceeded(bytes) => write!(f, "the bucket would exceed its quota of {bytes} bytes: delete objects, old versions or uploads, or raise it with `synod files bucket BUCKET --quota SIZE`"),
+            Self::NoSuchVersion => f.write_str("the object has no version with this id"),
+            Self::IsDeleteMarker => f.write_str("this version is a delete marker"),
+            Self::NotVersioned => f.write_str("the bucket keeps no versions: `synod backup restore --files --only` brings objects back from a backup"),
+            Self::BucketHasVersions => f.write_str("the bucket has old versions or delete markers: delete them first, by their ids or with a lifecycle rule"),
+            Self::TooManyVersions => write!(f, "in a bucket with versions, one rename moves at most {RENAMED_VERSIONS_MAX} files and directories, and fewer with long names: rename the parts of this directory separately"),
+            Self::HasSettings => f.write_str("a bucket with versions, a policy or other settings is not renamed: create another one, and move its directories"),
+            Self::Retained(Mode::Governance) => f.write_str("object lock retains this version in governance mode: wait for the end of its retention, or bypass it as a user who may manage the bucket"),
+            Self::Retained(Mode::Compliance) => f.write_str("object lock retains this version in compliance mode: nobody can delete or change it before its retention ends"),
+            Self::LegalHold => f.write_str("this version has a legal hold: a user who may manage the bucket must release it first"),
+            Self::NoObjectLock => f.write_str("the bucket has no object lock: enable versioning, and then PutObjectLockConfiguration"),
+            Self::LockNeedsVersioning => f.write_str("a bucket with object lock needs versioning, which cannot be suspended afterwards"),
+            Self::ExistsWithoutLock => f.write_str("the bucket exists, without object lock: enable versioning, and then PutObjectLockConfiguration"),
+            Self::InvalidRetention(days) => write!(f, "a retention must end in the future, and within {days} days, which --files-retention-max sets"),
+            Self::NoMasterKey => f.write_str("this node has no master key for files: start every node with the same --files-key-file"),
+            Self::OtherMasterKey(id) => write!(f, "this node lacks the master key {id:016x}, which objects are encrypted with: start every node with the same --files-key-file"),
+            Self::NeedsCustomerKey => f.write_str("the object is encrypted with a customer's key (SSE-C), which an S3 request must bring"),
+            Self::WrongCustomerKey => f.write_str("the object is encrypted with another key"),
+            Self::UnwantedCustomerKey => f.write_str("the object is not encrypted with a customer's key: send none"),
+            Self::NotEncrypted => f.write_str("the bucket encrypts its objects, and this one is not encrypted: copy it, which encrypts it, instead of a rename or before an append"),
+            Self::EncryptionBegan => f.write_str("the bucket has begun to encrypt its objects during the upload: upload again"),
+            Self::ChangedDuringAppend => f.write_str("another client has changed the file during the append, so nothing was appended"),
         }
     }
 }

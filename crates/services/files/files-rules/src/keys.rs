@@ -1,28 +1,44 @@
 //! The keys of the group of files. `docs/format/files.md` lists them.
 
-use crate::{Blob, Name, PieceId, WriterId};
+use crate::{Blob, Document, Name, PieceId, Version, WriterId};
 use bytes::Bytes;
 use synod_mvcc::{KeyRange, RangeEnd};
 
 pub(crate) const BUCKETS: &[u8] = b"b";
-pub(crate) const CORS: &[u8] = b"c";
 pub(crate) const DELETED: &[u8] = b"d";
 pub(crate) const HOLDS: &[u8] = b"h";
 pub(crate) const INLINE: &[u8] = b"i";
+pub(crate) const MASTER_KEY: &[u8] = b"k";
+pub(crate) const LIFECYCLES: &[u8] = b"l";
 pub(crate) const RECEIPTS: &[u8] = b"m";
 pub(crate) const OBJECTS: &[u8] = b"o";
 pub(crate) const PIECES: &[u8] = b"p";
 pub(crate) const RESTORES: &[u8] = b"r";
 pub(crate) const DEFINITIONS: &[u8] = b"t";
 pub(crate) const UPLOADS: &[u8] = b"u";
+pub(crate) const VERSIONS: &[u8] = b"v";
 pub(crate) const WRITERS: &[u8] = b"w";
+
+/// The kinds whose values are objects or delete markers.
+pub(crate) const ALL_VERSIONS: &[&[u8]] = &[OBJECTS, VERSIONS];
 
 pub(crate) fn bucket(name: &str) -> Bytes {
     [BUCKETS, name.as_bytes()].concat().into()
 }
 
-pub(crate) fn cors(bucket: &str) -> Bytes {
-    [CORS, bucket.as_bytes()].concat().into()
+pub(crate) fn document(kind: Document, bucket: &str) -> Bytes {
+    let kind = match kind {
+        Document::Policy => b"a",
+        Document::Cors => b"c",
+        Document::Tags => b"g",
+        Document::Lifecycle => LIFECYCLES,
+    };
+    [kind, bucket.as_bytes()].concat().into()
+}
+
+/// With an empty name, the key of the revision that the others were counted at.
+pub(crate) fn usage(bucket: &str) -> Bytes {
+    [b"s", bucket.as_bytes()].concat().into()
 }
 
 /// What the keys of a bucket's objects or uploads begin with, followed by the beginning of a key.
@@ -32,6 +48,24 @@ pub(crate) fn within(kind: &[u8], bucket: &str, prefix: &str) -> Bytes {
 
 pub(crate) fn object(name: &Name) -> Bytes {
     within(OBJECTS, name.bucket(), name.key())
+}
+
+/// The key of a delete marker that is the head of a name. The keys of its old versions begin with it.
+pub(crate) fn versions(name: &Name) -> Bytes {
+    next(&within(VERSIONS, name.bucket(), name.key()))
+}
+
+/// The order is inverted, so that the newest version comes first.
+pub(crate) fn old_version(name: &Name, order: u64) -> Bytes {
+    [&versions(name)[..], &(!order).to_be_bytes()].concat().into()
+}
+
+pub(crate) fn version(name: &Name, version: Version) -> Bytes {
+    match version {
+        Version { replaced_ms: Some(_), order, .. } => old_version(name, order),
+        Version { is_marker: true, .. } => versions(name),
+        Version { .. } => object(name),
+    }
 }
 
 pub(crate) fn upload(name: &Name, blob: Blob) -> Bytes {
@@ -86,7 +120,7 @@ pub(crate) fn next(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
 }
 
-/// The name in the key of an object or upload.
+/// The name in the key of a version or upload.
 pub(crate) fn name_in(key: &[u8]) -> Option<Name> {
     let mut texts = key.get(1..)?.split(|it| *it == 0).map(str::from_utf8);
     Name::new(texts.next()?.ok()?, texts.next()?.ok()?).ok()

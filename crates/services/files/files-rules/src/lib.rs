@@ -7,6 +7,9 @@
 //!
 //! For protocols of file systems, the same objects form a tree of [`Path`]s, with directories that are renamed in one entry.
 //!
+//! A bucket has [`Settings`]. With them a name has a [`History`] of versions, which can be locked, encrypted and expired.
+//! [`State::needs`] decides on rights, and a [`Tally`] has the sizes of buckets.
+//!
 //! The crate does no I/O: `synod-files-server` runs it on nodes, and `synod-sim` in the simulator.
 //!
 //! # Invariants
@@ -26,45 +29,68 @@ mod collect;
 mod compare;
 mod conditions;
 mod definitions;
+mod encryption;
 mod entry;
 mod error;
 mod ids;
 mod keys;
 mod leased;
+mod lifecycle;
 pub mod limits;
 mod list;
 mod multipart;
 mod name;
 mod part;
 mod placement;
+mod policy;
+mod properties;
 mod receipts;
 mod records;
+mod restore;
+mod rights;
 mod service;
+mod settings;
 mod state;
 mod tree;
+mod undelete;
+mod usage;
+mod versions;
 mod write;
 
-pub use backup::{Progress, Saved};
+pub use backup::{Documents, Saved};
+pub use buckets::BucketChange;
 pub use check::RecordCheck;
 pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
 pub use compare::{Comparison, Finding, Span};
 pub use conditions::{Conditions, Etags};
 pub use definitions::{Definition, DefinitionChange, DefinitionKind, DefinitionRefusal};
-pub use entry::{ChangedName, Decision, Entry, Now};
+pub use encryption::{
+    Cipher, Encryption, Envelope, Key, PLAIN_BLOCK_BYTES, sealed_range, sealed_size,
+};
+pub use entry::{Decision, Entry, Now};
 pub use error::{Error, Refusal};
 pub use ids::{Blob, ChunkId, PieceId, Stamp, WriterId};
 pub use keys::{all_pieces, piece_in};
 pub use leased::Leased;
+pub use lifecycle::{Lifecycle, Rule, Sweep};
 pub use list::{ListRequest, Listed, Page};
 pub use multipart::{CompletedPart, Completion};
 pub use name::{Name, check_bucket_name, check_s3_bucket_name};
 pub use part::FileChange;
 pub use placement::Placement;
+pub use policy::Policy;
+pub use properties::{Mode, ObjectChange, Properties, Retention, Tags};
 pub use receipts::Receipt;
-pub use records::{Bucket, Etag, Headers, Object, Original, Piece, Run, Upload, check_headers};
+pub use records::{Bucket, Etag, Headers, Object, Piece, Run, Upload, check_headers};
+pub use restore::Progress;
+pub use rights::{Action, Principal, Right};
 pub use service::FILES;
+pub use settings::{DefaultRetention, Document, PublicAccessBlock, Settings, Versioning};
 pub use state::{Counts, State};
 pub use tree::{
     Attributes, Children, Directory, IfExists, Item, NewFile, Path, Removal, Summary, Unlink,
 };
+pub use undelete::Undeletion;
+pub use usage::{Tally, Usage};
+pub use versions::{History, Version, VersionId};
 pub use write::{Content, PutOptions};

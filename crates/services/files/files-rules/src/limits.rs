@@ -31,6 +31,36 @@ pub const HEADERS_BYTES_MAX: usize = 8 << 10;
 /// The size of a bucket's CORS configuration, in bytes, as in S3.
 pub const CORS_BYTES_MAX: usize = 64 << 10;
 
+/// The size of a bucket's policy, in bytes, as in S3. Every request for the bucket reads it.
+pub const POLICY_BYTES_MAX: usize = 20 << 10;
+
+/// The size of a bucket's lifecycle rules as they are stored, in bytes: 1,000 rules with long prefixes. One entry carries them.
+pub const LIFECYCLE_BYTES_MAX: usize = 1 << 20;
+
+/// The number of versions or uploads that one entry expires. Each changes up to four keys.
+pub(crate) const EXPIRED_PER_STEP_MAX: usize = ENTRY_KEYS_MAX / 4;
+
+/// The number of objects in a directory with versions that is renamed. Its entry names each of them.
+pub const RENAMED_VERSIONS_MAX: u64 = 1000;
+
+/// The size of an entry that names many objects, in bytes. The log takes 2 MiB.
+pub const ENTRY_BYTES_MAX: usize = 3 << 19;
+
+/// The number of revisions whose events are in memory at a time while sizes are brought up to date.
+pub(crate) const FOLLOWED_REVISIONS_MAX: i64 = 16;
+
+/// The largest file that every append copies, in bytes. So small appends to a small file do not give it thousands of pieces.
+pub(crate) const APPEND_COPY_BYTES_MAX: u64 = 256 << 10;
+
+/// The number of runs from which on an append copies a file. Every append writes the record, with about 7 bytes for each.
+pub(crate) const APPEND_RUNS_MAX: usize = 1000;
+
+/// The largest file that is copied for that reason, in bytes. The client waits for the copy.
+pub(crate) const APPEND_TIDY_BYTES_MAX: u64 = 1 << 30;
+
+/// The length of a day, in milliseconds.
+pub const DAY_MS: u64 = 24 * 3_600_000;
+
 /// The largest object that is stored with its metadata, in bytes. Every member stores those, in both log and tables.
 pub const INLINE_BYTES_MAX: usize = 4 << 10;
 
@@ -49,4 +79,4 @@ pub const LEASE_TTL_SECONDS: i64 = 60;
 pub const COMPARED_CHUNKS_MAX: usize = 2048;
 
 /// The size of the keys and values that are read at a time, in bytes.
-pub(crate) const PAGE_BYTES_MAX: usize = 1 << 20;
+pub const PAGE_BYTES_MAX: usize = 1 << 20;

@@ -1,4 +1,4 @@
-//! Lists the objects and uploads of a bucket, in pages.
+//! Lists the objects, versions and uploads of a bucket, in pages.
 //!
 //! # Invariants
 //! - Every result of a page is greater than the one that the page begins after, be it a key or a common prefix.
@@ -6,9 +6,8 @@
 
 use crate::limits::PAGE_RESULTS_MAX;
 use crate::state::{blob_of, decoded, name_of};
-use crate::{Blob, Error, Object, State, Upload, keys};
-use bytes::Bytes;
-use synod_mvcc::{KeyRange, KeyValue};
+use crate::{Blob, Error, Name, Object, State, Upload, VersionId, keys};
+use synod_mvcc::KeyValue;
 
 /// Which page to list.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -60,7 +59,38 @@ impl State {
     /// [`crate::Refusal::NoSuchBucket`].
     pub fn list(&self, request: &ListRequest) -> Result<Page<Object>, Error> {
         let start = keys::next(&keys::within(keys::OBJECTS, &request.bucket, &request.after));
-        self.list_from(keys::OBJECTS, start, request, |found| decoded(found, Object::decode))
+        self.list_from(&[keys::OBJECTS], &start, request, |found| decoded(found, Object::decode))
+    }
+
+    /// A page of versions and delete markers, by key and then the newest first. With `after_version`, it begins with the older
+    /// versions of the key [`ListRequest::after`], even if that version was deleted meanwhile.
+    ///
+    /// # Errors
+    /// [`crate::Refusal::NoSuchBucket`].
+    pub fn list_versions(
+        &self,
+        request: &ListRequest,
+        after_version: Option<VersionId>,
+    ) -> Result<Page<Object>, Error> {
+        let mut start = keys::behind(&keys::next(&keys::within(
+            keys::VERSIONS,
+            &request.bucket,
+            &request.after,
+        )));
+        if let Some((name, id)) = Name::new(&request.bucket, &request.after).ok().zip(after_version)
+        {
+            let history = self.history(&name)?;
+            let order = match id {
+                VersionId::Order(order) => order,
+                // Its place is gone with it. A version that is listed twice does less harm than one that is left out.
+                VersionId::Null => history.find(Some(id))?.map_or(u64::MAX, |it| it.version.order),
+            };
+            start = match history.head {
+                Some(head) if head.version.order < order => keys::object(&name),
+                _ => keys::next(&keys::old_version(&name, order)),
+            };
+        }
+        self.list_from(keys::ALL_VERSIONS, &start, request, |found| decoded(found, Object::decode))
     }
 
     /// A page of open uploads, by key and then by age. With `after_upload`, it begins with the later uploads of the key
@@ -76,27 +106,25 @@ impl State {
         let key = keys::within(keys::UPLOADS, &request.bucket, &request.after);
         let last = [&key[..], &[0], &after_upload.map_or([u8::MAX; 16], |it| it.0)].concat();
         let read = |found: &KeyValue| Ok((blob_of(found)?, decoded(found, Upload::decode)?));
-        self.list_from(keys::UPLOADS, keys::next(&last), request, read)
+        self.list_from(&[keys::UPLOADS], &keys::next(&last), request, read)
     }
 
+    /// `start` may be of any kind.
     fn list_from<T>(
         &self,
-        kind: &[u8],
-        start: Bytes,
+        kinds: &[&[u8]],
+        start: &[u8],
         request: &ListRequest,
         read: fn(&KeyValue) -> Result<T, Error>,
     ) -> Result<Page<T>, Error> {
-        self.bucket_key(&request.bucket)?;
+        self.stored_bucket(&request.bucket)?;
         let mut page = Page { results: Vec::new(), is_truncated: false };
         let results_max = request.results_max.min(PAGE_RESULTS_MAX);
         // No key has a zero byte, and in those of uploads it would match what follows the key.
         if results_max == 0 || request.prefix.contains('\0') {
             return Ok(page);
         }
-        let all = keys::prefixed(&keys::within(kind, &request.bucket, &request.prefix));
-        let from = |start: Bytes| {
-            self.scan(KeyRange { start: start.max(all.start.clone()), end: all.end.clone() })
-        };
+        let from = |start: &[u8]| self.merged(kinds, &request.bucket, &request.prefix, &start[1..]);
         let mut scan = from(start);
         while let Some(found) = scan.next().transpose()? {
             let name = name_of(&found)?;
@@ -112,7 +140,7 @@ impl State {
                 });
             }
             if let Some(common) = common {
-                scan = from(keys::behind(&keys::within(kind, &request.bucket, common)));
+                scan = from(&keys::behind(&keys::within(kinds[0], &request.bucket, common)));
             }
         }
         Ok(page)

@@ -9,7 +9,7 @@ use crate::limits::{PART_BYTES_MIN, PARTS_MAX};
 use crate::state::blob_of;
 use crate::{
     Algorithm, Blob, Checksum, ChecksumType, Conditions, Decision, Entry, Error, Etag, Name, Now,
-    Object, Original, Piece, PieceId, Refusal, Run, State, Upload, check_headers, keys, md5,
+    Object, Piece, PieceId, Refusal, Run, State, Upload, Version, check_headers, keys, md5,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -26,8 +26,6 @@ pub struct Completion {
     pub checksum: Option<Checksum>,
     /// The size that the object must have.
     pub size: Option<u64>,
-    /// Set for an object from a backup.
-    pub original: Option<Original>,
 }
 
 /// A part, as a completion lists it.
@@ -53,9 +51,13 @@ impl State {
         upload: &Upload,
     ) -> Result<Decision<()>, Error> {
         check_headers(&upload.headers)?;
-        let bucket = self.bucket_key(name.bucket())?;
+        let stored = self.stored_bucket(name.bucket())?;
+        upload.properties.check(&stored.bucket.settings)?;
+        if stored.bucket.settings.encrypts && upload.properties.envelope.is_none() {
+            return Err(Refusal::EncryptionBegan.into());
+        }
         let entry = Entry::putting(self, keys::upload(name, blob), upload.encode());
-        Ok(Decision::Propose(entry.if_created(bucket.key, bucket.create_revision), ()))
+        Ok(Decision::Propose(entry.within(&stored), ()))
     }
 
     /// The upload that a part is for, before its bytes are sent.
@@ -78,7 +80,12 @@ impl State {
         let upload = self.upload_key(name, id.blob)?;
         let entry = Entry::putting(self, keys::piece(id), piece.encode())
             .if_created(upload.key.clone(), upload.create_revision)
-            .put(upload.key, upload.value);
+            .put(upload.key, upload.value)
+            .within(&self.stored_bucket(name.bucket())?)
+            .growing(
+                name.bucket(),
+                piece.digests.size.saturating_sub(self.piece(id)?.map_or(0, |it| it.digests.size)),
+            );
         Ok(Decision::Propose(self.while_writing(entry, piece)?, ()))
     }
 
@@ -104,13 +111,11 @@ impl State {
         }
         let upload = self.upload(name, blob)?;
         let parts = self.listed_parts(blob, completion)?;
-        let mut object = assemble(blob, upload, &parts, now)?;
+        let object = assemble(blob, upload, &parts, now)?;
         check_declared(&object, &parts, completion)?;
-        if let Some(original) = &completion.original {
-            object = original.applied_to(object)?;
-        }
         let key = keys::upload(name, blob);
-        let entry = self.replacing(name, &object, &completion.conditions, now)?;
+        let (entry, object) =
+            self.history(name)?.replacing(self, object, &completion.conditions, now)?;
         Ok(Decision::Propose(entry.if_unchanged(key.clone()).delete(key), object))
     }
 
@@ -119,8 +124,11 @@ impl State {
     /// # Errors
     /// [`Refusal::NoSuchBucket`] or [`Refusal::NoSuchUpload`].
     pub fn abort_upload(&self, name: &Name, blob: Blob, now: Now) -> Result<Decision<()>, Error> {
-        self.bucket_key(name.bucket())?;
-        Ok(Decision::Propose(self.abortion(&self.upload_key(name, blob)?, now)?, ()))
+        let bucket = self.stored_bucket(name.bucket())?;
+        Ok(Decision::Propose(
+            self.abortion(&self.upload_key(name, blob)?, now)?.within(&bucket),
+            (),
+        ))
     }
 
     /// The entry that aborts an upload, whatever parts are added meanwhile.
@@ -187,7 +195,24 @@ pub(crate) fn assemble(
         checksum: upload.checksum.map(chosen).transpose()?,
         headers: upload.headers,
         runs: runs(parts),
+        version: Version::default(),
+        properties: upload.properties,
+        stored_crc64: stored_crc64(parts.iter().map(|(_, piece)| &piece.digests)),
     })
+}
+
+/// The CRC-64/NVME of two runs of bytes, the second one of this size.
+pub(crate) fn joined_crc64(first: u64, second: u64, size: u64) -> u64 {
+    match (first, size) {
+        (_, 0) => first,
+        // That of no bytes.
+        (0, _) => second,
+        _ => crc_fast::checksum_combine(crc_fast::CrcAlgorithm::Crc64Nvme, first, second, size),
+    }
+}
+
+pub(crate) fn stored_crc64<'a>(pieces: impl Iterator<Item = &'a crate::Digests>) -> u64 {
+    pieces.fold(0, |crc64, it| joined_crc64(crc64, it.stored_crc64(), it.stored_size()))
 }
 
 fn checksum(
@@ -228,14 +253,14 @@ fn check_declared(
 }
 
 fn runs(parts: &[(u16, Piece)]) -> Vec<Run> {
-    let mut runs: Vec<Run> = Vec::new();
-    for (number, piece) in parts {
-        match runs.last_mut() {
-            Some(run) if run.first + run.count == *number && run.size == piece.digests.size => {
-                run.count += 1
-            }
-            _ => runs.push(Run { first: *number, count: 1, size: piece.digests.size }),
-        }
-    }
+    let mut runs = Vec::new();
+    parts.iter().for_each(|(number, piece)| extend_runs(&mut runs, *number, piece.digests.size));
     runs
+}
+
+pub(crate) fn extend_runs(runs: &mut Vec<Run>, number: u16, size: u64) {
+    match runs.last_mut() {
+        Some(run) if run.first + run.count == number && run.size == size => run.count += 1,
+        _ => runs.push(Run { first: number, count: 1, size }),
+    }
 }

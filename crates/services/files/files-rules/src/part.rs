@@ -4,7 +4,6 @@
 //! Every precondition stays true until the commit: the key of each object gets an intent or a guard, and the intent on a new
 //! object keeps its bucket from being deleted.
 
-use crate::entry::Witness;
 use crate::{Conditions, Decision, Entry, Error, Name, Now, State, keys};
 use std::collections::BTreeSet;
 use synod_mvcc::{IntentWrite, Part, ReadError, TransactionId, TxnOperation};
@@ -24,29 +23,30 @@ pub enum FileChange {
 }
 
 impl State {
-    /// Decides on a change. Parts that name different objects can be joined.
+    /// Decides on a change. Parts that name different objects can be joined. The entry is left with the rights and the space that
+    /// the change needs.
     ///
     /// # Errors
     /// As [`State::rename`] and [`State::delete`].
-    pub fn part(&self, change: &FileChange, now: Now) -> Result<Part, Error> {
+    pub fn part(&self, change: &FileChange, now: Now) -> Result<(Part, Entry), Error> {
         let mut part = Part::default();
         let (any, name) = (&Conditions::default(), change.names()[0]);
         let entry = match change {
             FileChange::Rename { from, to } => entry_of(self.rename(from, to, any, now)?),
             FileChange::Delete(name) => entry_of(self.delete(name, any, now)?),
         };
-        let entry = entry.unwrap_or_else(|| {
+        let mut entry = entry.unwrap_or_else(|| {
             let key = keys::object(name);
             part.writes.push((key.clone(), IntentWrite::Guard));
-            Entry::new(self, key.clone(), Witness::Deletion).if_unchanged(key)
+            Entry::blank(self).if_unchanged(key)
         });
-        part.preconditions.extend(entry.txn.compares);
-        part.writes.extend(entry.txn.success.into_iter().map(|operation| match operation {
+        part.preconditions.append(&mut entry.txn.compares);
+        part.writes.extend(entry.txn.success.drain(..).map(|operation| match operation {
             TxnOperation::Put(put) => (put.key, IntentWrite::put(put.value)),
             TxnOperation::Delete(delete) => (delete.range.start, IntentWrite::Delete),
             other => unreachable!("a rename or deletion only writes single keys: {other:?}"),
         }));
-        Ok(part)
+        Ok((part, entry))
     }
 
     /// The commits that may have changed objects with a prefix, although this state does not show it yet. A read that must see
@@ -59,8 +59,12 @@ impl State {
         bucket: &str,
         prefix: &str,
     ) -> Result<BTreeSet<TransactionId>, Error> {
-        let objects = keys::prefixed(&keys::within(keys::OBJECTS, bucket, prefix));
-        Ok(self.0.intent_owners(&objects).map_err(ReadError::Fatal)?)
+        let mut owners = BTreeSet::new();
+        for kind in keys::ALL_VERSIONS {
+            let range = keys::prefixed(&keys::within(kind, bucket, prefix));
+            owners.extend(self.0.intent_owners(&range).map_err(ReadError::Fatal)?);
+        }
+        Ok(owners)
     }
 }
 

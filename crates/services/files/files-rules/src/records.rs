@@ -1,7 +1,10 @@
 //! The values of the keys: buckets, objects, uploads and pieces. `codec.rs` encodes them.
 
 use crate::limits::HEADERS_BYTES_MAX;
-use crate::{Algorithm, Blob, Checksum, ChecksumType, ChunkId, Digests, PieceId, Refusal, Stamp};
+use crate::{
+    Algorithm, Blob, Checksum, ChecksumType, ChunkId, Digests, PieceId, Properties, Refusal,
+    Settings, Stamp, Version, sealed_size,
+};
 use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
@@ -13,6 +16,8 @@ pub struct Bucket {
     pub name: String,
     /// When it was created, in milliseconds since 1970.
     pub created_ms: u64,
+    /// Its settings.
+    pub settings: Settings,
 }
 
 /// The headers that are returned with an object, user metadata included. Names are in lower case.
@@ -54,7 +59,7 @@ pub struct Run {
     pub size: u64,
 }
 
-/// An object.
+/// An object, an old version of one, or a delete marker.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Object {
     /// Its bytes.
@@ -75,9 +80,32 @@ pub struct Object {
     pub headers: Headers,
     /// Its pieces in order; none if its bytes are stored with the metadata.
     pub runs: Vec<Run>,
+    /// Its place among the versions of its name.
+    pub version: Version,
+    /// Its ACL, tags, locks and encryption.
+    pub properties: Properties,
+    /// The CRC-64/NVME of the bytes that are stored, which differ if it is encrypted.
+    pub stored_crc64: u64,
 }
 
 impl Object {
+    /// The size of a piece with so many of its bytes, as it is stored.
+    #[must_use]
+    pub fn stored_size_of(&self, size: u64) -> u64 {
+        if self.properties.envelope.is_some() { sealed_size(size) } else { size }
+    }
+
+    /// The number of bytes that are stored, and that a backup has.
+    #[must_use]
+    pub fn stored_size(&self) -> u64 {
+        let of_run = |run: &Run| self.stored_size_of(run.size).saturating_mul(run.count.into());
+        self.runs
+            .iter()
+            .map(of_run)
+            .reduce(u64::saturating_add)
+            .unwrap_or(self.stored_size_of(self.size))
+    }
+
     /// Its pieces, with the bytes of the object that each has.
     pub fn pieces(&self) -> impl Iterator<Item = (PieceId, Range<u64>)> + '_ {
         let parts = self
@@ -91,28 +119,8 @@ impl Object {
     }
 }
 
-/// What an object keeps when it is restored from a backup.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Original {
-    /// See [`Object::modified_ms`].
-    pub modified_ms: u64,
-    /// See [`Object::crc64`]. Other bytes are refused.
-    pub crc64: u64,
-    /// See [`Object::checksum`].
-    pub checksum: Option<(Checksum, ChecksumType)>,
-}
-
-impl Original {
-    pub(crate) fn applied_to(&self, object: Object) -> Result<Object, Refusal> {
-        if object.crc64 != self.crc64 {
-            return Err(Refusal::ChecksumMismatch);
-        }
-        Ok(Object { modified_ms: self.modified_ms, checksum: self.checksum.clone(), ..object })
-    }
-}
-
 /// An open multipart upload.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Upload {
     /// When it began, in milliseconds since 1970.
     pub created_ms: u64,
@@ -120,6 +128,8 @@ pub struct Upload {
     pub checksum: Option<(Algorithm, ChecksumType)>,
     /// The object's headers.
     pub headers: Headers,
+    /// The object's properties.
+    pub properties: Properties,
 }
 
 /// The chunks of a put or of a part.
@@ -147,7 +157,10 @@ impl Piece {
     /// The chunk at a position and its size; `None` behind the last one.
     #[must_use]
     pub fn chunk(&self, piece: PieceId, index: u32) -> Option<(ChunkId, u32)> {
-        let rest = self.digests.size.checked_sub(u64::from(index) * u64::from(self.chunk_bytes))?;
+        let rest = self
+            .digests
+            .stored_size()
+            .checked_sub(u64::from(index) * u64::from(self.chunk_bytes))?;
         let length = u32::try_from(rest).unwrap_or(u32::MAX).min(self.chunk_bytes);
         (length > 0).then_some((ChunkId { piece, stamp: self.stamp, index }, length))
     }

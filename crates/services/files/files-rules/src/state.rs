@@ -3,7 +3,8 @@
 use crate::codec::decode_bucket;
 use crate::limits::{PAGE_BYTES_MAX, PAGE_RESULTS_MAX};
 use crate::{
-    Blob, Bucket, Error, Name, Object, Piece, PieceId, Refusal, Upload, WriterId, keys, piece_in,
+    Blob, Bucket, Document, Error, Name, Object, Piece, PieceId, Refusal, Upload, WriterId, keys,
+    piece_in,
 };
 use bytes::Bytes;
 use std::fmt::Display;
@@ -27,7 +28,7 @@ impl State {
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
     pub fn bucket(&self, name: &str) -> Result<Bucket, Error> {
-        bucket_of(&self.bucket_key(name)?)
+        Ok(self.stored_bucket(name)?.bucket)
     }
 
     /// All buckets, by name.
@@ -38,13 +39,13 @@ impl State {
         self.scan(keys::prefixed(keys::BUCKETS)).map(|found| bucket_of(&found?)).collect()
     }
 
-    /// The CORS configuration of a bucket, as its protocol has stored it.
+    /// A large setting of a bucket.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
-    pub fn cors(&self, bucket: &str) -> Result<Option<Bytes>, Error> {
-        self.bucket_key(bucket)?;
-        Ok(self.find(keys::cors(bucket))?.map(|found| found.value))
+    pub fn document(&self, bucket: &str, kind: Document) -> Result<Option<Bytes>, Error> {
+        self.stored_bucket(bucket)?;
+        Ok(self.find(keys::document(kind, bucket))?.map(|found| found.value))
     }
 
     /// An object, if it exists.
@@ -52,21 +53,34 @@ impl State {
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
     pub fn object(&self, name: &Name) -> Result<Option<Object>, Error> {
-        match self.find(keys::object(name))? {
-            Some(found) => decoded(&found, Object::decode).map(Some),
-            None => self.bucket_key(name.bucket()).map(|_| None),
+        match self.object_at(keys::object(name))? {
+            None => self.stored_bucket(name.bucket()).map(|_| None),
+            found => Ok(found),
         }
+    }
+
+    pub(crate) fn object_at(&self, key: Bytes) -> Result<Option<Object>, Error> {
+        self.find(key)?.map(|found| decoded(&found, Object::decode)).transpose()
     }
 
     /// All objects of all buckets, by name.
     pub fn objects(&self) -> impl Iterator<Item = Result<(Name, Object), Error>> + use<> {
-        self.scan(keys::prefixed(keys::OBJECTS)).map(|found| {
+        self.all_of(keys::OBJECTS)
+    }
+
+    /// All objects, and then all old versions and delete markers.
+    pub fn versions(&self) -> impl Iterator<Item = Result<(Name, Object), Error>> + use<> {
+        self.objects().chain(self.all_of(keys::VERSIONS))
+    }
+
+    fn all_of(&self, kind: &[u8]) -> impl Iterator<Item = Result<(Name, Object), Error>> + use<> {
+        self.scan(keys::prefixed(kind)).map(|found| {
             let found = found?;
             Ok((name_of(&found)?, decoded(&found, Object::decode)?))
         })
     }
 
-    /// The bytes of an object of this state that has no pieces; `None` for others.
+    /// The stored bytes of an object of this state that has no pieces; `None` for others.
     ///
     /// # Errors
     /// They are missing, or differ from the object's checksum.
@@ -76,7 +90,7 @@ impl State {
         }
         let bytes = self.find(keys::inline(object.blob))?.map(|it| it.value).unwrap_or_default();
         let crc64 = crate::Checksum::of(crate::Algorithm::Crc64Nvme, &bytes).crc();
-        if (bytes.len() as u64, crc64) != (object.size, object.crc64) {
+        if (bytes.len() as u64, crc64) != (object.stored_size(), object.stored_crc64) {
             return Err(Error::Unreadable(format!(
                 "the bytes of blob {} are damaged",
                 object.blob
@@ -90,7 +104,7 @@ impl State {
     /// # Errors
     /// [`Refusal::NoSuchBucket`] or [`Refusal::NoSuchUpload`].
     pub fn upload(&self, name: &Name, blob: Blob) -> Result<Upload, Error> {
-        self.bucket_key(name.bucket())?;
+        self.stored_bucket(name.bucket())?;
         decoded(&self.find(keys::upload(name, blob))?.ok_or(Refusal::NoSuchUpload)?, Upload::decode)
     }
 
@@ -141,6 +155,7 @@ impl State {
         Ok(Counts {
             buckets: self.count(keys::BUCKETS)?,
             objects: self.count(keys::OBJECTS)?,
+            versions: self.count(keys::VERSIONS)?,
             uploads: self.count(keys::UPLOADS)?,
             deleted: self.count(keys::DELETED)?,
             holds: self.count(keys::HOLDS)?,
@@ -154,8 +169,19 @@ impl State {
             .count)
     }
 
-    pub(crate) fn bucket_key(&self, name: &str) -> Result<KeyValue, Error> {
-        Ok(self.find(keys::bucket(name))?.ok_or(Refusal::NoSuchBucket)?)
+    pub(crate) fn stored_bucket(&self, name: &str) -> Result<StoredBucket, Error> {
+        Ok(self.find_bucket(name)?.ok_or(Refusal::NoSuchBucket)?)
+    }
+
+    pub(crate) fn find_bucket(&self, name: &str) -> Result<Option<StoredBucket>, Error> {
+        let stored = |found: KeyValue| {
+            Ok(StoredBucket { bucket: bucket_of(&found)?, revision: found.mod_revision })
+        };
+        self.find(keys::bucket(name))?.map(stored).transpose()
+    }
+
+    pub(crate) fn first(&self, range: KeyRange) -> Result<Option<KeyValue>, Error> {
+        Ok(self.page(range, 1)?.keys.pop())
     }
 
     pub(crate) fn find(&self, key: Bytes) -> Result<Option<KeyValue>, Error> {
@@ -172,6 +198,38 @@ impl State {
     pub(crate) fn scan(&self, range: KeyRange) -> Scan {
         Scan { state: self.clone(), rest: Some(range), page: Vec::new().into_iter(), limit: 1 }
     }
+
+    /// The records of several kinds for a bucket's keys with a prefix, from `start` on. It orders and compares keys without
+    /// their kind.
+    pub(crate) fn merged(
+        &self,
+        kinds: &[&[u8]],
+        bucket: &str,
+        prefix: &str,
+        start: &[u8],
+    ) -> impl Iterator<Item = Result<KeyValue, Error>> + use<> {
+        let of_kind = |kind: &&[u8]| {
+            let all = keys::prefixed(&keys::within(kind, bucket, prefix));
+            let start = Bytes::from([kind, start].concat()).max(all.start);
+            self.scan(KeyRange { start, end: all.end }).peekable()
+        };
+        let mut scans: Vec<_> = kinds.iter().map(of_kind).collect();
+        std::iter::from_fn(move || {
+            // An error comes first.
+            let firsts = scans.iter_mut().enumerate().filter_map(|(at, scan)| {
+                Some((scan.peek()?.as_ref().ok().map(|it| &it.key[1..]), at))
+            });
+            let (_, at) = firsts.min()?;
+            scans[at].next()
+        })
+    }
+}
+
+/// A bucket, and the revision of its settings.
+#[derive(Debug)]
+pub(crate) struct StoredBucket {
+    pub(crate) bucket: Bucket,
+    pub(crate) revision: Revision,
 }
 
 /// How many records of each kind a state has.
@@ -181,6 +239,8 @@ pub struct Counts {
     pub buckets: u64,
     /// Objects.
     pub objects: u64,
+    /// Old versions and delete markers.
+    pub versions: u64,
     /// Open multipart uploads.
     pub uploads: u64,
     /// Deleted objects and aborted uploads whose chunks are not freed yet.
@@ -218,7 +278,8 @@ impl Iterator for Scan {
 
 pub(crate) fn bucket_of(found: &KeyValue) -> Result<Bucket, Error> {
     let name = str::from_utf8(&found.key[1..]).map_err(|error| damaged(found, &error))?;
-    Ok(Bucket { name: name.to_owned(), created_ms: decoded(found, decode_bucket)? })
+    let (created_ms, settings) = decoded(found, decode_bucket)?;
+    Ok(Bucket { name: name.to_owned(), created_ms, settings })
 }
 
 pub(crate) fn name_of(found: &KeyValue) -> Result<Name, Error> {

@@ -8,6 +8,7 @@
 //! - A rename is one entry, whatever it moves.
 //! - A directory outlives its last name: the entry that removes a name gives its parent a marker.
 
+mod append;
 mod attributes;
 mod create;
 mod path;

@@ -1,14 +1,16 @@
 //! Decides on puts, deletions and renames of objects.
 //!
 //! # Invariants
-//! - A blob has one owner: an object, an upload, or the record that it was deleted. An entry that ends one ownership
+//! - A blob has one owner: a version, an upload, or the record that it was deleted. An entry that ends one ownership
 //!   begins the next.
 //! - Only an entry that requires the key of its writer creates a piece.
 
 use crate::entry::Witness;
+use crate::multipart::assemble;
 use crate::{
-    Algorithm, Blob, ChecksumType, Conditions, Decision, Digests, Entry, Error, Etag, Headers,
-    Name, Now, Object, Original, Piece, PieceId, Refusal, Run, State, check_headers, keys,
+    Algorithm, Blob, ChecksumType, Conditions, Decision, Digests, Encryption, Entry, Error, Etag,
+    Hasher, Headers, History, Name, Now, Object, Piece, PieceId, Properties, Refusal, Run, State,
+    Upload, Version, check_headers, keys,
 };
 use bytes::Bytes;
 
@@ -21,8 +23,10 @@ pub struct PutOptions {
     pub conditions: Conditions,
     /// The checksum to store with it.
     pub checksum: Option<Algorithm>,
-    /// Set for an object from a backup.
-    pub original: Option<Original>,
+    /// The object's properties. The gateway sets their envelope, by `encryption`.
+    pub properties: Properties,
+    /// How to encrypt it.
+    pub encryption: Encryption,
 }
 
 /// The bytes of a put.
@@ -60,22 +64,64 @@ impl Content {
                 Self::Inline(..) => Vec::new(),
                 Self::Piece(_) => vec![Run { first: 1, count: 1, size: digests.size }],
             },
+            version: Version::default(),
+            properties: options.properties.clone(),
+            stored_crc64: digests.stored_crc64(),
         }
     }
 }
 
+impl Object {
+    /// An object without bytes, for a directory or a delete marker. Those of one decision share a blob, which nothing is stored for.
+    pub(crate) fn empty(now: Now) -> Self {
+        let mut random = [0; 10];
+        random[..8].copy_from_slice(&now.write_id.to_le_bytes());
+        let empty = Content::Inline(Bytes::new(), Hasher::new([]).finish());
+        empty.object(Blob::new(now.time_ms, random), &PutOptions::default(), now)
+    }
+
+    /// The object of one content, or of several pieces.
+    pub(crate) fn of_contents(blob: Blob, contents: &[Content], now: Now) -> Result<Self, Refusal> {
+        if let [content] = contents {
+            return Ok(content.object(blob, &PutOptions::default(), now));
+        }
+        let piece = |content: &Content| match content {
+            Content::Piece(piece) => piece.clone(),
+            Content::Inline(..) => unreachable!("inline bytes are a whole object"),
+        };
+        let parts: Vec<_> = (1..).zip(contents.iter().map(piece)).collect();
+        assemble(blob, Upload::default(), &parts, now)
+    }
+}
+
+impl History<'_> {
+    /// The entry that writes an object if the conditions hold, and the object as it is stored.
+    pub(crate) fn replacing(
+        &self,
+        state: &State,
+        object: Object,
+        conditions: &Conditions,
+        now: Now,
+    ) -> Result<(Entry, Object), Error> {
+        check_headers(&object.headers)?;
+        conditions.check_write(self.current())?;
+        let old = self.current().map(|it| it.blob);
+        assert_ne!(old, Some(object.blob), "a write that took effect is not decided again");
+        self.writing(Entry::blank(state), object, now)
+    }
+}
+
 impl State {
-    /// Refuses a put before its bytes are sent, if this state would refuse it afterwards.
+    /// Refuses a put before its bytes are sent, if this state would refuse it afterwards. Returns the versions of its name.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`], [`Refusal::MetadataTooLarge`], or a condition does not hold.
-    pub fn check_put(&self, name: &Name, options: &PutOptions) -> Result<(), Error> {
+    pub fn check_put(&self, name: &Name, options: &PutOptions) -> Result<History<'_>, Error> {
         check_headers(&options.headers)?;
-        self.bucket_key(name.bucket())?;
-        if options.conditions == Conditions::default() {
-            return Ok(());
-        }
-        Ok(options.conditions.check_write(self.object(name)?.as_ref())?)
+        let history = self.history(name)?;
+        options.properties.check(&history.settings())?;
+        options.conditions.check_write(history.current())?;
+        Ok(history)
     }
 
     /// Creates or replaces an object, with a blob that nothing else has.
@@ -89,31 +135,40 @@ impl State {
         (blob, content): (Blob, &Content),
         now: Now,
     ) -> Result<Decision<Object>, Error> {
-        let mut object = content.object(blob, options, now);
-        if let Some(original) = &options.original {
-            object = original.applied_to(object)?;
-        }
-        let entry = self.replacing(name, &object, &options.conditions, now)?;
-        Ok(Decision::Propose(self.storing(entry, PieceId { blob, part: 1 }, content)?, object))
+        let (history, object) =
+            (self.check_put(name, options)?, content.object(blob, options, now));
+        history.settings().check_encrypted(&object).map_err(|_| Refusal::EncryptionBegan)?;
+        let (entry, object) = history.replacing(self, object, &options.conditions, now)?;
+        let entry = self
+            .storing(history.adding(entry, object.size), [(PieceId { blob, part: 1 }, content)])?;
+        Ok(Decision::Propose(entry, object))
     }
 
-    /// Adds the record of bytes that were written.
-    pub(crate) fn storing(
+    /// Adds the records of bytes that were written.
+    pub(crate) fn storing<'a>(
         &self,
-        entry: Entry,
-        id: PieceId,
-        content: &Content,
+        mut entry: Entry,
+        contents: impl IntoIterator<Item = (PieceId, &'a Content)>,
     ) -> Result<Entry, Error> {
-        Ok(match content {
-            Content::Inline(bytes, _) if bytes.is_empty() => entry,
-            Content::Inline(bytes, _) => entry.put(keys::inline(id.blob), bytes.clone()),
-            Content::Piece(piece) => {
-                self.while_writing(entry, piece)?.put(keys::piece(id), piece.encode())
+        let mut writer = None;
+        for (id, content) in contents {
+            match content {
+                Content::Inline(bytes, _) if bytes.is_empty() => {}
+                Content::Inline(bytes, _) => {
+                    entry = entry.put(keys::inline(id.blob), bytes.clone())
+                }
+                Content::Piece(piece) => {
+                    if writer.replace(piece.stamp.writer) != Some(piece.stamp.writer) {
+                        entry = self.while_writing(entry, piece)?;
+                    }
+                    entry = entry.put(keys::piece(id), piece.encode());
+                }
             }
-        })
+        }
+        Ok(entry)
     }
 
-    /// Deletes an object. The state must have been confirmed after the request began: only then can another deletion that
+    /// Deletes an object, and returns its delete marker if it gets one. The state must have been confirmed after the request began: only then can another deletion that
     /// follows it count as this one.
     ///
     /// # Errors
@@ -123,15 +178,17 @@ impl State {
         name: &Name,
         conditions: &Conditions,
         now: Now,
-    ) -> Result<Decision<()>, Error> {
-        let existing = self.object(name)?;
-        conditions.check_write(existing.as_ref())?;
-        let Some(object) = existing else { return Ok(Decision::Done(())) };
-        let is_plain = *conditions == Conditions::default();
-        let witness = if is_plain { Witness::Deletion } else { Witness::ConditionalDeletion };
-        let key = keys::object(name);
-        let entry = Entry::new(self, key.clone(), witness).if_unchanged(key.clone()).delete(key);
-        Ok(Decision::Propose(releasing(entry, &object, now), ()))
+    ) -> Result<Decision<Option<Version>>, Error> {
+        let history = self.history(name)?;
+        conditions.check_write(history.current())?;
+        let entry = match (history.current(), *conditions == Conditions::default()) {
+            _ if history.settings().is_versioned() => Entry::blank(self),
+            (None, _) => return Ok(Decision::Done(None)),
+            (_, true) => Entry::new(self, keys::object(name), Witness::Deletion),
+            (_, false) => Entry::new(self, keys::object(name), Witness::ConditionalDeletion),
+        };
+        let (entry, marker) = history.deleting(entry, now)?;
+        Ok(Decision::Propose(entry, marker))
     }
 
     /// Gives an object another name. No bytes move. `conditions` are those on the object that it replaces.
@@ -145,20 +202,17 @@ impl State {
         conditions: &Conditions,
         now: Now,
     ) -> Result<Decision<Object>, Error> {
-        let object = self.object(from)?.ok_or(Refusal::NoSuchKey)?;
+        let source = self.history(from)?;
+        let (object, target) = (source.object(None)?, self.history(to)?);
+        conditions.check_write(target.current())?;
         if from == to {
-            conditions.check_write(Some(&object))?;
             return Ok(Decision::Done(object));
         }
-        let object = Object { write_id: now.write_id, ..object };
-        let entry = self.replacing(to, &object, conditions, now)?;
-        Ok(Decision::Propose(
-            entry.if_unchanged(keys::object(from)).delete(keys::object(from)),
-            object,
-        ))
+        let (entry, object) = source.moving(Entry::blank(self), &target, now)?;
+        Ok(Decision::Propose(entry, object))
     }
 
-    /// Replaces the headers of an object, if it still has this blob: a copy onto itself. No bytes move. The result is `None`
+    /// Replaces the headers, tags and ACL of an object, if it still has this blob: a copy onto itself. No bytes move. The result is `None`
     /// if the object was replaced.
     ///
     /// # Errors
@@ -170,39 +224,22 @@ impl State {
         options: &PutOptions,
         now: Now,
     ) -> Result<Decision<Option<Object>>, Error> {
-        self.check_put(name, options)?;
-        let old = self.object(name)?.ok_or(Refusal::NoSuchKey)?;
+        let history = self.check_put(name, options)?;
+        let old = history.object(None)?;
         if old.blob != blob {
             return Ok(Decision::Done(None));
         }
-        let headers = options.headers.clone();
-        let object = Object { write_id: now.write_id, modified_ms: now.time_ms, headers, ..old };
-        Ok(Decision::Propose(
-            Entry::putting(self, keys::object(name), object.encode()),
-            Some(object),
-        ))
-    }
-
-    /// The entry that puts an object, and releases the blob of the one before it.
-    pub(crate) fn replacing(
-        &self,
-        name: &Name,
-        object: &Object,
-        conditions: &Conditions,
-        now: Now,
-    ) -> Result<Entry, Error> {
-        check_headers(&object.headers)?;
-        let (bucket, existing) = (self.bucket_key(name.bucket())?, self.object(name)?);
-        conditions.check_write(existing.as_ref())?;
-        let entry = Entry::putting(self, keys::object(name), object.encode())
-            .if_created(bucket.key, bucket.create_revision);
-        Ok(match existing {
-            Some(old) => {
-                assert_ne!(old.blob, object.blob, "a write that took effect is not decided again");
-                releasing(entry, &old, now)
-            }
-            None => entry,
-        })
+        old.properties.check_unlocked(false, now)?;
+        let properties =
+            Properties { envelope: old.properties.envelope, ..options.properties.clone() };
+        let object = Object {
+            modified_ms: now.time_ms,
+            headers: options.headers.clone(),
+            properties,
+            ..old
+        };
+        let (entry, object) = history.updating(object, now);
+        Ok(Decision::Propose(entry, Some(object)))
     }
 
     /// Requires that the writer of a piece has not ended. Until then, no store frees its chunks.
@@ -210,14 +247,5 @@ impl State {
         let writer = self.find(keys::writer(keys::WRITERS, piece.stamp.writer))?;
         let writer = writer.ok_or(Refusal::WriterEnded)?;
         Ok(entry.if_created(writer.key, writer.create_revision))
-    }
-}
-
-/// Gives up the bytes of an object. Pieces stay for a while, for downloads that have begun.
-pub(crate) fn releasing(entry: Entry, object: &Object, now: Now) -> Entry {
-    if object.runs.is_empty() {
-        entry.delete(keys::inline(object.blob))
-    } else {
-        entry.put(keys::deleted(now.time_ms, object.blob), Bytes::new())
     }
 }

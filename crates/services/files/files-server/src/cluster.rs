@@ -3,11 +3,12 @@
 use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use synod_access::{Access, AccessControl, ClusterClock, Context, GroupFinder, draw};
 use synod_catalog::SlotTable;
 use synod_consensus::{GroupId, StoreId};
-use synod_files_rules::{Blob, FILES, Now, Placement, State};
+use synod_files_rules::{Blob, FILES, Now, Placement, Refusal, State};
 use synod_mvcc::{Reader, Revision};
 use tokio::time::{Instant, sleep};
 
@@ -28,13 +29,21 @@ pub(crate) struct Cluster {
     files: OnceLock<(GroupId, Access)>,
     /// With the revision of group 0 that it was read at.
     placement: Mutex<Option<(Revision, Arc<Placement>)>>,
+    has_version_4: AtomicBool,
 }
 
 impl Cluster {
     pub(crate) fn new(own: StoreId, access_control: &AccessControl) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
         let finder = GroupFinder::new(access_control, &FILES);
-        Self { own, meta, finder, files: OnceLock::new(), placement: Mutex::default() }
+        Self {
+            own,
+            meta,
+            finder,
+            files: OnceLock::new(),
+            placement: Mutex::default(),
+            has_version_4: AtomicBool::default(),
+        }
     }
 
     pub(crate) fn clock(&self) -> &ClusterClock {
@@ -42,7 +51,21 @@ impl Cluster {
     }
 
     pub(crate) async fn now(&self) -> Result<Now, Error> {
-        Ok(Now { time_ms: self.clock().stamp_ms().await, write_id: u64::from_le_bytes(draw()?) })
+        let (time_ms, write_id) = (self.clock().stamp_ms().await, u64::from_le_bytes(draw()?));
+        Ok(Now { time_ms, write_id, confirmed_ms: self.clock().confirmed_ms() })
+    }
+
+    /// Refuses what needs the records of cluster version 4, until the cluster has it.
+    pub(crate) fn require_version_4(&self) -> Result<(), Error> {
+        let has_it =
+            self.has_version_4.load(Ordering::Relaxed) || self.meta.status().cluster_version >= 4;
+        self.has_version_4.fetch_or(has_it, Ordering::Relaxed);
+        if has_it { Ok(()) } else { Err(Refusal::NeedsVersion4.into()) }
+    }
+
+    /// The node's own access to the group of files, while it leads that group.
+    pub(crate) fn as_leader(&self) -> Result<Option<&Access>, Error> {
+        Ok(Some(self.node()?).filter(|node| node.leadership().leader == Some(self.own.0)))
     }
 
     pub(crate) fn new_blob(&self) -> Result<Blob, Error> {

@@ -22,10 +22,7 @@ pub(crate) async fn collect(shared: Arc<Shared>) {
 
 /// Proposes one entry if something is due, and returns whether it did.
 async fn step(shared: &Arc<Shared>) -> Result<bool, Error> {
-    let node = shared.cluster.node()?;
-    if node.leadership().leader != Some(shared.cluster.own.0) {
-        return Ok(false);
-    }
+    let Some(node) = shared.cluster.as_leader()? else { return Ok(false) };
     let state = shared.cluster.state()?;
     let confirmed_ms = shared.cluster.clock().confirmed_ms();
     if let Some(now_ms) = confirmed_ms

@@ -4,45 +4,57 @@
 //! - No refusal rests on a state that may be behind.
 //! - A request is decided again only after its entry was certainly refused.
 
-use crate::Error;
-use crate::cluster::{Cluster, confirm};
+use crate::cluster::confirm;
 use crate::error::{CONTENDED, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
+use crate::rights::{self, Granted, audited};
+use crate::shared::Shared;
+use crate::{Error, usage};
 use std::sync::OnceLock;
 use synod_access::{Access, Failure, FirstState, Refused, read_decide_commit};
-use synod_auth::{FileNeed, Need};
-use synod_files_rules::{Decision, Entry, Now, State};
+use synod_files_rules::{Decision, Entry, Now, Right, State};
 use synod_mvcc::{Applied, Refusal};
 use tokio::time::{Instant, sleep};
 
 /// One request of a client, with the rights that it needs.
 #[derive(Debug)]
 pub(crate) struct Request<'a> {
-    cluster: &'a Cluster,
+    shared: &'a Shared,
     access: Access,
-    needs: &'a [Need],
+    rights: &'a [Right],
 }
 
 impl<'a> Request<'a> {
     pub(crate) fn new(
-        cluster: &'a Cluster,
+        shared: &'a Shared,
         access: &Access,
-        needs: &'a [Need],
+        rights: &'a [Right],
     ) -> Result<Self, Error> {
-        Ok(Self { cluster, access: cluster.client(access)?, needs })
+        Ok(Self { shared, access: shared.cluster.client(access)?, rights })
     }
 
     /// Refuses a caller who lacks the rights by now.
     pub(crate) async fn require_rights(&self) -> Result<(), Error> {
-        Ok(self.access.require_all(self.needs).await?)
+        self.state().await.map(drop)
     }
 
     /// The local state, if the caller has the rights.
-    async fn state(&self) -> Result<State, Error> {
-        // First the data, then the rights: they are at least as new as what is shown.
-        let state = self.cluster.state()?;
-        self.require_rights().await?;
-        Ok(state)
+    pub(crate) async fn state(&self) -> Result<State, Error> {
+        Ok(self.grant(&[]).await?.0)
+    }
+
+    async fn grant(&self, further: &[Right]) -> Result<(State, Granted), Error> {
+        rights::require(&self.shared.cluster, &self.access, [self.rights, further]).await
+    }
+
+    /// Refuses entries that exceed the caller's rights or a quota.
+    pub(crate) async fn admit(&self, entries: &[Entry]) -> Result<Granted, Error> {
+        let further: Vec<Right> = entries.iter().flat_map(|it| it.rights.clone()).collect();
+        let (_, granted) = self.grant(&further).await?;
+        for (bucket, bytes) in entries.iter().filter_map(|it| it.growth.as_ref()) {
+            usage::check_quota(self.shared, bucket, *bytes).await?;
+        }
+        Ok(granted)
     }
 
     /// The same with every write that was acknowledged before this call.
@@ -55,21 +67,14 @@ impl<'a> Request<'a> {
     /// groups included.
     async fn confirm(&self) -> Result<(), Error> {
         confirm(&self.access).await?;
-        let state = self.cluster.state()?;
+        let state = self.shared.cluster.state()?;
         if state.0.intents() == 0 {
             return Ok(());
         }
         self.require_rights().await?;
-        for need in self.needs {
-            if let Need::Files(
-                FileNeed::Read { bucket, key }
-                | FileNeed::Write { bucket, key }
-                | FileNeed::Enter { bucket, key },
-            ) = need
-            {
-                for commit in state.open_commits(bucket, key)? {
-                    self.access.resolve_intent(commit).await?;
-                }
+        for Right { bucket, key, .. } in self.rights {
+            for commit in state.open_commits(bucket, key)? {
+                self.access.resolve_intent(commit).await?;
             }
         }
         Ok(())
@@ -82,7 +87,7 @@ impl<'a> Request<'a> {
     ) -> Result<T, Error> {
         let checked = check(&self.state().await?);
         if let Err(synod_files_rules::Error::Refused(_)) = checked {
-            return Ok(check(&self.confirmed_state().await?)?);
+            return check(&self.confirmed_state().await?).map_err(|it| audited(&self.access, it));
         }
         Ok(checked?)
     }
@@ -115,7 +120,7 @@ impl<'a> Request<'a> {
             self.confirm().await
         };
         let decide = || async {
-            Ok(match decide(&self.state().await?, self.cluster.now().await?) {
+            Ok(match decide(&self.state().await?, self.shared.cluster.now().await?) {
                 Ok(Decision::Propose(entry, result)) => Propose(entry, Ok(result)),
                 Ok(Decision::Done(result)) => Done(Ok(result)),
                 Err(refusal) => Done(Err(refusal)),
@@ -127,7 +132,9 @@ impl<'a> Request<'a> {
                 took_effect => Ok(took_effect),
             }
         };
-        Ok(read_decide_commit(first, confirm, decide, propose).await??)
+        read_decide_commit(first, confirm, decide, propose)
+            .await?
+            .map_err(|it| audited(&self.access, it))
     }
 
     pub(crate) async fn propose_one(&self, entry: Entry) -> Result<bool, Error> {
@@ -137,9 +144,10 @@ impl<'a> Request<'a> {
     /// Proposes entries until they were applied once. Returns whether each took effect; `None` if that is not known.
     pub(crate) async fn propose(&self, entries: &[Entry]) -> Result<Vec<Option<bool>>, Error> {
         let (command, deadline) = (Entry::command(entries), Instant::now() + WAIT_TIMEOUT);
-        let mut may_have_been_applied = false;
+        let (Granted { access, needs }, mut may_have_been_applied) =
+            (self.admit(entries).await?, false);
         let applied = loop {
-            let failure = match self.access.propose_needing(self.needs, &command).await {
+            let failure = match access.propose_needing(&needs, &command).await {
                 Ok(Applied { result: Err(Refusal::BlockedByIntent(owner)), .. }) => {
                     match self.access.resolve_intent(owner).await {
                         Ok(()) if Instant::now() <= deadline => continue,
@@ -160,7 +168,7 @@ impl<'a> Request<'a> {
         if !may_have_been_applied {
             return Ok(effects.into_iter().map(Some).collect());
         }
-        let state = self.cluster.state().map_err(|_| Error::Unknown)?;
+        let state = self.shared.cluster.state().map_err(|_| Error::Unknown)?;
         let outcome = |(entry, is_done): (&Entry, bool)| {
             if is_done { Some(true) } else { entry.took_effect(&state).ok().flatten() }
         };

@@ -7,7 +7,7 @@ use crate::shared::blocking;
 use crate::{Download, Error, Files, Hold, OpenObject};
 use bytes::Bytes;
 use synod_access::Access;
-use synod_files_rules::{Name, Object, Saved, State};
+use synod_files_rules::{Action, Name, Object, Saved, State};
 use tokio::time::{Instant, sleep};
 
 /// One state of the files, and a [`Hold`] that keeps its objects readable.
@@ -78,13 +78,10 @@ impl Export {
         Ok(page)
     }
 
-    /// Begins to read an object that was listed.
+    /// Begins to read the stored bytes of an object that was listed. No policy keeps them from a backup.
     pub async fn read(&self, name: Name, object: Object) -> Result<Download, Error> {
-        let open = match self.state.inline_bytes(&object)? {
-            None => self.hold.open(name, object)?,
-            inline => OpenObject::new(&self.files, &self.access, name, object, inline),
-        };
-        open.read(0..u64::MAX).await
+        let rights = (&self.access, vec![Action::ROOT.anywhere()]);
+        OpenObject::new(&self.files, rights, name, object, &self.state)?.read_stored().await
     }
 
     /// See [`Hold::has_lasted`].

@@ -1,18 +1,14 @@
-//! The calls on buckets, names and uploads, which move no bytes. `put.rs` and `get.rs` have those that do.
+//! The calls on names and uploads that move no bytes. `put.rs` and `get.rs` have those that do.
 
 use crate::Error;
 use crate::commit::Request;
-use crate::limits::ENTRY_KEYS_MAX;
 use crate::shared::{Shared, blocking};
-use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_access::{Access, Failure, Refused};
-use synod_auth::{FileNeed, Need};
 use synod_files_rules::limits::PAGE_RESULTS_MAX;
 use synod_files_rules::{
-    Algorithm, Blob, Bucket, ChecksumType, Completion, Conditions, Decision, Headers, ListRequest,
-    Name, Object, Page, Piece, PutOptions, Upload,
+    Action, Algorithm, Blob, ChecksumType, Completion, Conditions, ListRequest, Name, Object,
+    ObjectChange, Page, Piece, Properties, PutOptions, Right, Upload, VersionId,
 };
 
 /// The files of a cluster, through this node. Clones are cheap.
@@ -36,39 +32,18 @@ pub struct Parts {
     pub is_truncated: bool,
 }
 
-pub(crate) fn reading(bucket: &str, key: &str) -> Need {
-    Need::Files(FileNeed::Read { bucket: bucket.to_owned(), key: key.to_owned() })
-}
-
-pub(crate) fn writing(name: &Name) -> Need {
-    Need::Files(FileNeed::Write { bucket: name.bucket().to_owned(), key: name.key().to_owned() })
-}
-
-fn managing(bucket: &str) -> Need {
-    Need::Files(FileNeed::Write { bucket: bucket.to_owned(), key: String::new() })
-}
-
-fn seeing(bucket: &str) -> Need {
-    Need::Files(FileNeed::See { bucket: bucket.to_owned() })
-}
-
-/// An access whose one line in the audit log names the objects that the caller may not delete.
-fn naming_refused(access: &Access, objects: &[(Name, Conditions)]) -> Access {
-    let mut refused = objects.iter().filter(|(name, _)| !access.allows(&writing(name)));
-    match (refused.next(), refused.count()) {
-        (None, _) => access.clone(),
-        (Some((first, _)), 0) => access.about(first.to_string()),
-        (Some((first, _)), more) => access.about(format!("{first} and {more} more")),
-    }
+/// What a rename needs.
+pub(crate) fn renaming(from: &Name, to: &Name) -> Vec<Right> {
+    vec![Action::GET_OBJECT.on(from), Action::DELETE_OBJECT.on(from), Action::PUT_OBJECT.on(to)]
 }
 
 impl Files {
     pub(crate) fn request<'a>(
         &'a self,
         access: &Access,
-        needs: &'a [Need],
+        rights: &'a [Right],
     ) -> Result<Request<'a>, Error> {
-        Request::new(&self.shared.cluster, access, needs)
+        Request::new(&self.shared, access, rights)
     }
 
     /// Whether this node serves files, without asking others.
@@ -82,133 +57,59 @@ impl Files {
         if is_cut_off { Err(Failure::Refused(Refused::NoLeader).into()) } else { Ok(()) }
     }
 
-    /// The buckets in which the caller has a right, by name.
-    pub async fn buckets(&self, access: &Access) -> Result<Vec<Bucket>, Error> {
-        let state = self.request(access, &[Need::Login])?.confirmed_state().await?;
-        let mut buckets = blocking(move || state.buckets()).await?;
-        buckets.retain(|bucket| access.allows(&seeing(&bucket.name)));
-        Ok(buckets)
-    }
-
-    /// A bucket in which the caller has a right.
-    pub async fn bucket(&self, access: &Access, name: &str) -> Result<Bucket, Error> {
-        Ok(self.request(access, &[seeing(name)])?.confirmed_state().await?.bucket(name)?)
-    }
-
-    /// Creates a bucket, unless it exists. Tools do this before every upload, so any right in a bucket that exists is enough.
-    pub async fn create_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
-        if !access.allows(&managing(name)) && self.bucket(access, name).await.is_ok() {
-            return Ok(());
-        }
-        self.request(access, &[managing(name)])?
-            .write(|state, now| state.create_bucket(name, now))
-            .await
-    }
-
-    /// Deletes a bucket without objects, and aborts its uploads.
-    pub async fn delete_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
-        let needs = [managing(name)];
-        let request = self.request(access, &needs)?;
-        while !request.write_confirmed(|state, now| state.delete_bucket(name, now)).await? {}
-        Ok(())
-    }
-
-    /// The CORS configuration of a bucket, as [`Files::set_cors`] has stored it.
-    pub async fn cors(&self, access: &Access, bucket: &str) -> Result<Option<Bytes>, Error> {
-        Ok(self.request(access, &[seeing(bucket)])?.confirmed_state().await?.cors(bucket)?)
-    }
-
-    /// The same for the protocol itself, which needs it for requests without a user.
-    pub async fn cors_in_force(&self, bucket: &str) -> Result<Option<Bytes>, Error> {
-        Ok(self.shared.cluster.confirmed_state().await?.cors(bucket)?)
-    }
-
-    /// Replaces or deletes the CORS configuration of a bucket. The protocol has checked it.
-    pub async fn set_cors(
-        &self,
-        access: &Access,
-        bucket: &str,
-        cors: Option<Bytes>,
-    ) -> Result<(), Error> {
-        let needs = [managing(bucket)];
-        self.request(access, &needs)?
-            .write_confirmed(|state, _| state.set_cors(bucket, cors.as_ref()))
-            .await
-    }
-
     /// A page of objects. The caller needs the right to read all keys with the prefix.
     pub async fn list(&self, access: &Access, request: ListRequest) -> Result<Page<Object>, Error> {
-        let needs = [reading(&request.bucket, &request.prefix)];
-        let state = self.request(access, &needs)?.confirmed_state().await?;
+        let rights = [Action::LIST_BUCKET.below(&request.bucket, &request.prefix)];
+        let state = self.request(access, &rights)?.confirmed_state().await?;
         let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list(&request)).await
     }
 
-    /// Deletes an object. One that does not exist counts as deleted, unless a condition needs it.
-    pub async fn delete(
+    /// A page of versions: see [`synod_files_rules::State::list_versions`].
+    pub async fn list_versions(
+        &self,
+        access: &Access,
+        request: ListRequest,
+        after_version: Option<VersionId>,
+    ) -> Result<Page<Object>, Error> {
+        let rights = [Action::LIST_VERSIONS.below(&request.bucket, &request.prefix)];
+        let state = self.request(access, &rights)?.confirmed_state().await?;
+        let _turn = self.shared.memory.begin_page().await?;
+        blocking(move || state.list_versions(&request, after_version)).await
+    }
+
+    /// Changes a property of a version, by default of the current one.
+    pub async fn change_object(
         &self,
         access: &Access,
         name: &Name,
-        conditions: &Conditions,
-    ) -> Result<(), Error> {
+        version: Option<VersionId>,
+        change: &ObjectChange,
+    ) -> Result<Object, Error> {
+        if !matches!(change, ObjectChange::NoTags | ObjectChange::PublicAcl(false)) {
+            self.shared.cluster.require_version_4()?;
+        }
+        if let ObjectChange::Retention { retention, .. } = change {
+            self.check_retention(|_| *retention)?;
+        }
         let _turn = self.shared.key_locks.take_turn(name).await;
-        let needs = [writing(name)];
-        self.request(access, &needs)?
-            .write_confirmed(|state, now| state.delete(name, conditions, now))
+        let rights = [Right { version, ..change.action().on(name) }];
+        self.request(access, &rights)?
+            .write(|state, now| state.change_object(name, version, change, now))
             .await
     }
 
-    /// Deletes objects in few entries, and returns the result for each. It is not atomic.
-    pub async fn delete_many(
+    /// Refuses properties that no bucket of this cluster takes, and returns the rights that a put with them needs.
+    pub(crate) fn rights_to_put(
         &self,
-        access: &Access,
-        objects: &[(Name, Conditions)],
-    ) -> Vec<Result<(), Error>> {
-        let access = &naming_refused(access, objects);
-        let mut results = Vec::with_capacity(objects.len());
-        // A deletion changes two keys.
-        for objects in objects.chunks(ENTRY_KEYS_MAX / 2) {
-            let mut known = match self.delete_together(access, objects).await {
-                Ok(known) => known,
-                Err(error) => (0..objects.len()).map(|at| (at, Err(error.clone()))).collect(),
-            };
-            for (at, (name, conditions)) in objects.iter().enumerate() {
-                results.push(match known.remove(&at) {
-                    Some(result) => result,
-                    None => self.delete(access, name, conditions).await,
-                });
-            }
+        name: &Name,
+        properties: &Properties,
+    ) -> Result<Vec<Right>, Error> {
+        if *properties != Properties::default() {
+            self.shared.cluster.require_version_4()?;
+            self.check_retention(|_| properties.retention)?;
         }
-        results
-    }
-
-    /// Deletes objects in one entry. Leaves out those without a right, those that are named twice, and those that changed.
-    async fn delete_together(
-        &self,
-        access: &Access,
-        objects: &[(Name, Conditions)],
-    ) -> Result<BTreeMap<usize, Result<(), Error>>, Error> {
-        let mut named = BTreeSet::new();
-        let mut chosen: Vec<_> = objects.iter().enumerate().collect();
-        chosen.retain(|(_, (name, _))| access.allows(&writing(name)) && named.insert(name));
-        let needs: Vec<Need> = chosen.iter().map(|(_, (name, _))| writing(name)).collect();
-        let request = self.request(access, &needs)?;
-        let (state, now) = (request.confirmed_state().await?, self.shared.cluster.now().await?);
-        let (mut known, mut places, mut entries) = (BTreeMap::new(), Vec::new(), Vec::new());
-        for (at, (name, conditions)) in chosen {
-            match state.delete(name, conditions, now) {
-                Ok(Decision::Propose(entry, ())) => {
-                    places.push(at);
-                    entries.push(entry);
-                }
-                decided => drop(known.insert(at, decided.map(drop).map_err(Error::from))),
-            }
-        }
-        let effects =
-            if entries.is_empty() { Vec::new() } else { request.propose(&entries).await? };
-        let settled = places.into_iter().zip(effects).filter(|(_, effect)| *effect != Some(false));
-        known.extend(settled.map(|(at, effect)| (at, effect.map(drop).ok_or(Error::Unknown))));
-        Ok(known)
+        Ok(properties.rights(name))
     }
 
     /// Gives an object another name, in one entry. `conditions` are those on the object that it replaces.
@@ -220,13 +121,12 @@ impl Files {
         conditions: &Conditions,
     ) -> Result<Object, Error> {
         let _turn = self.shared.key_locks.take_turn(to).await;
-        let needs = [reading(from.bucket(), from.key()), writing(from), writing(to)];
-        self.request(access, &needs)?
+        self.request(access, &renaming(from, to))?
             .write(|state, now| state.rename(from, to, conditions, now))
             .await
     }
 
-    /// Replaces the headers of an object that was [opened](Files::open) with this blob: a copy onto itself. It keeps its
+    /// Replaces the headers, tags and ACL of an object that was [opened](Files::open) with this blob: a copy onto itself. It keeps its
     /// checksum. Returns `None` if the object was replaced since.
     pub async fn replace_headers(
         &self,
@@ -236,29 +136,30 @@ impl Files {
         options: &PutOptions,
     ) -> Result<Option<Object>, Error> {
         let _turn = self.shared.key_locks.take_turn(name).await;
-        let needs = [writing(name)];
-        self.request(access, &needs)?
+        self.request(access, &self.rights_to_put(name, &options.properties)?)?
             .write(|state, now| state.replace_headers(name, blob, options, now))
             .await
     }
 
-    /// Begins a multipart upload, and returns its id.
+    /// Begins a multipart upload, and returns its id. The conditions and the checksum of `options` have no effect.
     pub async fn create_upload(
         &self,
         access: &Access,
         name: &Name,
-        headers: Headers,
+        options: PutOptions,
         checksum: Option<(Algorithm, ChecksumType)>,
-    ) -> Result<Blob, Error> {
-        let (blob, upload) = (
-            self.shared.cluster.new_blob()?,
-            Upload { created_ms: self.shared.cluster.clock().now_ms(), checksum, headers },
-        );
-        let needs = [writing(name)];
-        self.request(access, &needs)?
-            .write(|state, _| state.create_upload(name, blob, &upload))
-            .await?;
-        Ok(blob)
+    ) -> Result<(Blob, Upload), Error> {
+        let (cluster, rights) =
+            (&self.shared.cluster, self.rights_to_put(name, &options.properties)?);
+        let (request, blob) = (self.request(access, &rights)?, cluster.new_blob()?);
+        let settings = request.confirmed_state().await?.bucket(name.bucket())?.settings;
+        let envelope =
+            self.new_envelope(&options.encryption, settings).await?.map(|(envelope, _)| envelope);
+        let (headers, properties) =
+            (options.headers, Properties { envelope, ..options.properties });
+        let upload = Upload { created_ms: cluster.clock().now_ms(), checksum, headers, properties };
+        request.write(|state, _| state.create_upload(name, blob, &upload)).await?;
+        Ok((blob, upload))
     }
 
     /// Makes an object of an upload. Can be repeated.
@@ -270,8 +171,7 @@ impl Files {
         completion: &Completion,
     ) -> Result<Object, Error> {
         let _turn = self.shared.key_locks.take_turn(name).await;
-        let needs = [writing(name)];
-        self.request(access, &needs)?
+        self.request(access, &[Action::PUT_OBJECT.on(name)])?
             .write(|state, now| state.complete_upload(name, upload, completion, now))
             .await
     }
@@ -283,7 +183,7 @@ impl Files {
         name: &Name,
         upload: Blob,
     ) -> Result<(), Error> {
-        self.request(access, &[writing(name)])?
+        self.request(access, &[Action::ABORT_UPLOAD.on(name)])?
             .write(|state, now| state.abort_upload(name, upload, now))
             .await
     }
@@ -297,7 +197,7 @@ impl Files {
         after: u16,
         results_max: usize,
     ) -> Result<Parts, Error> {
-        let state = self.request(access, &[writing(name)])?.confirmed_state().await?;
+        let state = self.request(access, &[Action::LIST_PARTS.on(name)])?.confirmed_state().await?;
         let (upload, results_max) = (state.upload(name, blob)?, results_max.min(PAGE_RESULTS_MAX));
         let found = state.parts(blob, after.saturating_add(1)).take(results_max + 1);
         let mut parts = found.collect::<Result<Vec<_>, _>>()?;
@@ -314,13 +214,10 @@ impl Files {
         request: ListRequest,
         after_upload: Option<Blob>,
     ) -> Result<Page<(Blob, Upload)>, Error> {
-        let write = Need::Files(FileNeed::Write {
-            bucket: request.bucket.clone(),
-            key: request.prefix.clone(),
-        });
-        let needs =
-            [if access.allows(&write) { write } else { reading(&request.bucket, &request.prefix) }];
-        let state = self.request(access, &needs)?.confirmed_state().await?;
+        let [write, read] = [Action::LIST_UPLOADS_AS_WRITER, Action::LIST_UPLOADS]
+            .map(|it| it.below(&request.bucket, &request.prefix));
+        let rights = [if self.allows(access, &write) { write } else { read }];
+        let state = self.request(access, &rights)?.confirmed_state().await?;
         let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list_uploads(&request, after_upload)).await
     }

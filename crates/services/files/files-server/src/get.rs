@@ -3,19 +3,19 @@
 //! # Invariants
 //! - Every block is verified against the checksum that the writing gateway computed, before it is returned.
 //! - The last bytes of a piece that is read whole are returned only if its CRC-64 matches.
+//! - A block that is decrypted is returned only if its tag matches.
 
 use crate::fetch::read_blocks;
-use crate::files::reading;
 use crate::memory::Share;
 use crate::{Error, Files};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::ops::Range;
 use synod_access::Access;
-use synod_auth::Need;
 use synod_chunk_store::{BLOCK_BYTES, IndexEntry};
 use synod_files_rules::{
-    Algorithm, Blob, ChecksumHasher, Name, Object, Piece, PieceId, Refusal, State,
+    Action, Algorithm, Blob, ChecksumHasher, Cipher, Key, Name, Object, PLAIN_BLOCK_BYTES, Piece,
+    PieceId, Refusal, Right, Settings, State, VersionId, sealed_range,
 };
 use tracing::error;
 
@@ -24,10 +24,14 @@ use tracing::error;
 pub struct OpenObject {
     files: Files,
     access: Access,
-    needs: [Need; 1],
+    rights: Vec<Right>,
     name: Name,
     object: Object,
     inline: Option<Bytes>,
+    /// Set once an encrypted object is [unlocked](OpenObject::unlock).
+    cipher: Option<Cipher>,
+    /// The settings of its bucket.
+    pub settings: Settings,
 }
 
 /// The bytes of a range of an object.
@@ -46,7 +50,10 @@ pub struct Download {
 struct PieceReader {
     id: PieceId,
     piece: Piece,
+    /// The stored bytes that are left to read.
     rest: Range<u64>,
+    /// The bytes that the client wants of the piece. They differ from the stored ones if those are decrypted.
+    wanted: Range<u64>,
     /// Set if the whole piece is read.
     crc64: Option<ChecksumHasher>,
 }
@@ -54,29 +61,51 @@ struct PieceReader {
 impl Files {
     /// Looks an object up. The protocol evaluates [conditions](synod_files_rules::Conditions::check_read) and ranges on it.
     pub async fn open(&self, access: &Access, name: Name) -> Result<OpenObject, Error> {
-        let needs = [reading(name.bucket(), name.key())];
-        let state = self.request(access, &needs)?.confirmed_state().await?;
-        let object = state.object(&name)?.ok_or(Refusal::NoSuchKey)?;
-        let inline = state.inline_bytes(&object)?;
-        Ok(OpenObject::new(self, access, name, object, inline))
+        let found = self.open_for(access, name, None, &[Action::GET_OBJECT]).await?;
+        if found.object.version.is_marker { Err(Refusal::NoSuchKey.into()) } else { Ok(found) }
     }
 
-    /// Opens the version of an object that has this blob; `None` if the name has another one. The bytes of a blob never change,
+    /// Looks a version up, by default the newest one, for a caller who may do this with it. It may be a delete marker.
+    pub async fn open_for(
+        &self,
+        access: &Access,
+        name: Name,
+        version: Option<VersionId>,
+        actions: &[Action],
+    ) -> Result<OpenObject, Error> {
+        let rights: Vec<_> = actions.iter().map(|it| Right { version, ..it.on(&name) }).collect();
+        let state = self.request(access, &rights)?.confirmed_state().await?;
+        let history = state.history(&name)?;
+        let absent = if version.is_some() && history.settings().is_versioned() {
+            Refusal::NoSuchVersion
+        } else {
+            Refusal::NoSuchKey
+        };
+        let object = history.find(version)?.ok_or(absent)?;
+        Ok(OpenObject {
+            settings: history.settings(),
+            ..OpenObject::new(self, (access, rights), name, object, &state)?
+        })
+    }
+
+    /// Opens an object if it has this blob; `None` if the name has another one. The bytes of a blob never change,
     /// so this asks no other node if the local state has it.
-    pub async fn open_version(
+    pub async fn open_blob(
         &self,
         access: &Access,
         name: Name,
         blob: Blob,
     ) -> Result<Option<OpenObject>, Error> {
-        let needs = [reading(name.bucket(), name.key())];
+        let rights = vec![Action::GET_OBJECT.on(&name)];
         let find = |state: &State| {
             let object =
                 state.object(&name)?.filter(|it| it.blob == blob).ok_or(Refusal::NoSuchKey)?;
-            Ok((state.inline_bytes(&object)?, object))
+            Ok((object, state.clone()))
         };
-        match self.request(access, &needs)?.check(find).await {
-            Ok((inline, object)) => Ok(Some(OpenObject::new(self, access, name, object, inline))),
+        match self.request(access, &rights)?.check(find).await {
+            Ok((object, state)) => {
+                OpenObject::new(self, (access, rights), name, object, &state).map(Some)
+            }
             Err(Error::Refused(Refusal::NoSuchKey | Refusal::NoSuchBucket)) => Ok(None),
             Err(error) => Err(error),
         }
@@ -84,15 +113,39 @@ impl Files {
 }
 
 impl OpenObject {
+    /// Opens an object of a state.
     pub(crate) fn new(
         files: &Files,
-        access: &Access,
+        (access, rights): (&Access, Vec<Right>),
         name: Name,
         object: Object,
-        inline: Option<Bytes>,
-    ) -> Self {
-        let needs = [reading(name.bucket(), name.key())];
-        Self { files: files.clone(), access: access.clone(), needs, name, object, inline }
+        state: &State,
+    ) -> Result<Self, Error> {
+        let (files, access, inline) = (files.clone(), access.clone(), state.inline_bytes(&object)?);
+        Ok(Self {
+            files,
+            access,
+            rights,
+            name,
+            object,
+            inline,
+            cipher: None,
+            settings: Settings::default(),
+        })
+    }
+
+    /// Refuses a request unless it has brought the customer's key that the object needs, or none if it needs none.
+    pub fn unlock(self, key: Option<&Key>) -> Result<Self, Error> {
+        let cipher =
+            self.files.cipher(&self.access, self.object.properties.envelope.as_ref(), key)?;
+        Ok(Self { cipher, ..self })
+    }
+
+    /// The records of its pieces from a position on.
+    pub fn parts(&self, skipped: usize, count: usize) -> Result<Vec<Piece>, Error> {
+        let state = self.files.shared.cluster.state()?;
+        let part = |(id, _): (PieceId, _)| Ok(state.piece(id)?.ok_or(Refusal::NoSuchKey)?);
+        self.object.pieces().skip(skipped).take(count).map(part).collect()
     }
 
     /// Its metadata.
@@ -104,24 +157,53 @@ impl OpenObject {
     /// Begins to read a range, which is cut at the object's end. Returns once the first bytes are verified, so that a
     /// protocol can still report an object that cannot be read.
     pub async fn read(self, range: Range<u64>) -> Result<Download, Error> {
-        let end = range.end.min(self.object.size);
+        let source = if self.cipher.is_some() { self } else { self.unlock(None)? };
+        let end = range.end.min(source.object.size);
         let range = range.start.min(end)..end;
-        if let Some(inline) = &self.inline {
-            let ready = Some(inline.slice(range.start as usize..range.end as usize))
-                .filter(|it| !it.is_empty());
-            return Ok(Download {
-                source: self,
-                ready,
-                pieces: VecDeque::new(),
-                current: None,
-                _turn: None,
-            });
-        }
         let wanted = |(id, has): (PieceId, Range<u64>)| {
             let (start, end) = (range.start.max(has.start), range.end.min(has.end));
             (start < end).then(|| (id, start - has.start..end - has.start))
         };
-        let pieces = self.object.pieces().filter_map(wanted).collect();
+        let pieces = source.object.pieces().filter_map(wanted).collect();
+        let inline =
+            source.inline.clone().map(|stored| source.decrypted((1, 0), stored)).transpose()?;
+        source
+            .begin(inline.map(|it| it.slice(range.start as usize..range.end as usize)), pieces)
+            .await
+    }
+
+    /// Begins to read all bytes as they are stored, which needs no key.
+    pub(crate) async fn read_stored(self) -> Result<Download, Error> {
+        let whole = |(id, has): (PieceId, Range<u64>)| {
+            (id, 0..self.object.stored_size_of(has.end - has.start))
+        };
+        let pieces =
+            self.object.pieces().map(whole).filter(|(_, bytes)| !bytes.is_empty()).collect();
+        let inline = self.inline.clone();
+        self.begin(inline, pieces).await
+    }
+
+    /// The bytes of whole blocks from a part's block `first` on, as the client gets them.
+    fn decrypted(&self, first: (u16, u32), stored: Bytes) -> Result<Bytes, Error> {
+        let Some(cipher) = &self.cipher else { return Ok(stored) };
+        let changed = || {
+            Error::Internal(format!(
+                "{} does not decrypt: its stored bytes or its record were changed",
+                self.name
+            ))
+        };
+        cipher.open(first, &stored).ok_or_else(changed)
+    }
+
+    async fn begin(
+        self,
+        inline: Option<Bytes>,
+        pieces: VecDeque<(PieceId, Range<u64>)>,
+    ) -> Result<Download, Error> {
+        if let Some(inline) = inline {
+            let ready = Some(inline).filter(|it| !it.is_empty());
+            return Ok(Download { source: self, ready, pieces, current: None, _turn: None });
+        }
         let _turn = Some(self.files.shared.memory.begin_download().await?);
         let mut download = Download { source: self, ready: None, pieces, current: None, _turn };
         download.ready = download.next().await?;
@@ -137,24 +219,38 @@ impl Download {
             return Ok(Some(ready));
         }
         if self.current.as_ref().is_none_or(|reader| reader.rest.is_empty()) {
-            let Some((id, rest)) = self.pieces.front().cloned() else { return Ok(None) };
+            let Some((id, wanted)) = self.pieces.front().cloned() else { return Ok(None) };
             let piece = self.piece(id)?;
-            let crc64 = (rest == (0..piece.digests.size))
+            let rest = if self.source.cipher.is_some() {
+                sealed_range(&wanted, piece.digests.size)
+            } else {
+                wanted.clone()
+            };
+            let crc64 = (rest == (0..piece.digests.stored_size()))
                 .then(|| ChecksumHasher::new(Algorithm::Crc64Nvme));
-            self.current = Some(PieceReader { id, piece, rest, crc64 });
+            self.current = Some(PieceReader { id, piece, rest, wanted, crc64 });
             self.pieces.pop_front();
         }
-        let OpenObject { files, access, needs, name, .. } = &self.source;
-        files.request(access, needs)?.require_rights().await?;
+        let OpenObject { files, access, rights, name, cipher, .. } = &self.source;
+        files.require(access, rights).await?;
         let reader = self.current.as_mut().expect("it was just set");
-        let (id, read) = (reader.id, reader.next(files).await);
+        let (id, first) = (reader.id, reader.rest.start / BLOCK_BYTES as u64);
+        let read = reader.next(files).await;
         if read == Err(Error::Lost) {
             // The chunks of a deleted object are gone rightly.
             files.shared.cluster.confirmed_state().await?.piece(id)?.ok_or(Refusal::NoSuchKey)?;
             files.shared.backlog.count_lost_read();
             error!(object = ?name.to_string(), part = id.part, "no member has an intact copy of an object");
         }
-        read.map(Some)
+        if cipher.is_none() {
+            return read.map(Some);
+        }
+        let (plain, start) = (
+            self.source.decrypted((id.part, first as u32), read?)?,
+            first * PLAIN_BLOCK_BYTES as u64,
+        );
+        let end = (reader.wanted.end - start).min(plain.len() as u64);
+        Ok(Some(plain.slice(reader.wanted.start.saturating_sub(start) as usize..end as usize)))
     }
 
     /// Takes a new state for each piece: an old one keeps the engine from freeing space.
@@ -184,10 +280,7 @@ impl PieceReader {
         let is_last = self.rest.start + bytes.len() as u64 == self.rest.end;
         if let Some(crc64) = &mut self.crc64 {
             crc64.update(&bytes);
-            if is_last
-                && Some(&crc64.clone().finish())
-                    != self.piece.digests.checksum(Algorithm::Crc64Nvme)
-            {
+            if is_last && crc64.clone().finish().crc() != self.piece.digests.stored_crc64() {
                 return Err(Error::Lost);
             }
         }

@@ -1,15 +1,14 @@
 //! Keeps the chunks of one state from being freed, for a backup.
 
 use crate::writers::LeasedKey;
-use crate::{Error, Files, OpenObject};
+use crate::{Error, Files};
 use synod_access::Access;
-use synod_files_rules::{Leased, Name, Object, State};
+use synod_files_rules::{Leased, State};
 
 /// While it exists, no piece is deleted. The cluster ends it if a disk fills up, or this node is cut off for a minute.
 #[derive(Debug)]
 pub struct Hold {
     files: Files,
-    access: Access,
     key: LeasedKey,
 }
 
@@ -20,21 +19,11 @@ impl Files {
         access.require_root().await?;
         let key = LeasedKey::begin(&self.shared, Leased::Hold).await?;
         let state = self.shared.cluster.confirmed_state().await?;
-        Ok((Hold { files: self.clone(), access: access.clone(), key }, state))
+        Ok((Hold { files: self.clone(), key }, state))
     }
 }
 
 impl Hold {
-    /// Opens an object of the state that has pieces. [`State::inline_bytes`] has the bytes of the others.
-    pub fn open(&self, name: Name, object: Object) -> Result<OpenObject, Error> {
-        if object.runs.is_empty() {
-            return Err(Error::Internal(format!(
-                "{name} has no pieces: its bytes are in the state"
-            )));
-        }
-        Ok(OpenObject::new(&self.files, &self.access, name, object, None))
-    }
-
     /// Whether the hold has lasted until now. It ends when it is dropped.
     pub async fn has_lasted(&self) -> Result<bool, Error> {
         Ok(self.key.key.exists(&self.files.shared.cluster.confirmed_state().await?)?)

@@ -14,11 +14,14 @@
 //! `tests/suite/` runs the service on real nodes in one process. `tests/files/` kills nodes under real clients, and the
 //! simulator runs the decisions.
 
+mod buckets;
 mod cluster;
 mod collect;
 mod commit;
 mod definitions;
+mod delete;
 mod error;
+mod expire;
 mod export;
 mod fetch;
 mod files;
@@ -26,11 +29,13 @@ mod get;
 mod hold;
 mod key_locks;
 pub mod limits;
+mod master_keys;
 mod memory;
 mod publish;
 mod put;
 mod repair;
 mod restore;
+mod rights;
 mod send;
 mod service;
 mod share;
@@ -40,23 +45,28 @@ mod store;
 mod stores;
 mod stream;
 mod tree;
+mod usage;
 mod writers;
 
+pub use delete::{Deletion, Undeleted};
 pub use error::Error;
 pub use export::Export;
 pub use files::{Files, Parts};
 pub use get::{Download, OpenObject};
 pub use hold::Hold;
+pub use master_keys::MasterKeys;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
 pub use restore::{Restore, RestoreItem, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
 pub use stream::FileStream;
 pub use synod_files_rules::{
-    Algorithm, Attributes, Blob, Bucket, Checksum, ChecksumHasher, ChecksumType, Children,
-    CompletedPart, Completion, Conditions, Counts, Definition, DefinitionChange, DefinitionKind,
-    DefinitionRefusal, Digests, Directory, Etag, Etags, FILES, FileChange, Hasher, Headers,
-    IfExists, Item, ListRequest, Listed, Name, NewFile, Object, Original, Page, Path, Piece,
-    PutOptions, RecordCheck, Refusal, Run, Saved, State, Summary, Upload, check_bucket_name,
-    check_s3_bucket_name, md5,
+    Action, Algorithm, Attributes, Blob, Bucket, BucketChange, Checksum, ChecksumHasher,
+    ChecksumType, Children, CompletedPart, Completion, Conditions, Counts, DefaultRetention,
+    Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
+    Encryption, Envelope, Etag, Etags, FILES, FileChange, Hasher, Headers, IfExists, Item, Key,
+    Lifecycle, ListRequest, Listed, Mode, Name, NewFile, Object, ObjectChange, Page, Path, Piece,
+    Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, Retention, Right,
+    Rule, Run, Saved, Settings, State, Summary, Tags, Upload, Usage, Version, VersionId,
+    Versioning, check_bucket_name, check_s3_bucket_name, md5,
 };

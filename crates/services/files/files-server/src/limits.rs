@@ -13,6 +13,10 @@ pub const KEEP_DELETED_DEFAULT: Duration = Duration::from_secs(3600);
 /// The same at most while a member is short of space.
 pub const KEEP_DELETED_WHEN_FULL: Duration = Duration::from_secs(60);
 
+/// The longest retention of object lock by default: ten years, which covers the laws on business records. Nobody can free the
+/// space of a lock that was set by mistake.
+pub const RETENTION_MAX_DEFAULT: Duration = Duration::from_secs(3660 * 24 * 3600);
+
 /// The least space that a store leaves free by default, in bytes, for the log and the engines. All disks fill alike, so without
 /// it all nodes would stop at once.
 pub const RESERVE_BYTES_MIN: u64 = 4 << 30;
@@ -82,6 +86,27 @@ pub(crate) const TICK: Duration = Duration::from_millis(500);
 
 /// The pause between two entries that delete pieces. Other groups get the thread that applies entries meanwhile.
 pub(crate) const COLLECT_PAUSE: Duration = Duration::from_millis(20);
+
+/// How often the leader saves the sizes of buckets. Metrics are this old, and another node has this much history to follow.
+pub(crate) const TALLY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The number of records that a request counts itself if the leader has saved no sizes yet. That takes some milliseconds.
+pub(crate) const COUNTED_IN_REQUEST_MAX: u64 = 10_000;
+
+/// The least time between two sweeps of the lifecycle rules.
+pub(crate) const SWEEP_INTERVAL_MIN: Duration = Duration::from_secs(5);
+
+/// The next sweep waits this many times as long as the last one has read in vain, so that costs 0.1% of a thread.
+pub(crate) const SWEEP_REST_FACTOR: u32 = 1000;
+
+/// The longest time between two sweeps. Rules count in days.
+pub(crate) const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3600);
+
+/// An entry that expires objects is followed by a pause this many times as long as it took. Clients keep the rest of the time.
+pub(crate) const EXPIRY_REST_FACTOR: u32 = 4;
+
+/// The number of objects that one request brings back at once, so that they share their syncs.
+pub(crate) const UNDELETES_AT_ONCE_MAX: usize = 16;
 
 /// How often a store compares all its chunks with the pieces, besides following their changes.
 pub(crate) const WALK_INTERVAL: Duration = Duration::from_secs(6 * 3600);

@@ -2,11 +2,10 @@
 //!
 //! The job's user needs the right to the output alone, so the source must never be a name that a client has chosen.
 
-use crate::files::writing;
+use crate::tree::below;
 use crate::{Error, Files};
 use synod_access::Access;
-use synod_auth::{FileNeed, Need};
-use synod_files_rules::{Conditions, Etags, Name, Path};
+use synod_files_rules::{Action, Conditions, Name, Path};
 
 impl Files {
     /// Renames a directory with `count` objects in one entry: see [`synod_files_rules::State::rename_complete`].
@@ -17,11 +16,7 @@ impl Files {
         count: u64,
         output: &Path,
     ) -> Result<(), Error> {
-        let needs = [Need::Files(FileNeed::Write {
-            bucket: output.bucket().to_owned(),
-            key: output.prefix(),
-        })];
-        self.request(access, &needs)?
+        self.request(access, &[below(Action::PUT_OBJECT, output)])?
             .write_confirmed(|state, now| state.rename_complete(staged, count, output, now))
             .await
     }
@@ -33,10 +28,8 @@ impl Files {
         staged: &Name,
         output: &Name,
     ) -> Result<(), Error> {
-        let needs = [writing(output)];
-        let if_absent = Conditions { if_none_match: Some(Etags::Any), ..Conditions::default() };
-        self.request(access, &needs)?
-            .write_confirmed(|state, now| state.rename(staged, output, &if_absent, now))
+        self.request(access, &[Action::PUT_OBJECT.on(output)])?
+            .write_confirmed(|state, now| state.rename(staged, output, &Conditions::absent(), now))
             .await
             .map(drop)
     }

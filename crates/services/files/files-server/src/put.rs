@@ -4,19 +4,18 @@
 //! - Nothing is visible before the commit, and what is dropped before it is garbage.
 //! - A [`Written`] exists only once a quorum has each of its chunks on disk.
 
-use crate::files::writing;
 use crate::limits::{INLINE_BYTES_MAX, PIECE_BYTES_MAX};
 use crate::send::{ChunkSender, check_space, choose_slot};
 use crate::shared::blocking;
 use crate::writers::LeasedKey;
-use crate::{Error, Files};
+use crate::{Error, Files, usage};
 use bytes::Bytes;
 use std::sync::Arc;
-use synod_access::Access;
-use synod_auth::Need;
-use synod_chunk_store::{Blocks, Buffer, CHUNK_BYTES_MAX};
+use synod_access::{Access, draw};
+use synod_chunk_store::{BLOCK_BYTES, Blocks, Buffer, CHUNK_BYTES_MAX};
 use synod_files_rules::{
-    Algorithm, Blob, Content, Digests, Hasher, Name, Object, Piece, PieceId, PutOptions, Refusal,
+    Action, Algorithm, Blob, ChecksumHasher, Cipher, Content, Digests, Hasher, Key, Name, Object,
+    PLAIN_BLOCK_BYTES, Piece, PieceId, PutOptions, Refusal, Right, Upload, sealed_size,
 };
 use synod_memory::Reservation;
 
@@ -32,6 +31,14 @@ pub struct Body {
     pub algorithms: Vec<Algorithm>,
 }
 
+impl Body {
+    /// One of this size, without further checksums.
+    #[must_use]
+    pub fn of(size: u64) -> Self {
+        Self { size, algorithms: Vec::new() }
+    }
+}
+
 /// A put that takes its bytes. `T` is [`ObjectTarget`] or [`PartTarget`]. After an error it must be dropped.
 #[derive(Debug)]
 pub struct Put<T> {
@@ -41,7 +48,9 @@ pub struct Put<T> {
     rest: u64,
     buffer: Buffer,
     /// `None` while a chunk is being hashed.
-    hasher: Option<Hasher>,
+    encoder: Option<Encoder>,
+    /// How many of the client's bytes fill a chunk.
+    chunk_bytes: usize,
     /// `None` for bytes that are stored with the metadata.
     sender: Option<(ChunkSender, Reservation)>,
 }
@@ -59,9 +68,48 @@ pub struct Written<T> {
 struct Common {
     files: Files,
     access: Access,
-    needs: [Need; 1],
+    rights: Vec<Right>,
     name: Name,
     id: PieceId,
+    cipher: Option<Cipher>,
+}
+
+/// Hashes the bytes of a put in their order, and encrypts them if that is wanted.
+#[derive(Debug)]
+struct Encoder {
+    hasher: Hasher,
+    sealer: Option<Sealer>,
+}
+
+#[derive(Debug)]
+struct Sealer {
+    cipher: Cipher,
+    /// The part, and the number of its next block.
+    next: (u16, u32),
+    attempt: [u8; 8],
+    crc64: ChecksumHasher,
+}
+
+impl Encoder {
+    /// Returns the bytes to store. All but the last ones must fill their blocks.
+    fn encode(&mut self, data: Bytes) -> Bytes {
+        self.hasher.update(&data);
+        let Some(Sealer { cipher, next, attempt, crc64 }) = &mut self.sealer else { return data };
+        let mut sealed = Buffer::with_capacity(sealed_size(data.len() as u64) as usize);
+        cipher.seal(*next, *attempt, &data, |bytes| {
+            crc64.update(bytes);
+            sealed.extend_from_slice(bytes);
+        });
+        next.1 += data.len().div_ceil(PLAIN_BLOCK_BYTES) as u32;
+        sealed.into_bytes()
+    }
+
+    fn finish(self) -> Digests {
+        Digests {
+            sealed_crc64: self.sealer.map(|it| it.crc64.finish().crc()),
+            ..self.hasher.finish()
+        }
+    }
 }
 
 /// The target of a put that creates an object.
@@ -70,7 +118,7 @@ pub struct ObjectTarget(PutOptions);
 
 /// The target of a put that adds a part to an upload.
 #[derive(Debug)]
-pub struct PartTarget(Option<Algorithm>);
+pub struct PartTarget(Upload);
 
 impl Files {
     /// Begins to put an object. Refuses whatever can be refused before the body is read.
@@ -78,76 +126,101 @@ impl Files {
         &self,
         access: &Access,
         name: Name,
-        options: PutOptions,
+        mut options: PutOptions,
         mut body: Body,
     ) -> Result<Put<ObjectTarget>, Error> {
-        let common =
-            self.common(access, name, PieceId { blob: self.shared.cluster.new_blob()?, part: 1 });
-        self.request(access, &common.needs)?
-            .check(|state| state.check_put(&common.name, &options))
-            .await?;
+        let rights = self.rights_to_put(&name, &options.properties)?;
+        let check = |state: &_| {
+            let history = synod_files_rules::State::check_put(state, &name, &options)?;
+            Ok((history.settings(), history.growth(body.size)))
+        };
+        let (settings, growth) = self.request(access, &rights)?.check(check).await?;
+        if settings.quota_bytes.is_some() {
+            usage::check_quota(&self.shared, name.bucket(), growth).await?;
+        }
+        let (envelope, cipher) = self.new_envelope(&options.encryption, settings).await?.unzip();
+        options.properties.envelope = envelope;
         body.algorithms.extend(options.checksum);
-        let is_inline = body.size <= INLINE_BYTES_MAX as u64;
+        let (id, is_inline) = (
+            PieceId { blob: self.shared.cluster.new_blob()?, part: 1 },
+            body.size <= INLINE_BYTES_MAX as u64,
+        );
+        let common =
+            Common { files: self.clone(), access: access.clone(), rights, name, id, cipher };
         Put::begin(common, ObjectTarget(options), body, is_inline).await
     }
 
-    /// Begins to put a part of an upload, likewise.
+    /// Begins to put a part of an upload, likewise. `key` is the customer's key that the request has brought.
     pub async fn begin_part(
         &self,
         access: &Access,
         name: Name,
-        (upload, part): (Blob, u16),
+        (blob, part): (Blob, u16),
         mut body: Body,
+        key: Option<&Key>,
     ) -> Result<Put<PartTarget>, Error> {
-        let common = self.common(access, name, PieceId { blob: upload, part });
-        let request = self.request(access, &common.needs)?;
-        let upload = request.check(|state| state.check_part(&common.name, common.id)).await?;
-        let algorithm = upload.checksum.map(|(algorithm, _)| algorithm);
-        body.algorithms.extend(algorithm);
-        Put::begin(common, PartTarget(algorithm), body, false).await
+        let (id, rights) = (PieceId { blob, part }, vec![Action::PUT_OBJECT.on(&name)]);
+        let upload =
+            self.request(access, &rights)?.check(|state| state.check_part(&name, id)).await?;
+        let replaced = self.shared.cluster.state()?.piece(id)?.map_or(0, |it| it.digests.size);
+        usage::check_quota(&self.shared, name.bucket(), body.size.saturating_sub(replaced)).await?;
+        body.algorithms.extend(upload.checksum.map(|(algorithm, _)| algorithm));
+        let cipher = self.cipher(access, upload.properties.envelope.as_ref(), key)?;
+        let common =
+            Common { files: self.clone(), access: access.clone(), rights, name, id, cipher };
+        Put::begin(common, PartTarget(upload), body, false).await
     }
 
-    /// Begins a piece of a stream, of at most `size` bytes.
+    /// Begins a piece that its caller commits.
     pub(crate) async fn begin_piece(
         &self,
         access: &Access,
-        name: Name,
-        id: PieceId,
-        size: u64,
+        (name, id): (&Name, PieceId),
+        (body, is_inline): (Body, bool),
+        cipher: Option<Cipher>,
     ) -> Result<Put<()>, Error> {
-        let is_inline = id.part == 1 && size <= INLINE_BYTES_MAX as u64;
-        Put::begin(
-            self.common(access, name, id),
-            (),
-            Body { size, algorithms: Vec::new() },
-            is_inline,
-        )
-        .await
-    }
-
-    fn common(&self, access: &Access, name: Name, id: PieceId) -> Common {
-        Common { files: self.clone(), access: access.clone(), needs: [writing(&name)], name, id }
+        let (rights, name) = (vec![Action::PUT_OBJECT.on(name)], name.clone());
+        let common =
+            Common { files: self.clone(), access: access.clone(), rights, name, id, cipher };
+        Put::begin(common, (), body, is_inline).await
     }
 }
 
 impl<T> Put<T> {
     async fn begin(common: Common, target: T, body: Body, is_inline: bool) -> Result<Self, Error> {
-        if body.size > PIECE_BYTES_MAX {
+        let shared = &common.files.shared;
+        // A restore has the stored bytes of an encrypted piece.
+        let is_of_node = *common.access.caller() == synod_auth::Caller::Node;
+        if body.size > if is_of_node { sealed_size(PIECE_BYTES_MAX) } else { PIECE_BYTES_MAX } {
             return Err(Refusal::TooLarge.into());
         }
-        let shared = &common.files.shared;
-        let sender = if is_inline {
+        let (sender, chunk_bytes) = if is_inline {
             check_space(shared).await?;
-            None
+            (None, usize::MAX)
         } else {
             let slot = choose_slot(shared).await?;
             let piece_bytes =
                 shared.options.pacer.piece_bytes(shared.cluster.group()?, CHUNK_BYTES_MAX);
             let (chunk_bytes, buffer) = shared.memory.begin_upload(body.size, piece_bytes).await?;
-            Some((ChunkSender::begin(shared, common.id, slot, chunk_bytes).await?, buffer))
+            let sender = ChunkSender::begin(shared, common.id, slot, chunk_bytes).await?;
+            let block_bytes = if common.cipher.is_some() { PLAIN_BLOCK_BYTES } else { BLOCK_BYTES };
+            (Some((sender, buffer)), chunk_bytes / BLOCK_BYTES * block_bytes)
         };
-        let hasher = Some(Hasher::new(body.algorithms));
-        Ok(Self { common, target, rest: body.size, buffer: Buffer::default(), hasher, sender })
+        let sealer = |cipher| {
+            let crc64 = ChecksumHasher::new(Algorithm::Crc64Nvme);
+            Ok::<_, Error>(Sealer { cipher, next: (common.id.part, 0), attempt: draw()?, crc64 })
+        };
+        let sealer = common.cipher.clone().map(sealer).transpose()?;
+        let encoder = Some(Encoder { hasher: Hasher::new(body.algorithms), sealer });
+        Ok(Self {
+            common,
+            target,
+            rest: body.size,
+            buffer: Buffer::default(),
+            encoder,
+            chunk_bytes,
+            sender,
+        })
     }
 
     /// Takes the next bytes. Waits while the stores are behind, and fails once the caller's right is withdrawn.
@@ -155,8 +228,7 @@ impl<T> Put<T> {
         if bytes.len() as u64 > self.rest {
             return Err(Refusal::SizeMismatch.into());
         }
-        let chunk_bytes =
-            self.sender.as_ref().map_or(usize::MAX, |(sender, _)| sender.chunk_bytes());
+        let chunk_bytes = self.chunk_bytes;
         while !bytes.is_empty() {
             if self.buffer.is_empty() {
                 self.buffer = Buffer::with_capacity(
@@ -179,7 +251,7 @@ impl<T> Put<T> {
     }
 
     /// Ends the body before its size is reached.
-    pub(crate) async fn finish_early(mut self) -> Result<Written<T>, Error> {
+    pub async fn finish_early(mut self) -> Result<Written<T>, Error> {
         // The memory of a chunk on its way is counted by its length.
         if self.buffer.len() < self.buffer.capacity() / 2 {
             let mut fitting = Buffer::with_capacity(self.buffer.len());
@@ -197,15 +269,14 @@ impl<T> Put<T> {
         if self.sender.is_some() && !self.buffer.is_empty() {
             self.send_buffer().await?;
         }
-        let Self { common, target, buffer, hasher, sender, .. } = self;
-        let mut hasher = hasher.ok_or_else(interrupted)?;
-        hasher.update(&buffer);
-        let digests = hasher.finish();
+        let Self { common, target, buffer, encoder, sender, .. } = self;
+        let mut encoder = encoder.ok_or_else(interrupted)?;
+        let (inline, digests) = (encoder.encode(buffer.into_bytes()), encoder.finish());
         let Some((sender, _)) = sender else {
             return Ok(Written {
                 common,
                 target,
-                content: Content::Inline(buffer.into_bytes(), digests),
+                content: Content::Inline(inline, digests),
                 _writer: None,
             });
         };
@@ -215,27 +286,27 @@ impl<T> Put<T> {
     }
 
     async fn send_buffer(&mut self) -> Result<(), Error> {
-        let Common { files, access, needs, .. } = &self.common;
-        files.request(access, needs)?.require_rights().await?;
-        let (hasher, data) = (
-            self.hasher.take().ok_or_else(interrupted)?,
+        let Common { files, access, rights, .. } = &self.common;
+        files.require(access, rights).await?;
+        let (encoder, data) = (
+            self.encoder.take().ok_or_else(interrupted)?,
             std::mem::take(&mut self.buffer).into_bytes(),
         );
-        let (hasher, blocks) = if data.len() <= HASHED_IN_PLACE_BYTES_MAX {
-            hashed(hasher, data)
+        let (encoder, blocks) = if data.len() <= HASHED_IN_PLACE_BYTES_MAX {
+            encoded(encoder, data)
         } else {
             let _thread = files.shared.memory.hashing.take(1).await;
-            blocking(move || Ok::<_, Error>(hashed(hasher, data))).await?
+            blocking(move || Ok::<_, Error>(encoded(encoder, data))).await?
         };
         self.sender.as_mut().expect("inline bytes are not sent").0.send(blocks).await?;
-        self.hasher = Some(hasher);
+        self.encoder = Some(encoder);
         Ok(())
     }
 }
 
-fn hashed(mut hasher: Hasher, data: Bytes) -> (Hasher, Blocks) {
-    hasher.update(&data);
-    (hasher, Blocks::of(data))
+fn encoded(mut encoder: Encoder, data: Bytes) -> (Encoder, Blocks) {
+    let blocks = Blocks::of(encoder.encode(data));
+    (encoder, blocks)
 }
 
 fn interrupted() -> Error {
@@ -248,32 +319,44 @@ impl<T> Written<T> {
     pub fn digests(&self) -> &Digests {
         self.content.digests()
     }
+
+    /// Replaces the MD5, which the protocol has verified, by what the ETag shows.
+    fn with_shown_md5(mut self) -> Self {
+        let (Content::Inline(_, digests) | Content::Piece(Piece { digests, .. })) =
+            &mut self.content;
+        digests.md5 =
+            self.common.cipher.as_ref().map_or(digests.md5, |it| it.shown_md5(digests.md5));
+        self
+    }
 }
 
 impl Written<ObjectTarget> {
     /// Makes the object visible, if its conditions hold now.
     pub async fn commit(self) -> Result<Object, Error> {
-        let Common { files, access, needs, name, id } = &self.common;
+        let Self {
+            common: Common { files, access, rights, name, id, .. }, target, content, ..
+        } = &self.with_shown_md5();
         let _turn = files.shared.key_locks.take_turn(name).await;
-        let request = files.request(access, needs)?;
-        request
-            .write(|state, now| state.put(name, &self.target.0, (id.blob, &self.content), now))
+        files
+            .request(access, rights)?
+            .write(|state, now| state.put(name, &target.0, (id.blob, content), now))
             .await
     }
 }
 
 impl Written<PartTarget> {
-    /// The algorithm that the upload was created with. [`Written::digests`] has its checksum.
+    /// The upload. [`Written::digests`] has the checksum that it was created with.
     #[must_use]
-    pub fn upload_algorithm(&self) -> Option<Algorithm> {
-        self.target.0
+    pub fn upload(&self) -> &Upload {
+        &self.target.0
     }
 
     /// Adds the part to its upload, or replaces the one with its number.
     pub async fn commit(self) -> Result<Piece, Error> {
-        let Common { files, access, needs, name, id } = &self.common;
-        let Content::Piece(piece) = &self.content else { unreachable!("a part is never inline") };
-        files.request(access, needs)?.write(|state, _| state.put_part(name, *id, piece)).await?;
+        let Self { common: Common { files, access, rights, name, id, .. }, content, .. } =
+            &self.with_shown_md5();
+        let Content::Piece(piece) = content else { unreachable!("a part is never inline") };
+        files.request(access, rights)?.write(|state, _| state.put_part(name, *id, piece)).await?;
         Ok(piece.clone())
     }
 }

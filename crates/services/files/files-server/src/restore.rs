@@ -1,12 +1,11 @@
-//! Writes the buckets, objects and definitions of a backup, with ordinary puts and uploads.
+//! Writes the buckets, objects and definitions of a backup. Encrypted bytes stay as they are.
 //!
 //! # Invariants
-//! - No object is replaced.
+//! - No version is replaced.
 //! - The restore of a whole backup is pending before it writes anything.
 //! - The recorded position is behind a record only once that one and all before it were dealt with.
 
 use crate::cluster::confirm;
-use crate::files::writing;
 use crate::limits::{
     RESTORE_BUFFERED_BYTES_MAX, RESTORE_CHECKPOINT_BYTES, RESTORE_CHECKPOINT_RECORDS,
     RESTORE_PUTS_MAX,
@@ -14,16 +13,14 @@ use crate::limits::{
 use crate::{Body, Error, Files, Put};
 use bytes::{Bytes, BytesMut};
 use synod_access::{Access, Failure};
-use synod_auth::Need;
 use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_files_rules::{
-    Blob, CompletedPart, Completion, Conditions, Name, Object, Original, Progress, PutOptions,
-    Refusal, Saved,
+    Action, Content, Digests, Name, Object, Piece, PieceId, Progress, Refusal, Saved, State,
 };
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 
-/// What a restore reads: records in ascending order of their keys, each object followed by its bytes.
+/// What a restore reads: records in ascending order of their keys, each object followed by its stored bytes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RestoreItem {
     /// The key and value of a [`Saved`].
@@ -50,6 +47,8 @@ pub struct Restore {
     /// The backup and its progress at the start, if that is recorded.
     tracked: Option<(u64, Progress)>,
     position: Bytes,
+    /// The name of the last record, if that was an old version or a delete marker, and whether it was a head.
+    last_versioned: Option<(Name, bool)>,
     /// The puts of small objects. Each returns the size of its object, unless it was skipped.
     puts: JoinSet<Result<Option<u64>, Error>>,
     restored: Restored,
@@ -72,13 +71,21 @@ struct Source<'a> {
 impl Files {
     /// Begins or continues a restore. With the id of a backup, the cluster records its progress, and what clients have deleted
     /// since it first began stays deleted, and the restore is pending until [`Files::end_restore`]. Without one, every absent
-    /// object is created. For administrators.
+    /// object is created. The node must have the master keys with the ids `master_keys`. For administrators.
     pub async fn begin_restore(
         &self,
         access: &Access,
         backup: Option<u64>,
+        master_keys: &[u64],
     ) -> Result<Restore, Error> {
         access.require_root().await?;
+        if let Some(id) = master_keys.iter().find(|id| !self.shared.options.master_keys.has(**id)) {
+            return Err(Refusal::OtherMasterKey(*id).into());
+        }
+        if !master_keys.is_empty() {
+            self.shared.cluster.require_version_4()?;
+            self.master_key().await?;
+        }
         let target = Target { files: self.clone(), access: access.clone() };
         let mut tracked = None;
         if let Some(backup) = backup {
@@ -98,6 +105,7 @@ impl Files {
             target,
             tracked,
             position,
+            last_versioned: None,
             puts: JoinSet::new(),
             restored: Restored::default(),
         })
@@ -168,23 +176,34 @@ impl Restore {
             }
             None => true,
         };
+        if saved.needs_version_4() {
+            self.target.files.shared.cluster.require_version_4()?;
+        }
+        let root = [Action::ROOT.anywhere()];
         let (name, object) = match saved {
             Saved::Object(name, object) => (name, object),
-            Saved::Bucket(bucket, cors) if is_wanted => {
-                let request = self.target.files.request(&self.target.access, &[Need::Root])?;
-                request
-                    .write(|state, now| state.restore_bucket(&bucket, cors.as_ref(), now))
-                    .await?;
+            Saved::Bucket(bucket, documents) if is_wanted => {
+                let request = self.target.files.request(&self.target.access, &root)?;
+                request.write(|state, now| state.restore_bucket(&bucket, &documents, now)).await?;
                 return Ok(0);
             }
             Saved::Definition(definition) if is_wanted => {
-                let request = self.target.files.request(&self.target.access, &[Need::Root])?;
+                let request = self.target.files.request(&self.target.access, &root)?;
                 request.write(|state, _| state.restore_definition(&definition)).await?;
                 return Ok(0);
             }
             Saved::Bucket(..) | Saved::Definition(_) => return Ok(0),
         };
-        let size = object.size;
+        let size = object.stored_size();
+        if object.version.is_marker || object.version.replaced_ms.is_some() {
+            // An old version needs its head in place: an object, which came before all versions, or the marker just before it.
+            let (last, is_head) =
+                (self.last_versioned.take(), object.version.replaced_ms.is_none());
+            if last.is_none_or(|(last, was_head)| was_head && last == name) {
+                self.wait_for_puts(0).await?;
+            }
+            self.last_versioned = Some((name.clone(), is_head));
+        }
         let mut source = Source { items: Some(items), buffer: Bytes::new(), rest: size };
         if !is_wanted {
             self.count(None);
@@ -227,90 +246,80 @@ impl Restore {
 
 impl Target {
     async fn record_position(&self, backup: u64, position: &Bytes) -> Result<(), Error> {
-        let request = self.files.request(&self.access, &[Need::Root])?;
-        request.write(|state, _| state.advance_restore(backup, position)).await
+        self.files
+            .request(&self.access, &[Action::ROOT.anywhere()])?
+            .write(|state, _| state.advance_restore(backup, position))
+            .await
     }
 
-    /// Creates an object and returns its size; `None` if it exists, or if its bucket was deleted.
+    /// Creates a version and returns its size; `None` if it exists, or if its bucket was deleted.
     async fn create(
         &self,
         name: Name,
         object: Object,
         source: &mut Source<'_>,
     ) -> Result<Option<u64>, Error> {
-        let Object { modified_ms, crc64, .. } = object;
-        let options = PutOptions {
-            headers: object.headers.clone(),
-            conditions: Conditions::absent(),
-            checksum: None,
-            original: Some(Original { modified_ms, crc64, checksum: object.checksum.clone() }),
-        };
-        let created = match object.etag.parts {
-            0 => self.put(name, options, source).await,
-            _ => self.upload(&name, &object, options, source).await,
-        };
-        match created {
-            Err(Error::Refused(Refusal::PreconditionFailed | Refusal::NoSuchBucket)) => Ok(None),
-            created => created.map(|object| Some(object.size)),
+        match self.write(&name, &object, source).await {
+            Err(Error::Refused(Refusal::NoSuchBucket)) => Ok(None),
+            created => Ok(created?.then_some(object.size)),
         }
     }
 
-    async fn put(
-        &self,
-        name: Name,
-        options: PutOptions,
-        source: &mut Source<'_>,
-    ) -> Result<Object, Error> {
-        let size = source.rest;
-        let mut put = self.files.begin_put(&self.access, name, options, body(size)).await?;
-        source.copy_to(&mut put, size).await?;
-        put.finish().await?.commit().await
-    }
-
-    /// Uploads the same parts again, which gives the same ETag.
-    async fn upload(
+    async fn write(
         &self,
         name: &Name,
         object: &Object,
-        options: PutOptions,
         source: &mut Source<'_>,
-    ) -> Result<Object, Error> {
-        let (Self { files, access }, needs) = (self, [writing(name)]);
-        files.request(access, &needs)?.check(|state| state.check_put(name, &options)).await?;
-        let checksum = object.checksum.as_ref().map(|(it, kind)| (it.algorithm, *kind));
-        let PutOptions { headers, conditions, original, .. } = options;
-        let upload = files.create_upload(access, name, headers, checksum).await?;
-        let completing = async {
-            let parts = self.put_parts(name, upload, object, source).await?;
-            let completion = Completion { parts, conditions, original, ..Completion::default() };
-            files.complete_upload(access, name, upload, &completion).await
+    ) -> Result<bool, Error> {
+        let (Self { files, access }, root) = (self, [Action::ROOT.anywhere()]);
+        let (request, now) = (files.request(access, &root)?, files.shared.cluster.now().await?);
+        let has_place = |state: &State| {
+            Ok(state.place_of(name, object.version, now)?.ok_or(Refusal::AlreadyExists)?)
         };
-        let completed = completing.await;
-        if completed.is_err() {
-            // If this fails too, the upload stays until an operator aborts it.
-            let _ = files.abort_upload(access, name, upload).await;
+        match request.check(has_place).await {
+            Err(Error::Refused(Refusal::AlreadyExists)) => return Ok(false),
+            checked => drop(checked?),
         }
-        completed
+        // No policy keeps the bytes from a restore.
+        let (node, blob, is_inline) =
+            (access.as_node(), files.shared.cluster.new_blob()?, object.runs.is_empty());
+        let pieces = object.pieces().map(|(id, bytes)| (id.part, bytes.end - bytes.start));
+        let (mut contents, mut written) = (Vec::new(), Vec::new());
+        for (part, size) in pieces.chain(is_inline.then_some((1, object.size))).collect::<Vec<_>>()
+        {
+            let is_sealed = object.properties.envelope.is_some();
+            let algorithms =
+                object.checksum.iter().filter(|_| !is_sealed).map(|(it, _)| it.algorithm).collect();
+            let body = Body { size: object.stored_size_of(size), algorithms };
+            let mut put = files
+                .begin_piece(&node, (name, PieceId { blob, part }), (body, is_inline), None)
+                .await?;
+            source.copy_to(&mut put, object.stored_size_of(size)).await?;
+            let piece = put.finish().await?;
+            contents.push(if is_sealed {
+                sealed(piece.content.clone(), size)
+            } else {
+                piece.content.clone()
+            });
+            // It keeps the chunks until they are committed.
+            written.push(piece);
+        }
+        request
+            .write(|state, now| state.restore_version(name, object, (blob, &contents), now))
+            .await
     }
+}
 
-    async fn put_parts(
-        &self,
-        name: &Name,
-        upload: Blob,
-        object: &Object,
-        source: &mut Source<'_>,
-    ) -> Result<Vec<CompletedPart>, Error> {
-        let (Self { files, access }, mut parts) = (self, Vec::new());
-        for (id, bytes) in object.pieces() {
-            let size = bytes.end - bytes.start;
-            let mut put =
-                files.begin_part(access, name.clone(), (upload, id.part), body(size)).await?;
-            source.copy_to(&mut put, size).await?;
-            let etag = put.finish().await?.commit().await?.etag().to_string();
-            parts.push(CompletedPart { number: id.part, etag, checksums: Vec::new() });
-        }
-        Ok(parts)
-    }
+/// Describes encrypted bytes that were written as they are. The hashes of the plain ones are not known.
+fn sealed(mut content: Content, size: u64) -> Content {
+    let (Content::Inline(_, digests) | Content::Piece(Piece { digests, .. })) = &mut content;
+    *digests = Digests {
+        size,
+        md5: digests.md5,
+        checksums: Vec::new(),
+        sealed_crc64: Some(digests.crc64()),
+    };
+    content
 }
 
 impl Source<'_> {
@@ -346,10 +355,6 @@ impl Source<'_> {
         }
         Ok(Source { items: None, buffer: buffer.freeze(), rest })
     }
-}
-
-fn body(size: u64) -> Body {
-    Body { size, algorithms: Vec::new() }
 }
 
 fn malformed() -> Error {

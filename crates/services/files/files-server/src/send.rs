@@ -102,10 +102,6 @@ impl ChunkSender {
         })
     }
 
-    pub(crate) fn chunk_bytes(&self) -> usize {
-        self.chunk_bytes
-    }
-
     pub(crate) async fn send(&mut self, blocks: Blocks) -> Result<(), Error> {
         self.wait_until_at_most(SENDING_CHUNKS_MAX - 1).await?;
         let turn = self.shared.turn(blocks.data.len()).await?;

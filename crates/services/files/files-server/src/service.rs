@@ -1,13 +1,12 @@
 //! Starts and stops a node's work on files.
 
-use crate::Files;
 use crate::cluster::Cluster;
-use crate::limits::{KEEP_DELETED_DEFAULT, STREAM_PIECE_BYTES};
+use crate::limits::{KEEP_DELETED_DEFAULT, RETENTION_MAX_DEFAULT, STREAM_PIECE_BYTES};
 use crate::memory::Memory;
 use crate::shared::Shared;
 use crate::store::Store;
 use crate::stores::{Stores, serve};
-use crate::{collect, repair};
+use crate::{Files, MasterKeys, collect, expire, master_keys, repair, usage};
 use futures::FutureExt;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
@@ -32,6 +31,10 @@ pub struct FilesOptions {
     pub reserve_bytes: Option<u64>,
     /// How long a deleted object stays readable for downloads that have begun. The leader's setting counts.
     pub keep_deleted: Duration,
+    /// How far from now a retention of object lock may end.
+    pub retention_max: Duration,
+    /// The keys of objects that the cluster encrypts; none by default.
+    pub master_keys: MasterKeys,
     /// [`STREAM_PIECE_BYTES`], except in tests.
     pub stream_piece_bytes: u64,
     /// The node's pacer, which lets chunks wait for the small writes of keys.
@@ -46,6 +49,8 @@ impl FilesOptions {
             directory,
             reserve_bytes: None,
             keep_deleted: KEEP_DELETED_DEFAULT,
+            retention_max: RETENTION_MAX_DEFAULT,
+            master_keys: MasterKeys::default(),
             stream_piece_bytes: STREAM_PIECE_BYTES,
             pacer: Pacer::default(),
         }
@@ -86,6 +91,8 @@ impl FilesService {
             memory: Memory::new(
                 &access_control.as_node(Context::new(GroupId::META)).environment().memory,
             ),
+            tally: usage::LastTally::default(),
+            expired: 0.into(),
             is_stopping: watch::Sender::new(false),
         });
         let mut service =
@@ -95,6 +102,9 @@ impl FilesService {
         service.spawn("verifies chunks", repair::scrub(Arc::clone(&shared)));
         service.spawn("watches segments", repair::watch_segments(Arc::clone(&shared)));
         service.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
+        service.spawn("saves the sizes of buckets", usage::keep_saved(Arc::clone(&shared)));
+        service.spawn("watches the master key", master_keys::watch(Arc::clone(&shared)));
+        service.spawn("applies lifecycle rules", expire::expire(Arc::clone(&shared)));
         service.spawn("deletes pieces", collect::collect(shared));
         Ok(service)
     }

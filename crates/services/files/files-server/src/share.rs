@@ -1,10 +1,10 @@
 //! The share of files in a commit over several groups.
 
-use crate::files::{reading, writing};
+use crate::files::renaming;
 use crate::{Error, Files};
 use synod_access::{Access, Share};
 use synod_auth::Need;
-use synod_files_rules::FileChange;
+use synod_files_rules::{Action, FileChange};
 use synod_mvcc::Part;
 
 impl Files {
@@ -20,37 +20,30 @@ impl Files {
         let client = self.shared.cluster.client(access).map_err(|error| (0, error))?;
         let (mut whole, mut all_needs) = (Part::default(), Vec::new());
         for (at, change) in changes.iter().enumerate() {
-            let needs = needs_of(change);
-            let part = self.part(access, &needs, change).await.map_err(|error| (at, error))?;
+            let (part, needs) = self.part(access, change).await.map_err(|error| (at, error))?;
             whole.preconditions.extend(part.preconditions);
             whole.writes.extend(part.writes);
             all_needs.extend(needs);
         }
+        // A public bucket may need nothing, but commits are for users.
+        all_needs.push(Need::Login);
         Ok(Share { part: whole, needs: Some(all_needs), ..Share::of(client) })
     }
 
-    async fn part(
-        &self,
-        access: &Access,
-        needs: &[Need],
-        change: &FileChange,
-    ) -> Result<Part, Error> {
-        let now = self.shared.cluster.now().await?;
-        self.request(access, needs)?.check(|state| state.part(change, now)).await
+    /// The part of a change, and what the caller's roles must meet when it is applied.
+    async fn part(&self, access: &Access, change: &FileChange) -> Result<(Part, Vec<Need>), Error> {
+        let rights = match change {
+            FileChange::Rename { from, to } => renaming(from, to),
+            FileChange::Delete(name) => vec![Action::DELETE_OBJECT.on(name)],
+        };
+        let (request, now) = (self.request(access, &rights)?, self.shared.cluster.now().await?);
+        let (part, entry) = request.check(|state| state.part(change, now)).await?;
+        Ok((part, request.admit(&[entry]).await?.needs))
     }
 
     /// How many keys of the group of files open commits hold, as far as this node knows.
     #[must_use]
     pub fn intents(&self) -> u64 {
         self.shared.cluster.state().map_or(0, |state| state.0.intents())
-    }
-}
-
-fn needs_of(change: &FileChange) -> Vec<Need> {
-    match change {
-        FileChange::Rename { from, to } => {
-            vec![reading(from.bucket(), from.key()), writing(from), writing(to)]
-        }
-        FileChange::Delete(name) => vec![writing(name)],
     }
 }

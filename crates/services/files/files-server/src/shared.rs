@@ -7,8 +7,10 @@ use crate::memory::Memory;
 use crate::repair::Backlog;
 use crate::store::Store;
 use crate::stores::Stores;
+use crate::usage::LastTally;
 use crate::writers::Writers;
 use crate::{Error, FilesOptions};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_pacer::Turn;
 use tokio::runtime::Handle;
@@ -26,6 +28,9 @@ pub(crate) struct Shared {
     pub(crate) writers: Writers,
     pub(crate) key_locks: KeyLocks,
     pub(crate) memory: Memory,
+    pub(crate) tally: LastTally,
+    /// The number of versions and uploads that lifecycle rules have expired through this node.
+    pub(crate) expired: AtomicU64,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 

@@ -138,6 +138,12 @@ impl Files {
         own_status(&self.shared)
     }
 
+    /// The number of versions and uploads that lifecycle rules have expired through this node since it started.
+    #[must_use]
+    pub fn expired(&self) -> u64 {
+        self.shared.expired.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Whether this node's store has all its chunks. One that cannot tell yet has examined no rows.
     pub async fn own_facts(&self) -> StoreFacts {
         let facts = tokio::time::timeout(FACTS_TIMEOUT, store_facts(&self.shared)).await;

@@ -1,34 +1,47 @@
-//! Stores a file whose length is not known before its end.
+//! Stores a file, or an append to one, whose length is not known before its end.
 //!
 //! # Invariants
-//! One entry makes the file and all its pieces visible. Until then their writers keep the chunks, so a stream that breaks off
-//! leaves no record.
+//! One entry makes all its pieces visible. Until then their writers keep the chunks, so a stream that breaks off leaves no record.
 
-use crate::files::writing;
 use crate::limits::{INLINE_BYTES_MAX, PARTS_MAX};
 use crate::put::{Put, Written};
-use crate::tree::{needs_of, reach};
-use crate::{Error, Files};
+use crate::tree::reach;
+use crate::{Body, Error, Files, OpenObject, usage};
 use bytes::Bytes;
 use synod_access::Access;
-use synod_auth::Need;
-use synod_files_rules::{Blob, Content, Decision, Hasher, NewFile, Object, PieceId, Refusal};
+use synod_files_rules::{
+    Action, Cipher, Content, Decision, Encryption, Envelope, Hasher, Name, NewFile, Object,
+    PieceId, Refusal, State,
+};
+
+/// How often a stream checks the quota of its bucket, in bytes.
+const QUOTA_CHECK_BYTES: u64 = 4 << 20;
 
 /// A file that takes its bytes. After an error it must be dropped.
 #[derive(Debug)]
 pub struct FileStream {
     files: Files,
     access: Access,
-    file: NewFile,
-    blob: Blob,
+    name: Name,
+    target: Target,
+    cipher: Option<Cipher>,
+    /// The next piece.
+    next: PieceId,
     /// All bytes, while they are few enough to be stored with the metadata.
     head: Option<Vec<u8>>,
     current: Option<Put<()>>,
     written: Vec<Written<()>>,
+    /// The number of the client's bytes so far.
+    size: u64,
+    /// The size of the file that it replaces.
+    freed_bytes: u64,
 }
 
-fn needs(file: &NewFile) -> [Need; 1] {
-    [file.path.name().map_or_else(|_| reach(&file.path), |name| writing(&name))]
+#[derive(Debug)]
+enum Target {
+    New(NewFile, Option<Envelope>),
+    /// The file as it was at the start, and its bytes if they have yet to be copied.
+    Append(Box<Object>, Option<Box<OpenObject>>),
 }
 
 impl Files {
@@ -39,33 +52,110 @@ impl Files {
         access: &Access,
         mut file: NewFile,
     ) -> Result<FileStream, Error> {
-        let (blob, needs) = (self.shared.cluster.new_blob()?, needs(&file));
-        let state = self.request(access, &needs)?.confirmed_state().await?;
+        let rights = [file
+            .path
+            .name()
+            .map_or_else(|_| reach(&file.path), |name| Action::PUT_OBJECT.on(&name))];
+        let (request, blob) = (self.request(access, &rights)?, self.shared.cluster.new_blob()?);
+        let state = request.confirmed_state().await?;
         if file.within.is_none() {
             file.within = state.explicit_parent(&file.path)?;
         }
         let empty = [Content::Inline(Bytes::new(), Hasher::new([]).finish())];
         if let Decision::Propose(entry, _) =
-            state.create_file(&file, (blob, &empty), self.shared.cluster.now().await?)?
+            state.create_file(&file, (blob, &empty), None, self.shared.cluster.now().await?)?
         {
-            self.request(access, &needs_of(&entry, &needs))?.require_rights().await?;
+            self.require(access, &entry.rights_to_changes(false)).await?;
         }
-        let (files, access) = (self.clone(), access.clone());
-        Ok(FileStream {
+        let name = file.path.name()?;
+        let history = state.history(&name).ok();
+        let settings = history.as_ref().map(|it| it.settings()).unwrap_or_default();
+        let freed_bytes = history.map_or(0, |it| u64::MAX - it.growth(u64::MAX));
+        let (envelope, cipher) = self.new_envelope(&Encryption::Default, settings).await?.unzip();
+        let stream = self.stream(
+            access,
+            name,
+            Target::New(file, envelope),
+            cipher,
+            PieceId { blob, part: 1 },
+        );
+        Ok(FileStream { freed_bytes, ..stream })
+    }
+
+    /// Begins an append, whose bytes become visible all at once. Refuses whatever can be refused before they are read.
+    pub async fn append(&self, access: &Access, name: Name) -> Result<FileStream, Error> {
+        let (cluster, rights) = (&self.shared.cluster, vec![Action::PUT_OBJECT.on(&name)]);
+        let (request, now) = (self.request(access, &rights)?, cluster.now().await?);
+        request.confirmed_state().await?;
+        let (object, state) =
+            request.check(|state| Ok((state.appendable(&name, now)?, State::clone(state)))).await?;
+        let cipher = self.cipher(access, object.properties.envelope.as_ref(), None)?;
+        // Older releases could not restore a file with small pieces.
+        let (next, copied) = if object.is_copied_by_append() || cluster.require_version_4().is_err()
+        {
+            let open =
+                OpenObject::new(self, (access, rights), name.clone(), object.clone(), &state)?;
+            (PieceId { blob: cluster.new_blob()?, part: 1 }, Some(Box::new(open)))
+        } else {
+            (PieceId { blob: object.blob, part: object.last_part().saturating_add(1) }, None)
+        };
+        Ok(self.stream(access, name, Target::Append(Box::new(object), copied), cipher, next))
+    }
+
+    fn stream(
+        &self,
+        access: &Access,
+        name: Name,
+        target: Target,
+        cipher: Option<Cipher>,
+        next: PieceId,
+    ) -> FileStream {
+        let (files, access, head) = (self.clone(), access.clone(), (next.part == 1).then(Vec::new));
+        let (current, written) = (None, Vec::new());
+        FileStream {
             files,
             access,
-            file,
-            blob,
-            head: Some(Vec::new()),
-            current: None,
-            written: Vec::new(),
-        })
+            name,
+            target,
+            cipher,
+            next,
+            head,
+            current,
+            written,
+            size: 0,
+            freed_bytes: 0,
+        }
     }
 }
 
 impl FileStream {
     /// Takes the next bytes. Waits while the stores are behind, and fails once the caller's right is withdrawn.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        if let Target::Append(_, copied) = &mut self.target
+            && let Some(old) = copied.take()
+        {
+            let mut download = old.read(0..u64::MAX).await?;
+            while let Some(data) = download.next().await? {
+                self.store(&data).await?;
+            }
+        }
+        let before = self.size;
+        self.size += bytes.len() as u64;
+        if self.size.div_ceil(QUOTA_CHECK_BYTES) > before.div_ceil(QUOTA_CHECK_BYTES) {
+            usage::check_quota(
+                &self.files.shared,
+                self.name.bucket(),
+                self.size.saturating_sub(self.freed_bytes),
+            )
+            .await?;
+        }
+        self.store(bytes).await
+    }
+
+    async fn store(&mut self, bytes: &[u8]) -> Result<(), Error> {
         if let Some(head) =
             self.head.as_mut().filter(|it| it.len() + bytes.len() <= INLINE_BYTES_MAX)
         {
@@ -78,7 +168,7 @@ impl FileStream {
             while !bytes.is_empty() {
                 let put = match &mut self.current {
                     Some(put) => put,
-                    None => self.begin_piece(piece_bytes).await?,
+                    None => self.begin_piece(piece_bytes, false).await?,
                 };
                 let taken;
                 (taken, bytes) = bytes
@@ -92,29 +182,37 @@ impl FileStream {
         Ok(())
     }
 
-    async fn begin_piece(&mut self, size: u64) -> Result<&mut Put<()>, Error> {
-        let part = u16::try_from(self.written.len() + 1).ok().filter(|it| *it <= PARTS_MAX);
-        let id = PieceId { blob: self.blob, part: part.ok_or(Refusal::StreamTooLong)? };
-        let put = self.files.begin_piece(&self.access, self.file.path.name()?, id, size).await?;
+    async fn begin_piece(&mut self, size: u64, is_inline: bool) -> Result<&mut Put<()>, Error> {
+        if self.next.part > PARTS_MAX {
+            return Err(Refusal::StreamTooLong.into());
+        }
+        let (piece, body) = ((&self.name, self.next), (Body::of(size), is_inline));
+        let put = self.files.begin_piece(&self.access, piece, body, self.cipher.clone()).await?;
+        self.next.part += 1;
         Ok(self.current.insert(put))
     }
 
-    /// Waits until the bytes are safe, and makes the file visible if its path is still free.
+    /// Waits until the bytes are safe, and makes them visible if the path is still free, or the file still as it was.
     pub async fn commit(mut self) -> Result<Object, Error> {
-        if let Some(head) = self.head.take() {
-            self.begin_piece(head.len() as u64).await?.write(&head).await?;
+        if let (Target::Append(object, _), 0) = (&self.target, self.size) {
+            return Ok((**object).clone());
         }
-        let Self { files, access, file, blob, current, mut written, .. } = self;
+        if let Some(head) = self.head.take() {
+            self.begin_piece(head.len() as u64, true).await?.write(&head).await?;
+        }
+        let Self { files, access, name, target, next, current, mut written, .. } = self;
         if let Some(last) = current {
             written.push(last.finish_early().await?);
         }
         let contents: Vec<Content> = written.iter().map(|it| it.content.clone()).collect();
-        let (name, needs) = (file.path.name()?, needs(&file));
+        let (rights, blob, appended) = ([Action::PUT_OBJECT.on(&name)], next.blob, name.clone());
         let _turn = files.shared.key_locks.take_turn(&name).await;
-        files
-            .change(&access, &needs, move |state, now| {
-                state.create_file(&file, (blob, &contents), now)
-            })
-            .await
+        let decide = move |state: &State, now| match &target {
+            Target::New(file, envelope) => {
+                state.create_file(file, (blob, &contents), *envelope, now)
+            }
+            Target::Append(begun, _) => state.append(&appended, begun, (blob, &contents), now),
+        };
+        files.change(&access, &rights, decide).await
     }
 }

@@ -4,49 +4,33 @@
 //! directory, and its entry the rights to all names that it changes.
 
 use crate::error::CONTENDED;
-use crate::files::reading;
 use crate::limits::{SLOW_TIMEOUT, WAIT_TIMEOUT};
+use crate::rights::{allows, audited};
 use crate::shared::blocking;
 use crate::stores::{self, Request};
 use crate::{Error, Files};
 use std::sync::Arc;
 use synod_access::Access;
-use synod_auth::{FileNeed, Need};
 use synod_consensus::StoreId;
 use synod_files_rules::{
-    Attributes, ChangedName, Children, Decision, Entry, IfExists, Item, Now, Path, Receipt,
-    Refusal, Removal, State, Summary, Unlink,
+    Action, Attributes, Children, Decision, IfExists, Item, Now, Path, Receipt, Refusal, Removal,
+    Right, State, Summary, Unlink,
 };
 use tokio::time::{Instant, timeout};
 
-type Right = fn(&str, &str) -> Need;
-
-fn writing(bucket: &str, key: &str) -> Need {
-    Need::Files(FileNeed::Write { bucket: bucket.to_owned(), key: key.to_owned() })
-}
-
 /// Any right at or below a path.
-pub(crate) fn reach(path: &Path) -> Need {
-    Need::Files(FileNeed::Enter { bucket: path.bucket().to_owned(), key: path.prefix() })
+pub(crate) fn reach(path: &Path) -> Right {
+    below(Action::SEE, path)
 }
 
-/// A right to a path as a file if the caller has it, which covers the directory. Otherwise the right to the directory.
-fn widest(access: &Access, right: Right, path: &Path) -> Need {
-    let of_file = right(path.bucket(), path.key());
-    if access.allows(&of_file) { of_file } else { right(path.bucket(), &path.prefix()) }
+/// A right to a path as a directory.
+pub(crate) fn below(action: Action, path: &Path) -> Right {
+    action.below(path.bucket(), &path.prefix())
 }
 
-/// The needs of a request, and those of its entry beyond them. A request that reads, such as a rename, must be able to read what
-/// it removes.
-pub(crate) fn needs_of(entry: &Entry, of_request: &[Need]) -> Vec<Need> {
-    let mut needs = of_request.to_vec();
-    let reads = needs.iter().any(|it| matches!(it, Need::Files(FileNeed::Read { .. })));
-    for ChangedName { bucket, key, is_removed } in entry.changed_names() {
-        let covers = |need: &Need| matches!(need, Need::Files(FileNeed::Write { bucket: same, key: prefix }) if *same == bucket && key.starts_with(prefix));
-        needs.extend((!of_request.iter().any(covers)).then(|| writing(&bucket, &key)));
-        needs.extend((reads && is_removed).then(|| reading(&bucket, &key)));
-    }
-    needs
+/// A right to a path as a file.
+fn at(action: Action, path: &Path) -> Right {
+    Right { is_prefix: path.key().is_empty(), ..action.below(path.bucket(), path.key()) }
 }
 
 /// What a path names, as far as the caller may see it. The request has confirmed the caller's rights.
@@ -55,7 +39,7 @@ fn visible(
     path: &Path,
     access: &Access,
 ) -> Result<Option<Item>, synod_files_rules::Error> {
-    if access.allows(&reading(path.bucket(), path.key())) {
+    if allows(state, access, &at(Action::GET_OBJECT, path)) {
         state.item(path)
     } else {
         Ok(state.directory(path)?.map(Item::Directory))
@@ -63,11 +47,17 @@ fn visible(
 }
 
 impl Files {
+    /// A right to a path as a file if the caller has it. Otherwise the right to the directory.
+    fn widest(&self, access: &Access, action: Action, path: &Path) -> Right {
+        let of_file = at(action, path);
+        if self.allows(access, &of_file) { of_file } else { below(action, path) }
+    }
+
     /// The file or directory with a path. Any right below a directory is enough to see it.
     pub async fn item(&self, access: &Access, path: &Path) -> Result<Option<Item>, Error> {
-        let need = Some(reading(path.bucket(), path.key())).filter(|it| access.allows(it));
-        let needs = [need.unwrap_or_else(|| reach(path))];
-        Ok(visible(&self.request(access, &needs)?.confirmed_state().await?, path, access)?)
+        let right = Some(at(Action::GET_OBJECT, path)).filter(|it| self.allows(access, it));
+        let rights = [right.unwrap_or_else(|| reach(path))];
+        Ok(visible(&self.request(access, &rights)?.confirmed_state().await?, path, access)?)
     }
 
     /// A page of a directory. A file is listed alone, with an empty name.
@@ -100,8 +90,8 @@ impl Files {
 
     /// What a path names, and the state that has it, for a caller who may read all below it.
     async fn find(&self, access: &Access, path: &Path) -> Result<(State, Item), Error> {
-        let needs = [widest(access, reading, path)];
-        let state = self.request(access, &needs)?.confirmed_state().await?;
+        let rights = [self.widest(access, Action::LIST_BUCKET, path)];
+        let state = self.request(access, &rights)?.confirmed_state().await?;
         let item = visible(&state, path, access)?.ok_or(Refusal::NoSuchKey)?;
         Ok((state, item))
     }
@@ -114,17 +104,16 @@ impl Files {
         reads: bool,
         writes: bool,
     ) -> Result<(), Error> {
-        let key = match self.item(access, path).await?.ok_or(Refusal::NoSuchKey)? {
-            Item::File(_) => path.key().to_owned(),
-            Item::Directory(_) => path.prefix(),
+        let right = match self.item(access, path).await?.ok_or(Refusal::NoSuchKey)? {
+            Item::File(_) => at,
+            Item::Directory(_) => below,
         };
-        let needs = [
-            reads.then(|| reading(path.bucket(), &key)),
-            writes.then(|| writing(path.bucket(), &key)),
-        ];
-        self.request(access, &needs.into_iter().flatten().collect::<Vec<_>>())?
-            .require_rights()
-            .await
+        let actions = [reads.then_some(Action::GET_OBJECT), writes.then_some(Action::PUT_OBJECT)];
+        self.require(
+            access,
+            &actions.into_iter().flatten().map(|it| right(it, path)).collect::<Vec<_>>(),
+        )
+        .await
     }
 
     /// Creates a directory, and its bucket if that is missing. Any right below a directory that exists is enough.
@@ -134,9 +123,11 @@ impl Files {
         path: &Path,
         attributes: Attributes,
     ) -> Result<(), Error> {
-        let (needs, path) = ([reach(path)], path.clone());
-        self.change(access, &needs, move |state, now| state.make_directory(&path, &attributes, now))
-            .await
+        let (rights, path) = ([reach(path)], path.clone());
+        self.change(access, &rights, move |state, now| {
+            state.make_directory(&path, &attributes, now)
+        })
+        .await
     }
 
     /// Changes the attributes that are set.
@@ -146,9 +137,11 @@ impl Files {
         path: &Path,
         attributes: Attributes,
     ) -> Result<(), Error> {
-        let (needs, path) = ([widest(access, writing, path)], path.clone());
-        self.change(access, &needs, move |state, now| state.set_attributes(&path, &attributes, now))
-            .await
+        let (rights, path) = ([self.widest(access, Action::PUT_OBJECT, path)], path.clone());
+        self.change(access, &rights, move |state, now| {
+            state.set_attributes(&path, &attributes, now)
+        })
+        .await
     }
 
     /// Renames a file or directory in one entry. A retry also succeeds if the first attempt's gateway no longer responds.
@@ -159,15 +152,15 @@ impl Files {
         to: &Path,
         if_exists: IfExists,
     ) -> Result<(), Error> {
-        let needs = [
-            widest(access, reading, from),
-            widest(access, writing, from),
-            widest(access, writing, to),
+        let rights = [
+            self.widest(access, Action::GET_OBJECT, from),
+            self.widest(access, Action::DELETE_OBJECT, from),
+            self.widest(access, Action::PUT_OBJECT, to),
         ];
         let (unlink, to) = (self.unlink(access, from, &to.to_string()), to.clone());
         let receipt = unlink.receipt;
         match self
-            .change(access, &needs, move |state, now| {
+            .change(access, &rights, move |state, now| {
                 state.rename_path(&unlink, &to, if_exists, now)
             })
             .await
@@ -186,12 +179,12 @@ impl Files {
         from: Path,
         to: Path,
     ) -> Result<Summary, Error> {
-        let needs = [
-            reading(from.bucket(), &from.prefix()),
-            writing(from.bucket(), &from.prefix()),
-            writing(to.bucket(), &to.prefix()),
+        let rights = [
+            below(Action::GET_OBJECT, &from),
+            below(Action::DELETE_OBJECT, &from),
+            below(Action::PUT_OBJECT, &to),
         ];
-        self.change(access, &needs, move |state, now| state.rename_prefix(&from, &to, now)).await
+        self.change(access, &rights, move |state, now| state.rename_prefix(&from, &to, now)).await
     }
 
     /// Deletes a file or directory, and returns whether it existed. A large directory takes several entries: after an error, a
@@ -202,12 +195,13 @@ impl Files {
         path: &Path,
         is_recursive: bool,
     ) -> Result<bool, Error> {
-        let (needs, unlink) = ([widest(access, writing, path)], self.unlink(access, path, ""));
+        let (rights, unlink) =
+            ([self.widest(access, Action::DELETE_OBJECT, path)], self.unlink(access, path, ""));
         let mut has_begun = false;
         loop {
             let step = unlink.clone();
             match self
-                .change(access, &needs, move |state, now| state.remove(&step, is_recursive, now))
+                .change(access, &rights, move |state, now| state.remove(&step, is_recursive, now))
                 .await?
             {
                 Removal::Partial => has_begun = true,
@@ -225,7 +219,7 @@ impl Files {
             path: path.clone(),
             keeps_parent: path
                 .parent()
-                .is_some_and(|it| access.allows(&writing(it.bucket(), &it.prefix()))),
+                .is_some_and(|it| self.allows(access, &below(Action::PUT_OBJECT, &it))),
             receipt: Receipt::new(&request, self.shared.cluster.own.0),
         }
     }
@@ -249,7 +243,7 @@ impl Files {
     pub(crate) async fn change<T: Send + 'static>(
         &self,
         access: &Access,
-        needs: &[Need],
+        rights: &[Right],
         decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>
         + Send
         + Sync
@@ -257,13 +251,18 @@ impl Files {
     ) -> Result<T, Error> {
         let (decide, deadline) = (Arc::new(decide), Instant::now() + WAIT_TIMEOUT);
         while Instant::now() <= deadline {
-            let state = self.request(access, needs)?.confirmed_state().await?;
+            let state = self.request(access, rights)?.confirmed_state().await?;
             let (decide, now) = (Arc::clone(&decide), self.shared.cluster.now().await?);
-            let (entry, result) = match blocking(move || decide(&state, now)).await? {
+            let decided = blocking(move || decide(&state, now)).await;
+            let (mut entry, result) = match decided.map_err(|error| audited(access, error))? {
                 Decision::Propose(entry, result) => (entry, result),
                 Decision::Done(result) => return Ok(result),
             };
-            if self.request(access, &needs_of(&entry, needs))?.propose_one(entry).await? {
+            // A request that reads, such as a rename, must be able to read what it removes.
+            entry.rights.extend(
+                entry.rights_to_changes(rights.iter().any(|it| it.action == Action::GET_OBJECT)),
+            );
+            if self.request(access, rights)?.propose_one(entry).await? {
                 return Ok(result);
             }
         }

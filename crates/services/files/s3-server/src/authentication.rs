@@ -2,9 +2,10 @@
 
 use crate::PROTOCOL;
 use crate::error::{Code, Error, Result, quoted};
+use crate::form::Fields;
 use crate::head::Head;
 use crate::route::Operation;
-use crate::signature::{Signature, SignatureChain};
+use crate::signature::{PlainSignature, Signature, SignatureChain};
 use http::request::Parts;
 use jiff::Timestamp;
 use std::sync::OnceLock;
@@ -24,11 +25,38 @@ pub(crate) struct Sender {
     pub(crate) chain: Option<SignatureChain>,
 }
 
+enum Proof {
+    OfHead(Signature),
+    Plain(PlainSignature),
+}
+
+impl Proof {
+    fn of(
+        parts: &Parts,
+        head: &Head,
+        form: Option<&Fields>,
+        now: Timestamp,
+    ) -> Result<Option<Self>> {
+        let plain = match form.map(PlainSignature::of_form).transpose()?.flatten() {
+            None => PlainSignature::of_url(parts, head, now)?,
+            of_form => of_form,
+        };
+        match (Signature::of(parts, head, now)?, plain) {
+            (Some(_), Some(_)) => {
+                Err(Code::InvalidArgument.because("The request has two signatures. Send one."))
+            }
+            (of_head, plain) => Ok(of_head.map(Self::OfHead).or(plain.map(Self::Plain))),
+        }
+    }
+}
+
+/// `form` has the fields of a browser's upload.
 pub(crate) async fn authenticate(
     frontend: &Frontend,
     parts: &Parts,
     head: &Head,
     operation: Operation,
+    form: Option<&Fields>,
 ) -> Result<Sender> {
     let peer = parts.extensions.get::<Peer>();
     let name = format!("{PROTOCOL}/{}", operation.name());
@@ -36,7 +64,7 @@ pub(crate) async fn authenticate(
     let (control, context) = (&frontend.access_control, frontend.context.clone());
     // Clients sign by the clocks of their machines, which the cluster time need not follow.
     let now = Timestamp::UNIX_EPOCH.checked_add(machine_time()).unwrap_or(Timestamp::MAX);
-    let signature = Signature::of(parts, head, now);
+    let signature = Proof::of(parts, head, form, now);
     let Some(signature) =
         signature.inspect_err(|error| control.audit().refusal(refusal(&audited, error)))?
     else {
@@ -46,9 +74,15 @@ pub(crate) async fn authenticate(
         return Ok(Sender { access, has_signed: false, chain: None });
     };
     let chain = OnceLock::new();
-    let verify =
-        |secret: &str| signature.verify(secret).map(|valid| chain.get_or_init(|| valid)).is_some();
-    match control.admit_key(context, signature.key_id(), verify, audited).await {
+    let verify = |secret: &str| match &signature {
+        Proof::OfHead(it) => it.verify(secret).map(|valid| chain.get_or_init(|| valid)).is_some(),
+        Proof::Plain(it) => it.verify(secret),
+    };
+    let key_id = match &signature {
+        Proof::OfHead(it) => it.key_id(),
+        Proof::Plain(it) => &it.key_id,
+    };
+    match control.admit_key(context, key_id, verify, audited).await {
         Ok(access) => Ok(Sender { access, has_signed: true, chain: chain.into_inner() }),
         Err(Failure::Refused(Refused::Denied(Denied::WrongSignature))) => Err(mismatch(&signature)),
         Err(failure) => Err(failure.into()),
@@ -65,7 +99,13 @@ fn refusal(audited: &impl Audited, error: &Error) -> AuditEvent {
     }
 }
 
-fn mismatch(signature: &Signature) -> Error {
+fn mismatch(proof: &Proof) -> Error {
+    let Proof::OfHead(signature) = proof else {
+        return Code::SignatureDoesNotMatch.because(
+            "The signature does not match. Check the secret key. A presigned URL of version 2 also covers Content-Type, which must \
+             be absent unless it was signed.",
+        );
+    };
     Code::SignatureDoesNotMatch.because(format!(
         "The signature does not match. Check the secret key, and that no proxy changes the path or the signed headers {}.",
         quoted(signature.signed_headers())

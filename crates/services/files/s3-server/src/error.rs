@@ -32,12 +32,14 @@ codes! {
     BAD_REQUEST: AuthorizationHeaderMalformed AuthorizationQueryParametersError BadDigest EntityTooLarge EntityTooSmall
         IncompleteBody InvalidArgument InvalidBucketName InvalidDigest InvalidPart InvalidPartOrder InvalidRequest InvalidURI
         KeyTooLongError MalformedTrailerError MalformedXML MaxMessageLengthExceeded MetadataTooLarge RequestTimeout TooManyBuckets
-        XAmzContentSHA256Mismatch;
-    FORBIDDEN: AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
+        XAmzContentSHA256Mismatch InvalidPolicyDocument InvalidTag MalformedPolicy MalformedPOSTRequest
+        MaxPostPreDataLengthExceededError;
+    FORBIDDEN: AccessDenied AccessForbidden InvalidAccessKeyId QuotaExceeded RequestTimeTooSkewed SignatureDoesNotMatch;
     NOT_FOUND: NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey NoSuchLifecycleConfiguration NoSuchTagSet
-        NoSuchUpload ObjectLockConfigurationNotFoundError ServerSideEncryptionConfigurationNotFoundError;
+        NoSuchObjectLockConfiguration NoSuchPublicAccessBlockConfiguration NoSuchUpload NoSuchVersion
+        ObjectLockConfigurationNotFoundError ServerSideEncryptionConfigurationNotFoundError;
     METHOD_NOT_ALLOWED: MethodNotAllowed;
-    CONFLICT: BucketNotEmpty;
+    CONFLICT: BucketAlreadyOwnedByYou BucketNotEmpty InvalidBucketState;
     LENGTH_REQUIRED: MissingContentLength;
     PRECONDITION_FAILED: PreconditionFailed;
     RANGE_NOT_SATISFIABLE: InvalidPartNumber InvalidRange;
@@ -50,7 +52,7 @@ codes! {
 impl Code {
     /// An error with this code.
     pub(crate) fn because(self, message: impl Into<String>) -> Error {
-        Error { code: self, message: message.into(), header: None }
+        Error { code: self, message: message.into(), headers: Vec::new() }
     }
 }
 
@@ -62,8 +64,8 @@ const OUTCOME: HeaderName = HeaderName::from_static("synod-outcome");
 pub(crate) struct Error {
     pub(crate) code: Code,
     pub(crate) message: String,
-    /// A header that the response needs beside the usual ones.
-    pub(crate) header: Option<(HeaderName, String)>,
+    /// The headers that the response needs beside the usual ones.
+    pub(crate) headers: Vec<(HeaderName, String)>,
 }
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -80,8 +82,9 @@ impl Error {
             .because(format!("{name} is {}, but must be {expected}.", quoted(value)))
     }
 
-    pub(crate) fn with_header(self, name: HeaderName, value: String) -> Self {
-        Self { header: Some((name, value)), ..self }
+    pub(crate) fn with_header(mut self, name: HeaderName, value: String) -> Self {
+        self.headers.push((name, value));
+        self
     }
 
     /// Marks a request that may have been carried out.
@@ -90,7 +93,7 @@ impl Error {
     }
 
     pub(crate) fn is_outcome_unknown(&self) -> bool {
-        self.header.as_ref().is_some_and(|(name, _)| name == OUTCOME)
+        self.headers.iter().any(|(name, _)| name == OUTCOME)
     }
 
     /// The body of the response. `resource` is the path of the request.

@@ -48,7 +48,23 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::NoSuchBucket => Code::NoSuchBucket,
         Refusal::NoSuchKey => Code::NoSuchKey,
         Refusal::NoSuchUpload => Code::NoSuchUpload,
-        Refusal::BucketNotEmpty => Code::BucketNotEmpty,
+        Refusal::BucketNotEmpty | Refusal::BucketHasVersions => Code::BucketNotEmpty,
+        Refusal::NoSuchVersion => Code::NoSuchVersion,
+        Refusal::IsDeleteMarker => Code::MethodNotAllowed,
+        Refusal::DeniedByPolicy
+        | Refusal::NeedsManage
+        | Refusal::PublicAccessBlocked
+        | Refusal::Retained(_)
+        | Refusal::LegalHold
+        | Refusal::WrongCustomerKey => Code::AccessDenied,
+        Refusal::QuotaExceeded(_) => Code::QuotaExceeded,
+        Refusal::LockNeedsVersioning => Code::InvalidBucketState,
+        Refusal::ExistsWithoutLock => Code::BucketAlreadyOwnedByYou,
+        Refusal::InvalidRetention(_) => Code::InvalidArgument,
+        Refusal::NoObjectLock | Refusal::NeedsCustomerKey | Refusal::UnwantedCustomerKey => {
+            Code::InvalidRequest
+        }
+        Refusal::NeedsVersion4 | Refusal::NoMasterKey => Code::NotImplemented,
         // A download turns `NotModified` into status 304 before it gets here; a copy fails.
         Refusal::PreconditionFailed | Refusal::NotModified => Code::PreconditionFailed,
         Refusal::NoParts => Code::MalformedXML,
@@ -57,7 +73,7 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::PartTooSmall(_) => Code::EntityTooSmall,
         Refusal::ChecksumMismatch => Code::BadDigest,
         Refusal::SizeMismatch => Code::InvalidRequest,
-        // S3 has no directories and no streams.
+        // S3 has no directories, renames or streams.
         Refusal::AlreadyExists
         | Refusal::IsDirectory
         | Refusal::IsFile
@@ -68,18 +84,30 @@ fn code_of(refusal: Refusal) -> Code {
         | Refusal::TooManyObjects
         | Refusal::FileAtTop
         | Refusal::OpenUploads
+        | Refusal::NotVersioned
+        | Refusal::TooManyVersions
+        | Refusal::HasSettings
+        | Refusal::NotEncrypted
+        | Refusal::ChangedDuringAppend
         | Refusal::StreamTooLong => Code::InvalidRequest,
-        Refusal::WriterEnded => Code::ServiceUnavailable,
+        // Another node, or another attempt, may succeed.
+        Refusal::WriterEnded | Refusal::EncryptionBegan | Refusal::OtherMasterKey(_) => {
+            Code::ServiceUnavailable
+        }
     }
 }
 
 fn denied(reason: Denied) -> Error {
     match reason {
-        Denied::UnknownKey => Code::InvalidAccessKeyId
-            .because("The access key does not exist, or was deleted. `synod user key create` creates one."),
-        Denied::NoUser => Code::AccessDenied
-            .because("Authentication is enabled, so the request must be signed with the access key of a user."),
-        Denied::NotPermitted => Code::AccessDenied.because("No role of the user has this right to the bucket and key."),
+        Denied::UnknownKey => Code::InvalidAccessKeyId.because(
+            "The access key does not exist, or was deleted. `synod user key create` creates one.",
+        ),
+        Denied::NoUser => Code::AccessDenied.because(
+            "This is not public, so the request must be signed with the access key of a user.",
+        ),
+        Denied::NotPermitted => {
+            Code::AccessDenied.because("No role of the user has this right to the bucket and key.")
+        }
         _ => Code::AccessDenied.because(sentence(&reason.to_string())),
     }
 }

@@ -8,6 +8,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use synod_files_server::VersionId;
 use synod_frontend::Peer;
 
 /// The beginning of the names of S3's own headers.
@@ -23,6 +24,10 @@ const SIGNATURE_PARAMETERS: [&str; 6] = [
     "X-Amz-SignedHeaders",
 ];
 
+/// The parameters of a presigned URL of signature version 2. The last two repeat the headers that boto3 has signed.
+pub(crate) const VERSION_2_PARAMETERS: [&str; 5] =
+    ["AWSAccessKeyId", "Expires", "Signature", "content-md5", "content-type"];
+
 /// The CRC-32 of no bytes. The SDK for JavaScript puts it into presigned URLs, whose body it does not know.
 const PLACEHOLDER_CHECKSUM: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");
 
@@ -33,6 +38,8 @@ pub(crate) struct Head {
     pub(crate) addressing: Addressing,
     /// Whether the connection to this node has TLS.
     is_encrypted: bool,
+    /// Whether it comes from the node's own machine.
+    is_local: bool,
     /// Empty for a request about all buckets.
     pub(crate) bucket: String,
     /// Empty for a request about a bucket.
@@ -59,8 +66,30 @@ impl Head {
         let query = parse_query(parts.uri.query().unwrap_or_default())?;
         let headers = with_parameters(parts.headers.clone(), &query)?;
         let (method, bucket, key) = (parts.method.clone(), bucket.into(), key.into());
-        let is_encrypted = parts.extensions.get::<Peer>().is_some_and(|peer| peer.is_encrypted);
-        Ok(Self { method, addressing, is_encrypted, bucket, key, query, headers })
+        let peer = parts.extensions.get::<Peer>();
+        let is_encrypted = peer.is_some_and(|peer| peer.is_encrypted);
+        let is_local = peer.and_then(|peer| peer.address).is_some_and(|it| it.is_loopback());
+        Ok(Self { method, addressing, is_encrypted, is_local, bucket, key, query, headers })
+    }
+
+    fn client_uses_tls(&self) -> bool {
+        self.is_encrypted || self.header("x-forwarded-proto") == Ok(Some("https"))
+    }
+
+    /// Whether no network has seen the request in plain text.
+    pub(crate) fn is_private(&self) -> bool {
+        self.is_local || self.client_uses_tls()
+    }
+
+    /// The version that the query names.
+    pub(crate) fn version(&self) -> Result<Option<VersionId>> {
+        self.parameter("versionId").map(version_id).transpose()
+    }
+
+    /// Whether a header with a truth value is set.
+    pub(crate) fn flag(&self, name: &str) -> Result<bool> {
+        let text = self.header(name)?.unwrap_or("false");
+        text.to_ascii_lowercase().parse().map_err(|_| Error::invalid(name, text, "true or false"))
     }
 
     /// The URL of the object, with the host name and in the style of this request.
@@ -70,8 +99,7 @@ impl Head {
             Addressing::Host(_) => encode_path(&self.key),
             Addressing::Path | Addressing::UnknownHost(_) => encode_path(&self.resource()),
         };
-        let is_encrypted = self.is_encrypted || header("x-forwarded-proto") == Some("https");
-        let scheme = if is_encrypted { "https" } else { "http" };
+        let scheme = if self.client_uses_tls() { "https" } else { "http" };
         let origin = header("host").map(|host| format!("{scheme}://{host}"));
         format!("{}/{path}", origin.unwrap_or_default())
     }
@@ -120,6 +148,12 @@ pub(crate) fn is_amz(name: &str) -> bool {
     name.get(..AMZ.len()).is_some_and(|start| start.eq_ignore_ascii_case(AMZ))
 }
 
+pub(crate) fn version_id(text: &str) -> Result<VersionId> {
+    VersionId::parse(text).ok_or_else(|| {
+        Error::invalid("The version id", text, "null, or one that a listing of versions shows")
+    })
+}
+
 fn number<T: FromStr>(name: &str, text: &str) -> Result<T> {
     decimal(text).ok_or_else(|| Error::invalid(name, text, "a whole number in its range"))
 }
@@ -155,7 +189,11 @@ fn parse_query(text: &str) -> Result<BTreeMap<String, String>> {
 fn with_parameters(mut headers: HeaderMap, query: &BTreeMap<String, String>) -> Result<HeaderMap> {
     for (name, value) in query {
         let pair = (name.as_str(), value.as_str());
-        if !is_amz(name) || SIGNATURE_PARAMETERS.contains(&pair.0) || pair == PLACEHOLDER_CHECKSUM {
+        let is_header = is_amz(name)
+            || (query.contains_key(VERSION_2_PARAMETERS[0])
+                && VERSION_2_PARAMETERS[3..].contains(&pair.0)
+                && !headers.contains_key(name));
+        if !is_header || SIGNATURE_PARAMETERS.contains(&pair.0) || pair == PLACEHOLDER_CHECKSUM {
             continue;
         }
         let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());

@@ -6,9 +6,10 @@
 //! |---|---|
 //! | decode host name, path and query | `hosts`, `head` |
 //! | select the operation, and refuse what it does not support | `route` |
+//! | read the fields of a form, and check them against its policy | `form` |
 //! | verify the signature, and find the user | `signature`, `authentication` |
 //! | refuse a write that may mean another bucket | `ambiguity` |
-//! | decode the body, and compare it with what the client declared | `payload`, `aws_chunked` |
+//! | decode the body, and compare it with what the client declared | `payload`, `aws_chunked`, `declared` |
 //! | call `synod-files-server` | `operations` |
 //! | send the response, and count the request | `reply` |
 //!
@@ -30,16 +31,21 @@ mod body;
 mod checksum;
 mod conditions;
 mod cors;
+mod declared;
 mod encoding;
+mod encryption;
 mod error;
 mod failures;
+mod form;
 mod head;
 mod hosts;
+mod lifecycle;
 mod limits;
 mod metadata;
 mod operations;
 pub mod parsers;
 mod payload;
+mod properties;
 mod range;
 mod reply;
 mod response;

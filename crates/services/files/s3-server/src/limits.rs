@@ -20,7 +20,7 @@ pub(crate) const BODY_IDLE_GRACE: Duration = Duration::from_secs(1);
 /// The size limit of an XML request body, in bytes: enough for 10,000 parts with checksums, or 1,000 long keys.
 pub(crate) const XML_BYTES_MAX: usize = 2 << 20;
 
-/// How deeply XML elements may be nested. S3's requests have three levels.
+/// How deeply XML elements may be nested. S3's requests have up to six levels.
 pub(crate) const XML_DEPTH_MAX: usize = 8;
 
 /// How many elements an XML request may have. A completion has up to eight for each of 10,000 parts, if it lists empty
@@ -53,3 +53,21 @@ pub(crate) const QUOTED_CHARS_MAX: usize = 100;
 
 /// How long health reports an ambiguous write: monitoring sees it many times, and it ends soon after the client is corrected.
 pub(crate) const AMBIGUITY_REPORT_DURATION: Duration = Duration::from_secs(3600);
+
+/// How many tags an object may have. As in AWS: every listing reads them.
+pub(crate) const OBJECT_TAGS_MAX: usize = 10;
+
+/// How many tags a bucket may have, as in AWS.
+pub(crate) const BUCKET_TAGS_MAX: usize = 50;
+
+/// How many characters the key and the value of a tag may have, as in AWS.
+pub(crate) const TAG_CHARS_MAX: [usize; 2] = [128, 256];
+
+/// How many lifecycle rules a bucket may have. As in AWS: each object is compared with all of them.
+pub(crate) const LIFECYCLE_RULES_MAX: usize = 1000;
+
+/// How many characters the id of a lifecycle rule may have, as in AWS.
+pub(crate) const RULE_ID_CHARS_MAX: usize = 255;
+
+/// The size limit of what precedes the file in a form, in bytes. It is read before the sender is known. AWS allows 20 KiB.
+pub(crate) const FORM_FIELDS_BYTES_MAX: usize = 64 << 10;

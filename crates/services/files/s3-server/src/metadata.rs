@@ -9,7 +9,7 @@ use synod_files_server::Headers;
 const USER_PREFIX: &str = "x-amz-meta-";
 
 /// The standard headers that an object keeps. A download may replace each by a parameter `response-NAME`.
-const STANDARD: [&str; 6] = [
+pub(crate) const STANDARD: [&str; 6] = [
     "cache-control",
     "content-disposition",
     "content-encoding",

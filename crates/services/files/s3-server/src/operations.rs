@@ -1,5 +1,7 @@
 //! The operations. Each parses its arguments, calls `synod-files-server`, and builds its response.
 
+mod acl;
+mod attributes;
 mod buckets;
 mod complete;
 mod copy;
@@ -7,22 +9,31 @@ pub(crate) mod cors;
 mod delete;
 mod get;
 mod list;
+mod locks;
+pub(crate) mod post;
 mod put;
 mod settings;
+mod tags;
 mod uploads;
 
+pub(crate) use acl::{parse_acl, parse_block};
 pub(crate) use complete::parse_completion;
 pub(crate) use copy::parse_source;
 pub(crate) use delete::parse_deletions;
+pub(crate) use locks::parse_configuration;
+pub(crate) use settings::{parse_encryption, parse_versioning};
 
-use crate::error::{Code, Result};
+use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::payload::Payload;
-use crate::response::Response;
+use crate::response::{DELETE_MARKER, Response, VERSION_ID};
 use crate::route::Operation::{self, *};
 use crate::xml::Writer;
+use http::HeaderName;
 use synod_access::Access;
-use synod_files_server::{Files, Name};
+use synod_files_server::{
+    Action, BucketChange, Files, Name, ObjectChange, OpenObject, Refusal, Settings, VersionId,
+};
 
 /// The owner of everything: rights belong to roles, not to buckets or objects.
 const OWNER: &str = "synod";
@@ -41,6 +52,53 @@ impl Call {
     fn name(&self) -> Result<Name> {
         Ok(Name::new(&self.head.bucket, &self.head.key)?)
     }
+
+    /// The version that the request names, for a caller who may do this with it.
+    async fn open(&self, actions: &[Action]) -> Result<OpenObject> {
+        let version = self.head.version()?;
+        without_marker(
+            self.files.open_for(&self.access, self.name()?, version, actions).await?,
+            version,
+        )
+    }
+
+    /// The settings of the bucket, for a caller who may do this with it.
+    async fn settings(&self, action: Action) -> Result<Settings> {
+        Ok(self.files.bucket_for(&self.access, &self.head.bucket, action).await?.settings)
+    }
+
+    async fn change_bucket(&self, change: BucketChange) -> Result<Response> {
+        self.files.change_bucket(&self.access, &self.head.bucket, &change).await?;
+        Ok(self.changed())
+    }
+
+    async fn change_object(&self, change: ObjectChange) -> Result<Response> {
+        let object = self
+            .files
+            .change_object(&self.access, &self.name()?, self.head.version()?, &change)
+            .await?;
+        Ok(self.changed().with_version(object.version))
+    }
+
+    fn changed(&self) -> Response {
+        if self.head.method == http::Method::DELETE {
+            Response::no_content()
+        } else {
+            Response::ok()
+        }
+    }
+}
+
+/// Refuses a delete marker. `version` is the one that the request has named.
+fn without_marker(found: OpenObject, version: Option<VersionId>) -> Result<OpenObject> {
+    let marker = found.object().version;
+    if !marker.is_marker {
+        return Ok(found);
+    }
+    let error =
+        Error::from(if version.is_some() { Refusal::IsDeleteMarker } else { Refusal::NoSuchKey });
+    let error = error.with_header(HeaderName::from_static(DELETE_MARKER), "true".into());
+    Err(error.with_header(HeaderName::from_static(VERSION_ID), marker.id().to_string()))
 }
 
 pub(crate) async fn run(
@@ -59,23 +117,45 @@ pub(crate) async fn run(
         ListMultipartUploads => list::uploads(call).await,
         GetBucketCors => cors::get(call).await,
         PutBucketCors => cors::put(call, payload).await,
-        DeleteBucketCors => cors::delete(call).await,
+        DeleteBucketCors => call.change_bucket(BucketChange::Cors(None)).await,
         Preflight => cors::preflight(&call.files, &call.head).await,
-        GetBucketAcl | GetObjectAcl => settings::acl(call).await,
-        GetBucketLocation => settings::empty(call, "LocationConstraint").await,
-        GetBucketVersioning => settings::empty(call, "VersioningConfiguration").await,
-        GetObjectTagging => settings::tags(call).await,
-        GetBucketEncryption => {
-            settings::absent(call, Code::ServerSideEncryptionConfigurationNotFoundError).await
+        ListObjectVersions => list::versions(call).await,
+        GetBucketAcl | GetObjectAcl => acl::get(call).await,
+        PutBucketAcl | PutObjectAcl => acl::put(call, payload).await,
+        GetBucketPolicy => acl::policy(call).await,
+        PutBucketPolicy => acl::put_policy(call, payload).await,
+        DeleteBucketPolicy => call.change_bucket(BucketChange::Policy(None)).await,
+        GetBucketPolicyStatus => acl::policy_status(call).await,
+        GetPublicAccessBlock => acl::block(call).await,
+        PutPublicAccessBlock => acl::put_block(call, payload).await,
+        DeletePublicAccessBlock => call.change_bucket(BucketChange::Block(None)).await,
+        GetBucketLocation => settings::location(call).await,
+        GetBucketVersioning => settings::versioning(call).await,
+        PutBucketVersioning => call.change_bucket(payload.document(parse_versioning).await?).await,
+        GetBucketEncryption => settings::encryption(call).await,
+        PutBucketEncryption => call.change_bucket(payload.document(parse_encryption).await?).await,
+        DeleteBucketEncryption => call.change_bucket(BucketChange::Encryption(false)).await,
+        GetBucketLifecycleConfiguration => settings::lifecycle(call).await,
+        PutBucketLifecycleConfiguration => settings::put_lifecycle(call, payload).await,
+        DeleteBucketLifecycle => call.change_bucket(BucketChange::Lifecycle(None)).await,
+        GetBucketTagging => tags::of_bucket(call).await,
+        PutBucketTagging => tags::put_of_bucket(call, payload).await,
+        DeleteBucketTagging => call.change_bucket(BucketChange::Tags(None)).await,
+        GetObjectTagging => tags::of_object(call).await,
+        PutObjectTagging => tags::put_of_object(call, payload).await,
+        DeleteObjectTagging => call.change_object(ObjectChange::NoTags).await,
+        GetObjectLockConfiguration => locks::configuration(call).await,
+        PutObjectLockConfiguration => {
+            call.change_bucket(payload.document(parse_configuration).await?).await
         }
-        GetBucketLifecycleConfiguration => {
-            settings::absent(call, Code::NoSuchLifecycleConfiguration).await
+        GetObjectRetention => locks::retention(call).await,
+        PutObjectRetention => locks::put_retention(call, payload).await,
+        GetObjectLegalHold => locks::legal_hold(call).await,
+        PutObjectLegalHold => {
+            call.change_object(payload.document(locks::parse_legal_hold).await?).await
         }
-        GetBucketPolicy => settings::absent(call, Code::NoSuchBucketPolicy).await,
-        GetBucketTagging => settings::absent(call, Code::NoSuchTagSet).await,
-        GetObjectLockConfiguration => {
-            settings::absent(call, Code::ObjectLockConfigurationNotFoundError).await
-        }
+        GetObjectAttributes => attributes::get(call).await,
+        PostObject => unreachable!("a form is no payload"),
         PutObject => put::object(call, payload).await,
         UploadPart => put::part(call, payload).await,
         GetObject | HeadObject => get::object(call).await,
@@ -90,14 +170,29 @@ pub(crate) async fn run(
     }
 }
 
-/// Refuses a body that the operation would ignore, or would parse for a caller who is not known.
+/// Refuses a body that the operation would ignore, or would parse for a caller without any right in the bucket.
 async fn prepare_body(operation: Operation, call: &Call, payload: &mut Payload<'_>) -> Result<()> {
     match operation {
         // These check the caller's rights before they read.
         PutObject | UploadPart | DeleteObjects => Ok(()),
-        CompleteMultipartUpload | CreateBucket | PutBucketCors => {
-            Ok(call.access.require_login().await?)
-        }
+        CreateBucket => Ok(call.access.require_login().await?),
+        CompleteMultipartUpload
+        | PutBucketAcl
+        | PutBucketCors
+        | PutBucketEncryption
+        | PutBucketLifecycleConfiguration
+        | PutBucketPolicy
+        | PutBucketTagging
+        | PutBucketVersioning
+        | PutObjectAcl
+        | PutObjectLegalHold
+        | PutObjectLockConfiguration
+        | PutObjectRetention
+        | PutObjectTagging
+        | PutPublicAccessBlock => Ok(call
+            .files
+            .require(&call.access, &[Action::SEE.in_bucket(&call.head.bucket)])
+            .await?),
         _ => match payload.next().await? {
             Some(_) => {
                 Err(Code::InvalidRequest.because(format!("{} takes no body.", operation.name())))

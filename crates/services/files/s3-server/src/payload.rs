@@ -1,4 +1,4 @@
-//! The data of a request: its body without framing, and the length and hashes that the client declared for it.
+//! The data of a request: its body without framing, and the length that the client declared for it.
 //!
 //! # Invariants
 //! - `x-amz-content-sha256` determines the framing, never `Content-Encoding`, which some clients leave out.
@@ -7,21 +7,19 @@
 use crate::aws_chunked::{Decoder, Signing};
 use crate::body::RequestBody;
 use crate::checksum;
+use crate::declared::{Declared, TRAILER};
 use crate::encoding::from_hex;
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::limits::{INLINE_WORK_BYTES_MAX, XML_BYTES_MAX};
 use crate::signature::{CONTENT_SHA256, SignatureChain, UNSIGNED_PAYLOAD};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
 use std::sync::LazyLock;
 use std::thread::available_parallelism;
-use synod_files_server::{Algorithm, Checksum, Digests, Hasher};
+use synod_files_server::{Algorithm, Hasher};
 use tokio::sync::Semaphore;
 
 const DECODED_LENGTH: &str = "x-amz-decoded-content-length";
-const TRAILER: &str = "x-amz-trailer";
 
 /// One permit for each core. More threads would finish no sooner, and each may hold the tree of a large XML document.
 static WORKERS: LazyLock<Semaphore> =
@@ -34,12 +32,7 @@ pub(crate) struct Payload<'a> {
     decoded: std::vec::IntoIter<Bytes>,
     length: Option<u64>,
     received_bytes: u64,
-    md5: Option<[u8; 16]>,
-    sha256: Option<[u8; 32]>,
-    /// From a header, or from the trailer once it has arrived.
-    checksum: Option<Checksum>,
-    /// The algorithm of the trailer.
-    trailer: Option<Algorithm>,
+    pub(crate) declared: Declared,
 }
 
 impl<'a> Payload<'a> {
@@ -49,26 +42,16 @@ impl<'a> Payload<'a> {
         body: &'a mut RequestBody,
         chain: Option<SignatureChain>,
     ) -> Result<Self> {
-        checksum::chosen(head)?;
-        let checksum = checksum::declared(head)?;
-        let trailer =
-            head.header(TRAILER)?.map(|name| checksum::algorithm_named(name, |names| names.header));
-        let trailer = trailer.transpose()?;
-        if checksum.is_some() && trailer.is_some() {
-            return Err(checksum::several());
-        }
+        let declared = Declared::of(head)?;
         let format = head.header(CONTENT_SHA256)?.unwrap_or(UNSIGNED_PAYLOAD);
-        let decoder = decoder(format, trailer, chain)?;
+        let decoder = decoder(format, declared.trailer, chain)?;
         Ok(Self {
             body,
             length: length(head, decoder.is_some())?,
             decoder,
             decoded: Vec::new().into_iter(),
             received_bytes: 0,
-            md5: head.header("content-md5")?.map(md5).transpose()?,
-            sha256: from_hex(format),
-            checksum,
-            trailer,
+            declared,
         })
     }
 
@@ -79,21 +62,6 @@ impl<'a> Payload<'a> {
                 "The size of the body is unknown. Send Content-Length without Transfer-Encoding, or {DECODED_LENGTH}."
             ))
         })
-    }
-
-    /// The algorithm of the client's `x-amz-checksum-` header or trailer.
-    pub(crate) fn algorithm(&self) -> Option<Algorithm> {
-        self.checksum.as_ref().map(|checksum| checksum.algorithm).or(self.trailer)
-    }
-
-    /// Takes the checksum of the headers, for the one operation in which it is not that of the body.
-    pub(crate) fn take_checksum(&mut self) -> Option<Checksum> {
-        self.checksum.take()
-    }
-
-    /// What [`Payload::verify`] needs beside the MD5.
-    pub(crate) fn algorithms(&self) -> Vec<Algorithm> {
-        self.algorithm().into_iter().chain(self.sha256.map(|_| Algorithm::Sha256)).collect()
     }
 
     /// The next data; `None` once all of it has arrived.
@@ -114,29 +82,7 @@ impl<'a> Payload<'a> {
         }
     }
 
-    /// Compares the digests of all data with what the client declared.
-    pub(crate) fn verify(&self, digests: &Digests) -> Result<()> {
-        let mismatch = |code: Code, header: &str| {
-            Err(code.because(format!(
-                "The body does not match its {header}, so nothing was changed. Send it again."
-            )))
-        };
-        let sha256 = digests.checksum(Algorithm::Sha256).map(|checksum| &checksum.value[..]);
-        if self.sha256.is_some_and(|declared| Some(&declared[..]) != sha256) {
-            return mismatch(Code::XAmzContentSHA256Mismatch, CONTENT_SHA256);
-        }
-        if self.md5.is_some_and(|declared| declared != digests.md5) {
-            return mismatch(Code::BadDigest, "Content-MD5");
-        }
-        match self.algorithm() {
-            Some(algorithm) if digests.checksum(algorithm) != self.checksum.as_ref() => {
-                mismatch(Code::BadDigest, checksum::names(algorithm).header)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Reads, verifies and parses a body of XML.
+    /// Reads, verifies and parses a body of XML or JSON.
     pub(crate) async fn document<T: Send + 'static>(
         mut self,
         parse: impl FnOnce(&[u8]) -> Result<T> + Send + 'static,
@@ -155,13 +101,13 @@ impl<'a> Payload<'a> {
             }
             bytes.extend_from_slice(&data);
         }
-        let mut hasher = Hasher::new(self.algorithms());
+        let mut hasher = Hasher::new(self.declared.algorithms());
         let (digests, parsed) = compute(bytes.len(), move || {
             hasher.update(&bytes);
             (hasher.finish(), parse(&bytes))
         })
         .await?;
-        self.verify(&digests).and(parsed)
+        self.declared.verify(&digests).and(parsed)
     }
 
     async fn decode(&mut self, bytes: Bytes) -> Result<Vec<Bytes>> {
@@ -175,8 +121,8 @@ impl<'a> Payload<'a> {
 
     fn end(&mut self) -> Result<()> {
         let value = self.decoder.take().map(Decoder::finish).transpose()?.flatten();
-        if let Some((algorithm, value)) = self.trailer.zip(value) {
-            self.checksum = Some(checksum::decode(algorithm, &value)?);
+        if let Some((algorithm, value)) = self.declared.trailer.zip(value) {
+            self.declared.checksum = Some(checksum::decode(algorithm, &value)?);
         }
         match self.length {
             Some(length) if length != self.received_bytes => {
@@ -247,12 +193,4 @@ fn length(head: &Head, is_framed: bool) -> Result<Option<u64>> {
         return Err(Code::InvalidRequest.because(message));
     }
     Ok(if is_framed { decoded } else { plain })
-}
-
-fn md5(text: &str) -> Result<[u8; 16]> {
-    let digest = BASE64.decode(text).ok().and_then(|bytes| bytes.try_into().ok());
-    digest.ok_or_else(|| Error {
-        code: Code::InvalidDigest,
-        ..Error::invalid("Content-MD5", text, "16 bytes in base64")
-    })
 }

@@ -32,7 +32,7 @@ impl Reply {
         let response = result.unwrap_or_else(|error| {
             let document = error.document(&self.path, &self.request_id);
             Response::empty(error.code.status())
-                .with_headers(error.header)
+                .with_headers(error.headers)
                 .with_content(Content::Xml(document))
         });
         let Response { status, mut headers, content } =

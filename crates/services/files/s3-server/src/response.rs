@@ -1,14 +1,19 @@
 //! What an operation responds, before it becomes HTTP.
 
 use crate::checksum::{self, Shown};
+use crate::encryption;
 use crate::error::Result;
+use crate::head::Head;
 use crate::xml::Document;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use std::time::Duration;
-use synod_files_server::{Etag, Object};
+use synod_files_server::{Etag, Object, Version};
+
+pub(crate) const VERSION_ID: &str = "x-amz-version-id";
+pub(crate) const DELETE_MARKER: &str = "x-amz-delete-marker";
 
 /// A response to a request that has not failed.
 pub(crate) struct Response {
@@ -33,6 +38,10 @@ impl Response {
 
     pub(crate) fn ok() -> Self {
         Self::empty(StatusCode::OK)
+    }
+
+    pub(crate) fn no_content() -> Self {
+        Self::empty(StatusCode::NO_CONTENT)
     }
 
     pub(crate) fn with_content(self, content: Content) -> Self {
@@ -60,6 +69,17 @@ impl Response {
 
     pub(crate) fn with_etag(self, etag: Etag) -> Self {
         self.with_header("etag", quoted_etag(etag))
+    }
+
+    /// Names a version, unless it is `null`.
+    pub(crate) fn with_version(self, version: Version) -> Self {
+        if version.has_id { self.with_header(VERSION_ID, version.id().to_string()) } else { self }
+    }
+
+    /// Names the version that a request has written or read, and how it is encrypted.
+    pub(crate) fn about(self, head: &Head, object: &Object) -> Self {
+        self.with_version(object.version)
+            .with_headers(encryption::confirmation(head, object.properties.envelope))
     }
 
     pub(crate) fn with_checksum(self, object: &Object) -> Self {

@@ -5,7 +5,7 @@ mod support;
 mod tests;
 mod unsupported;
 
-pub(crate) use support::{check_support, check_version};
+pub(crate) use support::check_support;
 
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
@@ -35,27 +35,38 @@ macro_rules! operations {
 operations! {
     ListBuckets CreateBucket HeadBucket DeleteBucket ListObjects ListObjectsV2
     GetBucketCors PutBucketCors DeleteBucketCors Preflight
-    GetBucketAcl GetBucketEncryption GetBucketLifecycleConfiguration GetBucketLocation GetBucketPolicy GetBucketTagging
-    GetBucketVersioning GetObjectLockConfiguration GetObjectAcl GetObjectTagging
-    PutObject GetObject HeadObject CopyObject DeleteObject DeleteObjects
+    GetBucketAcl PutBucketAcl GetBucketPolicy PutBucketPolicy DeleteBucketPolicy GetBucketPolicyStatus
+    GetPublicAccessBlock PutPublicAccessBlock DeletePublicAccessBlock
+    GetBucketEncryption PutBucketEncryption DeleteBucketEncryption GetBucketTagging PutBucketTagging DeleteBucketTagging
+    GetBucketLifecycleConfiguration PutBucketLifecycleConfiguration DeleteBucketLifecycle GetBucketLocation
+    GetBucketVersioning PutBucketVersioning ListObjectVersions GetObjectLockConfiguration PutObjectLockConfiguration
+    GetObjectAcl PutObjectAcl GetObjectTagging PutObjectTagging DeleteObjectTagging GetObjectAttributes
+    GetObjectRetention PutObjectRetention GetObjectLegalHold PutObjectLegalHold
+    PutObject PostObject GetObject HeadObject CopyObject DeleteObject DeleteObjects
     CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload AbortMultipartUpload ListParts ListMultipartUploads
 }
 
 /// The parameters that select a supported operation.
-const SELECTORS: [&str; 13] = [
+const SELECTORS: [&str; 19] = [
     "acl",
+    "attributes",
     "cors",
     "delete",
     "encryption",
+    "legal-hold",
     "lifecycle",
     "list-type",
     "location",
     "object-lock",
     "policy",
+    "policyStatus",
+    "publicAccessBlock",
+    "retention",
     "tagging",
     "uploadId",
     "uploads",
     "versioning",
+    "versions",
 ];
 
 impl Operation {
@@ -101,6 +112,23 @@ impl Operation {
             ("GET", "policy") => Self::GetBucketPolicy,
             ("GET", "tagging") => Self::GetBucketTagging,
             ("GET", "versioning") => Self::GetBucketVersioning,
+            ("GET", "versions") => Self::ListObjectVersions,
+            ("GET", "policyStatus") => Self::GetBucketPolicyStatus,
+            ("GET", "publicAccessBlock") => Self::GetPublicAccessBlock,
+            ("PUT", "acl") => Self::PutBucketAcl,
+            ("PUT", "encryption") => Self::PutBucketEncryption,
+            ("PUT", "lifecycle") => Self::PutBucketLifecycleConfiguration,
+            ("PUT", "object-lock") => Self::PutObjectLockConfiguration,
+            ("PUT", "policy") => Self::PutBucketPolicy,
+            ("PUT", "publicAccessBlock") => Self::PutPublicAccessBlock,
+            ("PUT", "tagging") => Self::PutBucketTagging,
+            ("PUT", "versioning") => Self::PutBucketVersioning,
+            ("DELETE", "encryption") => Self::DeleteBucketEncryption,
+            ("DELETE", "lifecycle") => Self::DeleteBucketLifecycle,
+            ("DELETE", "policy") => Self::DeleteBucketPolicy,
+            ("DELETE", "publicAccessBlock") => Self::DeletePublicAccessBlock,
+            ("DELETE", "tagging") => Self::DeleteBucketTagging,
+            ("POST", "") => Self::PostObject,
             _ => return None,
         })
     }
@@ -119,13 +147,21 @@ impl Operation {
             ("DELETE", "uploadId") => Self::AbortMultipartUpload,
             ("GET", "uploadId") => Self::ListParts,
             ("GET", "acl") => Self::GetObjectAcl,
+            ("GET", "attributes") => Self::GetObjectAttributes,
+            ("GET", "legal-hold") => Self::GetObjectLegalHold,
+            ("GET", "retention") => Self::GetObjectRetention,
             ("GET", "tagging") => Self::GetObjectTagging,
+            ("PUT", "acl") => Self::PutObjectAcl,
+            ("PUT", "legal-hold") => Self::PutObjectLegalHold,
+            ("PUT", "retention") => Self::PutObjectRetention,
+            ("PUT", "tagging") => Self::PutObjectTagging,
+            ("DELETE", "tagging") => Self::DeleteObjectTagging,
             _ => return None,
         })
     }
 }
 
-fn is_selector(name: &str) -> bool {
+pub(crate) fn is_selector(name: &str) -> bool {
     SELECTORS.contains(&name) || unsupported::is_selector(name)
 }
 

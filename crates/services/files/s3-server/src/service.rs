@@ -1,9 +1,10 @@
 //! Takes a request from its head to its response.
 
 use crate::ambiguity;
-use crate::authentication::authenticate;
+use crate::authentication::{Sender, authenticate};
 use crate::body::RequestBody;
 use crate::error::Result;
+use crate::form::{Fields, Form};
 use crate::head::Head;
 use crate::hosts::{Addressing, Hosts};
 use crate::limits::BODY_IDLE_TIMEOUT;
@@ -13,6 +14,7 @@ use crate::payload::Payload;
 use crate::reply::Reply;
 use crate::response::Response;
 use crate::route::{Operation, check_support};
+use crate::signature::SignatureChain;
 use http::header::{self, CONNECTION, ORIGIN};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Request};
@@ -103,31 +105,43 @@ impl Service {
         &self,
         operation: Operation,
         parts: &Parts,
-        head: Head,
+        mut head: Head,
         body: &mut RequestBody,
         cors: &mut HeaderMap,
     ) -> Result<Response> {
         *cors = cors_headers(&self.files, &head).await?;
+        if operation != Operation::PostObject {
+            let (call, chain) = self.admit(operation, parts, head, None, cors).await?;
+            return operations::run(operation, &call, Payload::new(&call.head, body, chain)?).await;
+        }
+        let form = Form::read(&head, body).await?;
+        form.apply_to(&mut head)?;
+        let (call, _) = self.admit(operation, parts, head, Some(&form.fields), cors).await?;
+        operations::post::object(&call, form).await
+    }
+
+    /// Refuses what no operation needs to look at, and finds the sender.
+    async fn admit(
+        &self,
+        operation: Operation,
+        parts: &Parts,
+        head: Head,
+        form: Option<&Fields>,
+        cors: &HeaderMap,
+    ) -> Result<(Call, Option<SignatureChain>)> {
         check_support(operation, &head)?;
         self.files.require_majority()?;
-        let sender = authenticate(&self.frontend, parts, &head, operation).await?;
-        // While authentication is disabled, any page could otherwise write to a node that its user can reach. Browsers skip
-        // the preflight request for some posts, and after DNS rebinding.
+        let Sender { access, has_signed, chain } =
+            authenticate(&self.frontend, parts, &head, operation, form).await?;
+        // Any page could otherwise write with its visitor's certificate, or to a node without authentication that the visitor can
+        // reach. Browsers skip the preflight request for forms, and after DNS rebinding.
         let is_foreign_page = head.headers.contains_key(ORIGIN) && cors.is_empty();
-        if is_foreign_page
-            && !head.method.is_safe()
-            && (sender.access.user().is_none() || !sender.has_signed)
-        {
+        let has_own_rights =
+            if access.user().is_some() { has_signed } else { access.checks_rights() };
+        if is_foreign_page && !head.method.is_safe() && !has_own_rights {
             return Err(forbidden());
         }
-        ambiguity::check(&self.files, &sender.access, &head).await?;
-        let payload = Payload::new(&head, body, sender.chain)?;
-        let call = Call {
-            files: self.files.clone(),
-            access: sender.access,
-            has_signed: sender.has_signed,
-            head,
-        };
-        operations::run(operation, &call, payload).await
+        ambiguity::check(&self.files, &access, &head).await?;
+        Ok((Call { files: self.files.clone(), access, has_signed, head }, chain))
     }
 }

@@ -1,4 +1,4 @@
-//! AWS Signature Version 4, in the `Authorization` header or in a presigned URL.
+//! AWS Signature Version 4, in the `Authorization` header or in a presigned URL. `plain.rs` has the other signatures.
 //!
 //! # Invariants
 //! - A signature covers `host` and every `x-amz-` header of its request, so the holder of a presigned URL cannot change what
@@ -8,10 +8,12 @@
 mod canonical;
 mod chain;
 mod claim;
+mod plain;
 #[cfg(test)]
 pub(crate) mod tests;
 
 pub(crate) use chain::SignatureChain;
+pub(crate) use plain::PlainSignature;
 pub(crate) use synod_sigv4::{CONTENT_SHA256, UNSIGNED_PAYLOAD};
 
 use crate::error::{Code, Result};

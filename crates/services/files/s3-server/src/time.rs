@@ -1,5 +1,6 @@
 //! Times in headers and in XML.
 
+use crate::error::{Error, Result};
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use std::time::{Duration, UNIX_EPOCH};
@@ -14,6 +15,15 @@ fn timestamp(time_ms: u64) -> Timestamp {
 /// ISO 8601 with milliseconds.
 pub(crate) fn xml_time(time_ms: u64) -> String {
     format!("{:.3}", timestamp(time_ms))
+}
+
+/// Parses ISO 8601 with a zone, to milliseconds since 1970.
+pub(crate) fn parse_xml_time(name: &str, text: &str) -> Result<u64> {
+    let time = text
+        .trim()
+        .parse::<Timestamp>()
+        .map_err(|_| Error::invalid(name, text, "a time such as 2026-01-31T00:00:00Z"))?;
+    Ok(time.as_millisecond().try_into().unwrap_or(0))
 }
 
 /// The format of RFC 9110, section 5.6.7.

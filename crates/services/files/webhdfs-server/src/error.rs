@@ -140,6 +140,7 @@ impl From<Refusal> for Error {
             Refusal::AlreadyExists | Refusal::IsDirectory => Exception::FileAlreadyExists,
             Refusal::ParentIsFile => Exception::ParentNotDirectory,
             Refusal::DirectoryNotEmpty => Exception::PathIsNotEmptyDirectory,
+            _ if refusal.is_denial() => Exception::AccessControl,
             _ => Exception::Io,
         };
         exception.because(refusal.to_string())

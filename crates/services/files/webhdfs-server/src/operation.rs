@@ -6,6 +6,7 @@ use http::Method;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Operation {
     AclStatus,
+    Append,
     BlockLocations,
     CheckAccess,
     ContentSummary,
@@ -31,7 +32,8 @@ pub(crate) enum Operation {
     TrashRoot,
 }
 
-const SUPPORTED: [(&str, Method, Operation); 24] = [
+const SUPPORTED: [(&str, Method, Operation); 25] = [
+    ("APPEND", Method::POST, Operation::Append),
     ("CHECKACCESS", Method::GET, Operation::CheckAccess),
     ("CREATE", Method::PUT, Operation::Create),
     ("DELETE", Method::DELETE, Operation::Delete),
@@ -61,8 +63,8 @@ const SUPPORTED: [(&str, Method, Operation); 24] = [
 /// Parts of the names of HDFS's other operations, and why they are refused.
 const UNSUPPORTED: [(&[&str], &str); 9] = [
     (
-        &["APPEND", "CONCAT", "TRUNCATE"],
-        "a file does not change once it is written: write another one, or replace it",
+        &["CONCAT", "TRUNCATE"],
+        "the bytes of a file do not change once they are written: append to it, or replace it",
     ),
     (&["CHECKSUM"], "Synod verifies every block itself; run distcp with -skipcrccheck"),
     (&["ACL"], "`synod role grant-permission` gives rights to files"),
@@ -71,7 +73,7 @@ const UNSUPPORTED: [(&[&str], &str); 9] = [
     (&["SYMLINK", "LINKTARGET"], "there are no symbolic links"),
     (
         &["POLICY", "POLICIES", "ECCODECS", "QUOTA"],
-        "there are no storage policies, erasure coding or quotas",
+        "there are no storage policies or erasure coding, and `synod files bucket` sets the quota of a top-level directory",
     ),
     (&["DELEGATIONTOKEN"], "a token lasts as long as its access key"),
     (&["TRASHROOTS"], "each user's trash is /user/NAME/.Trash"),

@@ -44,10 +44,12 @@ pub(crate) async fn open(call: &Call<'_>) -> Result<Content> {
         Some(name) => call.files.open(&call.access, name).await,
         None => Err(Refusal::NoSuchKey.into()),
     };
-    if let Err(synod_files_server::Error::Refused(_)) = opened {
+    if let Err(synod_files_server::Error::Refused(refusal)) = opened
+        && !refusal.is_denial()
+    {
         file_size(call).await?;
     }
-    let opened = opened?;
+    let opened = opened?.unlock(None)?;
     let size = opened.object().size;
     if range.start >= size.max(1) {
         return Err(Exception::Io

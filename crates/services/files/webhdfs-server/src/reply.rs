@@ -26,6 +26,8 @@ pub(crate) enum Content {
     Empty,
     /// A new file, with its URL if the request has a valid host.
     Created(Option<HeaderValue>),
+    /// An append whose body was read.
+    Appended,
     Json(Value),
     /// JSON that is too long to hold.
     LongJson(BoxStream<'static, Result<Bytes>>),
@@ -53,7 +55,7 @@ pub(crate) fn send(result: Result<Content>, running: RunningRequest) -> Response
                 .insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
             response.headers_mut().insert(CONTENT_LENGTH, (*length).into());
         }
-        Ok(Content::Empty | Content::Json(_) | Content::LongJson(_)) => {}
+        Ok(Content::Empty | Content::Appended | Content::Json(_) | Content::LongJson(_)) => {}
         Err(error) => *response.status_mut() = error.exception.status(),
     }
     if response.status() == StatusCode::UNAUTHORIZED {

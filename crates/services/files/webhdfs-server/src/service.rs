@@ -70,7 +70,8 @@ impl Service {
             }
             Err(error) => Err(error),
         };
-        let is_read = body.is_end_stream() || matches!(result, Ok(Content::Created(_)));
+        let is_read =
+            body.is_end_stream() || matches!(result, Ok(Content::Created(_) | Content::Appended));
         let mut response = reply::send(result, running);
         if !is_read || self.files.require_majority().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -98,6 +99,7 @@ impl Call<'_> {
     async fn run(&self, body: &mut Body) -> Result<Content> {
         let value = match self.head.operation {
             Operation::Create => return write::create(self, body).await,
+            Operation::Append => return write::append(self, body).await,
             Operation::Rename => return write::rename(self).await,
             Operation::SetOwner | Operation::SetPermission | Operation::SetTimes => {
                 return write::set_attributes(self).await;

@@ -11,11 +11,13 @@ use crate::service::Call;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use serde_json::json;
-use synod_files_server::{Attributes, Error as FilesError, IfExists, Item, NewFile, Path, Refusal};
+use synod_files_server::{
+    Attributes, Error as FilesError, FileStream, IfExists, Item, NewFile, Path, Refusal,
+};
 use tokio::time::timeout;
 use tonic::body::Body;
 
-/// The flags of `FileContext.create` that make sense without appends. Every file is synced when it is closed.
+/// The flags of `FileContext.create` that need no append. Every file is synced when it is closed.
 const CREATE_FLAGS: [&str; 7] = [
     "CREATE",
     "OVERWRITE",
@@ -40,19 +42,41 @@ pub(crate) async fn create(call: &Call<'_>, body: &mut Body) -> Result<Content> 
         call.head.flag("overwrite")? == Some(true) || flags.iter().any(|it| it == "OVERWRITE");
     let within = if call.head.flag("createparent")? == Some(false) { path.parent() } else { None };
     let file = NewFile { path, overwrites, attributes: attributes(call, FILE_PERMISSION)?, within };
-    let mut stream = call.files.create_file(&call.access, file).await?;
-    if let Some(redirect) = redirect {
-        return Ok(redirect);
+    let stream = call.files.create_file(&call.access, file).await?;
+    match redirect {
+        Some(redirect) => Ok(redirect),
+        None => receive(stream, body).await.map(|()| Content::Created(call.file_url())),
     }
+}
+
+/// The same two steps for an append. fsspec takes the URL of a `CREATE` for the second one, so other parameters are ignored.
+pub(crate) async fn append(call: &Call<'_>, body: &mut Body) -> Result<Content> {
+    call.head.check_hints()?;
+    let (name, redirect) =
+        (call.head.existing()?.and_then(|path| path.name().ok()), call.redirect()?);
+    let stream = match name {
+        Some(name) => call.files.append(&call.access, name).await,
+        None => Err(Refusal::NoSuchKey.into()),
+    };
+    if let Err(FilesError::Refused(Refusal::NoSuchKey)) = stream {
+        read::file_size(call).await?;
+    }
+    match (stream?, redirect) {
+        (_, Some(redirect)) => Ok(redirect),
+        (stream, None) => receive(stream, body).await.map(|()| Content::Appended),
+    }
+}
+
+async fn receive(mut stream: FileStream, body: &mut Body) -> Result<()> {
     while let Some(bytes) = next(body).await? {
         stream.write(&bytes).await?;
     }
-    stream.commit().await?;
-    Ok(Content::Created(call.file_url()))
+    Ok(stream.commit().await.map(drop)?)
 }
 
 async fn next(body: &mut Body) -> Result<Option<Bytes>> {
-    let broken = |why: &str| Exception::Io.because(format!("{why}, so the file was not created"));
+    let broken =
+        |why: &str| Exception::Io.because(format!("{why}, so none of its bytes were stored"));
     let frame = timeout(STREAM_IDLE_TIMEOUT, body.frame())
         .await
         .map_err(|_| broken("the stream was silent for a day"))?;

@@ -68,8 +68,9 @@ impl Export {
         let saved = page.records.iter().map(decode).collect::<Result<Vec<_>, _>>();
         let saved =
             saved.map_err(|error| incomplete(&format!("use the member's release: {error}")))?;
-        let is_new =
-            |files: &FilesWriter<'_>, object: &Object| !files.knows(object.blob.0, object.size);
+        let is_new = |files: &FilesWriter<'_>, object: &Object| {
+            !files.knows(object.blob.0, object.stored_size())
+        };
         let wanted = (0..).zip(&saved).filter_map(|(at, saved)| {
             matches!(saved, Saved::Object(_, object) if is_new(files, object)).then_some(at)
         });
@@ -80,15 +81,18 @@ impl Export {
             })
             .await;
         for (FileRecord { key, value }, saved) in page.records.into_iter().zip(saved) {
+            if saved.needs_version_4() {
+                files.note_version_4(saved.master_key_id());
+            }
             match saved {
                 Saved::Bucket(..) => files.add_bucket((key, value)).map_err(refused)?,
                 Saved::Definition(_) => files.add_definition((key, value)).map_err(refused)?,
                 Saved::Object(_, object) if is_new(files, &object) => {
                     self.store_object(files, (key, value), &object).await?
                 }
-                Saved::Object(_, Object { blob, size, .. }) => {
-                    files.add_known((key, value), blob.0, size).map_err(refused)?
-                }
+                Saved::Object(_, object) => files
+                    .add_known((key, value), object.blob.0, object.stored_size())
+                    .map_err(refused)?,
             }
         }
         Ok(())
@@ -103,7 +107,8 @@ impl Export {
         let mut writer = files.object();
         let mut crc64 =
             synod_files_server::ChecksumHasher::new(synod_files_server::Algorithm::Crc64Nvme);
-        while writer.size() < object.size {
+        let size = object.stored_size();
+        while writer.size() < size {
             match self.next().await? {
                 Sent::Data(data) => {
                     crc64.update(&data);
@@ -114,10 +119,10 @@ impl Export {
             }
         }
         // Later backups rely on these bytes without reading them again.
-        if crc64.finish().value != object.crc64.to_be_bytes().as_slice() {
+        if crc64.finish().crc() != object.stored_crc64 {
             return Err(incomplete(&format!("{} was damaged on its way", file_name(&record.0))));
         }
-        self.read = Read { objects: self.read.objects + 1, bytes: self.read.bytes + object.size };
+        self.read = Read { objects: self.read.objects + 1, bytes: self.read.bytes + size };
         writer.finish(record, object.blob.0).map_err(refused)
     }
 

@@ -2,6 +2,7 @@
 
 use crate::backup::file_name;
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Verifier};
 use synod_cli::problem::Problem;
 use synod_files_server::{RestoreItem, Saved};
@@ -39,6 +40,9 @@ pub(super) struct Verified {
     backup: Backup,
     only: Option<Only>,
     damage: FilesDamage,
+    skips_encrypted: bool,
+    /// The ids of the master keys that the restored objects need.
+    pub(super) master_keys: Vec<u64>,
 }
 
 /// The thread that reads the items.
@@ -48,12 +52,16 @@ fn is_selected(only: Option<&Only>, key: &[u8]) -> bool {
     only.is_none_or(|only| Saved::is_within(key, &only.bucket, &only.prefix))
 }
 
+fn master_key_of(record: &FileRecord) -> Option<u64> {
+    Saved::decode(&record.key, record.metadata.clone()).ok()?.master_key_id()
+}
+
 impl Verified {
-    /// Reads all files, or `only` some. Refuses damage, unless what it affects is to be left out.
+    /// Reads all files, or only some. Refuses damage, unless what it affects is to be left out.
     pub(super) fn check(
         backup: &Backup,
         only: Option<Only>,
-        skips_damaged: bool,
+        [skips_damaged, skips_encrypted]: [bool; 2],
     ) -> Result<Self, Problem> {
         let is_wanted = |key: &[u8]| is_selected(only.as_ref(), key);
         let damage = Verifier::default().verify_files(backup, is_wanted);
@@ -81,17 +89,29 @@ impl Verified {
                 backup.name()
             )));
         }
-        Ok(Self { backup: backup.clone(), only, damage })
+        let mut master_keys = backup
+            .manifest()
+            .files
+            .iter()
+            .flat_map(|it| it.master_keys.clone())
+            .collect::<BTreeSet<_>>();
+        if only.is_some() && !master_keys.is_empty() {
+            let records = backup.file_records().flatten().filter(|it| is_wanted(&it.key));
+            master_keys = records.filter_map(|it| master_key_of(&it)).collect();
+        }
+        let skips_encrypted = skips_encrypted && !master_keys.is_empty();
+        let master_keys = master_keys.into_iter().filter(|_| !skips_encrypted).collect();
+        Ok(Self { backup: backup.clone(), only, damage, skips_encrypted, master_keys })
     }
 
-    /// The exit code of a restore that has ended: 4 if it has left out objects that are damaged in the backup, or that
+    /// The exit code of a restore that has ended: 4 if it has left out objects that are encrypted, damaged in the backup, or
     /// were lost before it.
     pub(super) fn exit_code(&self) -> Option<u8> {
         let has_lost = self.backup.manifest().files.iter().any(|files| files.lost > 0);
         let is_wanted_and_lost =
             |record: FileRecord| record.is_lost() && is_selected(self.only.as_ref(), &record.key);
         let lacks_lost = has_lost && self.backup.file_records().flatten().any(is_wanted_and_lost);
-        (lacks_lost || !self.damage.errors.is_empty()).then_some(4)
+        (lacks_lost || self.skips_encrypted || !self.damage.errors.is_empty()).then_some(4)
     }
 
     /// Reads the records behind a key, with their bytes.
@@ -133,6 +153,7 @@ impl Verified {
             _ if !is_selected(self.only.as_ref(), &record.key) => return false,
             _ if record.is_lost() => "it was lost before the backup",
             _ if self.damage.affects(record) => "it is damaged in the backup",
+            _ if self.skips_encrypted && master_key_of(record).is_some() => "it is encrypted",
             _ => return true,
         };
         eprintln!("WARNING: {} is not restored: {why}", file_name(&record.key));

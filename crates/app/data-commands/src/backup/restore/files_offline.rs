@@ -7,7 +7,7 @@ use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
 use synod_catalog::Service;
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
-use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, Restored};
+use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, MasterKeys, Restored};
 use synod_node::{FirstMember, NodeHandle};
 
 /// The space that the restore leaves free, in bytes. Only its own entries need room in the log.
@@ -22,12 +22,12 @@ const READY_INTERVAL: Duration = Duration::from_millis(20);
 /// Completes once a node can start in the member's directory.
 pub(super) async fn restore(
     member: &FirstMember,
-    verified: Verified,
+    (verified, master_keys): (Verified, MasterKeys),
     services: &[&'static Service],
 ) -> Result<Restored, Problem> {
     let node =
         member.start_for_files(services).await.map_err(|error| incomplete(&error.to_string()))?;
-    let restored = with_store(member, &node.handle(), verified).await;
+    let restored = with_store(member, &node.handle(), verified, master_keys).await;
     node.stop().await;
     let restored = restored.map_err(|cause| incomplete(&cause))?;
     member.finish_files().map_err(|error| incomplete(&error.to_string()))?;
@@ -46,12 +46,14 @@ async fn with_store(
     member: &FirstMember,
     node: &NodeHandle,
     verified: Verified,
+    master_keys: MasterKeys,
 ) -> Result<Restored, String> {
     let control =
         AccessControl::new(Arc::new(node.clone()), LoginOptions::default(), Audit::default());
     let access = control.as_node(Context::new(GroupId::DEFAULT));
     let options = FilesOptions {
         reserve_bytes: Some(RESERVE_BYTES),
+        master_keys,
         ..FilesOptions::new(member.data_directory.join(DIRECTORY))
     };
     let service = FilesService::start(control, Arc::new(node.clone()), options).await?;
@@ -73,7 +75,7 @@ async fn write(
 ) -> Result<Restored, String> {
     let deadline = Instant::now() + READY_TIMEOUT;
     let restore = loop {
-        match files.begin_restore(access, Some(backup)).await {
+        match files.begin_restore(access, Some(backup), &verified.master_keys).await {
             Err(synod_files_server::Error::Unavailable(_)) if Instant::now() < deadline => {
                 tokio::time::sleep(READY_INTERVAL).await
             }

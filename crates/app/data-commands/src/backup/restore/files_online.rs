@@ -32,7 +32,11 @@ impl Restore {
     pub(super) async fn restore_files(&self, global: &Global) -> Result<Report, Problem> {
         let cluster = Cluster::new(global)?;
         let backup = self.backup_with_files(cluster_id(&cluster).await?)?;
-        let verified = Verified::check(&backup, self.only.clone(), self.skip_damaged_files)?;
+        let verified = Verified::check(
+            &backup,
+            self.only.clone(),
+            [self.skip_damaged_files, self.skip_encrypted_files],
+        )?;
         let (mut exit_code, id) =
             (verified.exit_code(), self.only.is_none().then(|| backup.fingerprint()));
         let RestoreFilesResponse { objects, bytes, skipped, .. } =
@@ -116,9 +120,10 @@ async fn send(
     backup: Option<u64>,
     verified: Verified,
 ) -> Result<RestoreFilesResponse, Problem> {
+    let start = &RestoreFilesStart { backup, master_keys: verified.master_keys.clone() };
     let call = |channel: UserChannel| async move {
         let (requests, stream) = mpsc::channel(QUEUED_REQUESTS_MAX);
-        let _ = requests.try_send(request(Sent::Start(RestoreFilesStart { backup })));
+        let _ = requests.try_send(request(Sent::Start(start.clone())));
         let mut client = FileBackupClient::new(channel.clone());
         Ok(client
             .restore_files(ReceiverStream::new(stream))

@@ -109,7 +109,8 @@ async fn files_that_follow_the_keys_undo_nothing_that_clients_have_done() {
             .of(&record)
             .for_each(|it| items.try_send(RestoreItem::Data(it.unwrap())).unwrap());
     }
-    let begun = new.files.begin_restore(&new.access, Some(backup.fingerprint())).await.unwrap();
+    let begun =
+        new.files.begin_restore(&new.access, Some(backup.fingerprint()), &[]).await.unwrap();
     let running = tokio::spawn(begun.run(received));
     let restored = async {
         while new.texts().await.len() < 4 {
@@ -126,7 +127,13 @@ async fn files_that_follow_the_keys_undo_nothing_that_clients_have_done() {
     };
     assert_eq!(files(&[])["restored"], 2);
     assert_eq!(new.texts().await, ["b=old", "c=old", "d=new", "e=old", "f=new"]);
-    assert!(new.files.cors(&new.access, member::BUCKET).await.unwrap().is_some());
+    assert!(
+        new.files
+            .document(&new.access, member::BUCKET, synod_files_server::Document::Cors)
+            .await
+            .unwrap()
+            .is_some()
+    );
     new.delete("e").await;
     assert_eq!(
         [&files(&[])["restored"], &files(&[])["skipped"]],
@@ -285,9 +292,10 @@ async fn no_node_starts_before_an_interrupted_restore_of_the_first_backup_with_f
     let member = Member::start(data.as_ref()).await;
     assert_eq!(member.texts().await, ["empty=", "note.txt=a small note\n", "parts=one part\n"]);
     let saved: Vec<Saved> = member.contents().await.into_values().map(|(saved, _)| saved).collect();
-    let [Saved::Bucket(_, Some(_)), _, _, Saved::Object(_, parts)] = &saved[..] else {
+    let [Saved::Bucket(_, documents), _, _, Saved::Object(_, parts)] = &saved[..] else {
         panic!("{saved:?}")
     };
+    assert_eq!(documents.len(), 1);
     assert_eq!(
         (parts.etag.to_string().as_str(), parts.modified_ms),
         ("3c65b6eaeca1ae6e923b9746b4edd9e5-1", 1_798_251_758_185)

@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 33] = [
+const NAMES: [&str; 35] = [
     "ID",
     "id",
     "isLearner",
@@ -40,6 +40,8 @@ const NAMES: [&str; 33] = [
     "consumer_group",
     "partitions",
     "transactional_id",
+    "blocks_public_access",
+    "keeps_versions",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

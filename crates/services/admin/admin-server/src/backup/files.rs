@@ -66,7 +66,10 @@ impl pb::file_backup_server::FileBackup for FileBackup {
         let (permit, time_limit) = (permit(&call)?, call.limits.snapshot_stall_timeout);
         let first = next(&mut requests, time_limit).await?.and_then(|it| it.kind);
         let Some(Received::Start(start)) = first else { return Err(unexpected()) };
-        let restore = files.begin_restore(&call.access, start.backup).await.map_err(status_of)?;
+        let restore = files
+            .begin_restore(&call.access, start.backup, &start.master_keys)
+            .await
+            .map_err(status_of)?;
         Ok(responses(|client| async move {
             let _permit = permit;
             receive(restore, requests, client, time_limit).await

@@ -2,8 +2,11 @@
 
 use super::errors::{invalid, status_of};
 use synod_api::synod::files::v1 as pb;
+use synod_api::synod::files::v1::bucket::PublicAccess;
+use synod_api::synod::files::v1::change_bucket_request::Change;
 use synod_files_server::{
-    Blob, Check, Condition, Headers, Listed, Lost, MemberStore, Name, Object, Page, Refusal,
+    Blob, Bucket, BucketChange, Check, Condition, Headers, Listed, Lost, MemberStore, Name, Object,
+    Page, PublicAccessBlock, Refusal, Settings, Usage, Versioning,
 };
 use tonic::Status;
 
@@ -38,7 +41,64 @@ pub(super) fn object(key: &str, object: &Object) -> pb::Object {
         etag: object.etag.to_string(),
         crc64: object.crc64,
         blob: object.blob.to_string(),
+        has_public_acl: object.properties.is_public,
     }
+}
+
+pub(super) fn bucket(
+    Bucket { name, created_ms, settings }: Bucket,
+    usage: Option<Usage>,
+    shows_usage: bool,
+) -> pb::Bucket {
+    let public_access = match settings.blocked() {
+        _ if settings.is_public() => PublicAccess::Public,
+        block if !block.ignores_acls && usage.is_some_and(|it| it.public > 0) => {
+            PublicAccess::Objects
+        }
+        PublicAccessBlock::ALL => PublicAccess::Blocked,
+        _ => PublicAccess::Allowed,
+    };
+    let usage = usage.filter(|_| shows_usage).map(
+        |Usage { objects, bytes, versions, version_bytes, upload_bytes, public, .. }| pb::Usage {
+            objects,
+            bytes,
+            versions,
+            version_bytes,
+            upload_bytes,
+            public_objects: public,
+        },
+    );
+    let versioning = match settings.versioning {
+        Versioning::Never => pb::bucket::Versioning::Never,
+        Versioning::Enabled => pb::bucket::Versioning::Enabled,
+        Versioning::Suspended => pb::bucket::Versioning::Suspended,
+    };
+    let (versioning, public_access) = (versioning.into(), public_access.into());
+    let Settings { quota_bytes, has_lock, encrypts, .. } = settings;
+    pb::Bucket {
+        name,
+        created_ms,
+        usage,
+        quota_bytes,
+        versioning,
+        public_access,
+        has_lock,
+        encrypts,
+    }
+}
+
+pub(super) fn change_of(change: Option<Change>) -> Result<BucketChange, Status> {
+    Ok(
+        match change
+            .ok_or_else(|| invalid("the request names no change that this release knows"))?
+        {
+            Change::QuotaBytes(bytes) => BucketChange::Quota((bytes > 0).then_some(bytes)),
+            Change::BlocksPublicAccess(blocks) => {
+                BucketChange::Block(blocks.then_some(PublicAccessBlock::ALL))
+            }
+            Change::KeepsVersions(keeps) => BucketChange::Versioning(keeps),
+        },
+    )
 }
 
 pub(super) fn page(page: Page<Object>) -> pb::ListResponse {

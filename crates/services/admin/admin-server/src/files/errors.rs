@@ -13,15 +13,28 @@ pub(crate) fn status_of(error: impl Into<Error>) -> Status {
         Error::Refused(Refusal::NoSuchBucket | Refusal::NoSuchKey | Refusal::NoSuchUpload) => {
             Code::NotFound
         }
-        Error::Refused(Refusal::WriterEnded)
+        Error::Refused(refusal) if refusal.is_denial() => Code::PermissionDenied,
+        Error::Refused(Refusal::WriterEnded | Refusal::EncryptionBegan)
         | Error::Unavailable(_)
         | Error::Busy
         | Error::Unknown => Code::Unavailable,
-        Error::Refused(Refusal::BucketNotEmpty | Refusal::TooManyBuckets) | Error::OldCluster => {
-            Code::FailedPrecondition
-        }
-        Error::Refused(refusal @ (Refusal::DirectoryNotEmpty | Refusal::TooManyObjects)) => {
-            let why = if *refusal == Refusal::TooManyObjects {
+        Error::Refused(
+            Refusal::BucketNotEmpty
+            | Refusal::BucketHasVersions
+            | Refusal::TooManyBuckets
+            | Refusal::QuotaExceeded(_)
+            | Refusal::NeedsVersion4
+            | Refusal::NotVersioned
+            | Refusal::NoMasterKey
+            | Refusal::OtherMasterKey(_),
+        )
+        | Error::OldCluster => Code::FailedPrecondition,
+        Error::Refused(
+            refusal @ (Refusal::DirectoryNotEmpty
+            | Refusal::TooManyObjects
+            | Refusal::TooManyVersions),
+        ) => {
+            let why = if *refusal != Refusal::DirectoryNotEmpty {
                 refusal.to_string()
             } else {
                 "the target has objects".to_owned()
@@ -44,7 +57,7 @@ fn is_certain(error: &Error) -> bool {
 }
 
 /// The number of objects that existed, or the first error. That is certain only if no deletion can have taken effect.
-pub(super) fn count_deleted(results: &[Result<(), Error>]) -> Result<u64, Status> {
+pub(super) fn count_deleted<T>(results: &[Result<T, Error>]) -> Result<u64, Status> {
     let mut errors = results.iter().filter_map(|result| result.as_ref().err());
     let Some(error) = errors.find(|error| **error != Error::Refused(Refusal::NoSuchKey)) else {
         return Ok(results.iter().flatten().count() as u64);

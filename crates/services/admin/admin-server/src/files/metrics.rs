@@ -1,6 +1,8 @@
-//! The metrics of a node's store of chunks.
+//! The metrics of a node's store of chunks, and of the buckets.
 
-use synod_files_server::{Condition, Files, StoreStatus};
+use crate::limits::BUCKETS_IN_METRICS_MAX;
+use std::cmp::Reverse;
+use synod_files_server::{Bucket, Condition, Files, StoreStatus, Usage};
 use synod_frontend::MetricsText;
 
 /// Writes `synod_files_*`.
@@ -8,6 +10,41 @@ pub(super) fn write_all(text: &mut MetricsText, files: &Files) {
     write(text, &files.own_status(), files.is_restore_pending().unwrap_or(false));
     let help = "Keys of the metadata of files that open commits over several groups hold.";
     text.single("synod_files_transaction_intents", "gauge", help, files.intents());
+    let help = "Versions and uploads that lifecycle rules have expired while this member led.";
+    text.single("synod_files_expired_total", "counter", help, files.expired());
+    write_buckets(text, files.saved_usage().unwrap_or_default());
+}
+
+fn write_buckets(text: &mut MetricsText, mut buckets: Vec<(Bucket, Usage)>) {
+    type Value = fn(&Bucket, &Usage) -> Option<u64>;
+    let gauges: [(&str, &str, Value); 5] = [
+        ("objects", "Objects of a bucket, without old versions.", |_, it| Some(it.objects)),
+        ("bytes", "Size of a bucket's objects, old versions and open uploads.", |_, it| {
+            Some(it.total_bytes())
+        }),
+        ("version_bytes", "Size of a bucket's old versions.", |_, it| Some(it.version_bytes)),
+        ("quota_bytes", "Quota of a bucket that has one.", |it, _| it.settings.quota_bytes),
+        ("public", "1 if everybody has a right in a bucket, 0 otherwise.", |bucket, usage| {
+            Some(
+                (bucket.settings.is_public()
+                    || (usage.public > 0 && !bucket.settings.blocked().ignores_acls))
+                    .into(),
+            )
+        }),
+    ];
+    buckets.sort_by_key(|(bucket, usage)| {
+        (bucket.settings.quota_bytes.is_none(), Reverse(usage.total_bytes()))
+    });
+    buckets.truncate(BUCKETS_IN_METRICS_MAX);
+    for (name, help, value) in gauges {
+        let name = format!("synod_files_bucket_{name}");
+        text.family(&name, "gauge", help);
+        for (bucket, usage) in &buckets {
+            value(bucket, usage)
+                .into_iter()
+                .for_each(|it| text.sample(&name, &[("bucket", &bucket.name)], it));
+        }
+    }
 }
 
 fn write(text: &mut MetricsText, store: &StoreStatus, is_restore_pending: bool) {

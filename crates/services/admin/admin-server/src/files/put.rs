@@ -17,7 +17,7 @@ pub(super) async fn put(
     mut requests: Streaming<PutRequest>,
 ) -> Result<Etag, Status> {
     let Step::Start(start) = next(&mut requests).await? else { return Err(out_of_order()) };
-    let (name, body) = (name_of(start.name)?, Body { size: start.size, algorithms: Vec::new() });
+    let (name, body) = (name_of(start.name)?, Body::of(start.size));
     if start.upload.is_empty() {
         let (headers, checksum) = (headers(start.content_type)?, Some(Algorithm::Crc64Nvme));
         let options = PutOptions { headers, checksum, ..PutOptions::default() };
@@ -28,7 +28,8 @@ pub(super) async fn put(
         let number =
             u16::try_from(start.part).map_err(|_| status_of(Refusal::InvalidPartNumber))?;
         let part = (upload_of(&start.upload)?, number);
-        let put = files.begin_part(&call.access, name, part, body).await.map_err(status_of)?;
+        let put =
+            files.begin_part(&call.access, name, part, body, None).await.map_err(status_of)?;
         let written = until_closing(call, receive(put, requests)).await?;
         Ok(written.commit().await.map_err(status_of)?.etag())
     }

@@ -7,6 +7,7 @@ use crate::query::Link;
 use crate::view::{Cell, Page, Search, Section, Tone};
 use crate::visitor::{Visitor, answer};
 use crate::{shell, text};
+use synod_api::synod::files::v1::bucket::PublicAccess;
 use synod_api::synod::files::v1::files_client::FilesClient;
 use synod_api::synod::files::v1::store::Condition;
 use synod_api::synod::files::v1::{
@@ -70,6 +71,7 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
                 shown(name).link(directory(&bucket, name.as_bytes())),
                 Cell::default(),
                 Cell::default(),
+                Cell::default(),
             ]
         });
         let files = listed.objects.iter().map(|it| {
@@ -77,12 +79,13 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
                 shown(&it.key).link(file(&bucket, &it.key)),
                 Cell::size(it.size),
                 Cell::time(it.modified_ms),
+                acl(it),
             ]
         });
         let next = Some(&listed.next).filter(|next| !next.is_empty());
         section
             .table(
-                &["Name", "Size", "Changed"],
+                &["Name", "Size", "Changed", "ACL"],
                 directories.chain(files),
                 "There are no such files.",
             )
@@ -122,14 +125,44 @@ async fn buckets(visitor: &Visitor) -> Section {
     let listed = answer(client(visitor).list_buckets(ListBucketsRequest {})).await;
     let section = Section::new("buckets", "Buckets").of(listed, |section, listed| {
         let rows = listed.buckets.iter().map(|bucket| {
+            let total_bytes = bucket.usage.map(|it| it.bytes + it.version_bytes + it.upload_bytes);
+            // From nine tenths on.
+            let is_tight = |quota: u64| total_bytes.is_some_and(|it| it >= quota - quota / 10);
+            let quota = |bytes| {
+                Cell::size(bytes).tone(if is_tight(bytes) { Tone::Warning } else { Tone::Plain })
+            };
             vec![
                 Cell::data(&bucket.name).link(directory(&bucket.name, b"")),
+                bucket.usage.map(|it| Cell::count(it.objects)).unwrap_or_default(),
+                total_bytes.map(Cell::size).unwrap_or_default(),
+                bucket
+                    .usage
+                    .filter(|it| it.versions > 0)
+                    .map(|it| Cell::size(it.version_bytes))
+                    .unwrap_or_default(),
+                bucket.quota_bytes.map(quota).unwrap_or_default(),
+                match bucket.public_access() {
+                    PublicAccess::Blocked | PublicAccess::Allowed => Cell::plain("private"),
+                    PublicAccess::Objects => {
+                        Cell::plain("some files are public").tone(Tone::Warning)
+                    }
+                    PublicAccess::Public => Cell::plain("public").tone(Tone::Warning),
+                },
                 Cell::time(bucket.created_ms),
             ]
         });
-        section.table(&["Bucket", "Created"], rows, "There are no buckets that your user may use.")
+        let columns = &["Bucket", "Files", "Size", "In old versions", "Quota", "Access", "Created"];
+        section.table(columns, rows, "There are no buckets that your user may use.")
     });
-    section.command(visitor.command(&["files", "ls"], Vec::new()))
+    section.command(visitor.command(&["files", "bucket"], Vec::new()))
+}
+
+fn acl(object: &Object) -> Cell {
+    if object.has_public_acl {
+        Cell::plain("public-read").tone(Tone::Warning)
+    } else {
+        Cell::default()
+    }
 }
 
 /// What each member stores and has yet to repair, and the files that are lost.

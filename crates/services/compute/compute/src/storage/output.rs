@@ -14,7 +14,7 @@ use synod_access::{Access, draw};
 use synod_auth::{FileNeed, Need};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, RENAMED_OBJECTS_MAX};
 use synod_files_server::{
-    Attributes, Conditions, Files, Item, ListRequest, Name, Object, Path, PutOptions, Refusal,
+    Attributes, Deletion, Files, Item, ListRequest, Name, Object, Path, PutOptions, Refusal,
 };
 
 use super::Storage;
@@ -318,7 +318,7 @@ impl Target {
             if page.results.is_empty() {
                 return Ok(());
             }
-            let name = |key: &str| Ok((Name::new(directory.bucket(), key)?, Conditions::default()));
+            let name = |key: &str| Name::new(directory.bucket(), key).map(Deletion::of);
             let names: Result<Vec<_>, Refusal> =
                 page.results.iter().map(|it| name(it.name())).collect();
             self.files

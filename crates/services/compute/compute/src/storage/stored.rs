@@ -141,7 +141,7 @@ pub(super) fn read(storage: Storage, file: InputFile, range: Range<u64>) -> Byte
     let begun = async move {
         let name: Name = path_of(&file.url)?.name().map_err(refused)?;
         let blob = Blob::parse(&file.version).ok_or_else(input::changed)?;
-        let open = storage.files()?.open_version(&storage.access, name, blob).await?;
+        let open = storage.files()?.open_blob(&storage.access, name, blob).await?;
         let download = open.ok_or_else(input::changed)?.read(range).await.map_err(of_read)?;
         Ok::<_, Error>(stream::try_unfold(download, |mut download: Download| async move {
             Ok(download.next().await.map_err(of_read)?.map(|bytes| (bytes, download)))

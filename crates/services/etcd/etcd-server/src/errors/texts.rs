@@ -52,9 +52,10 @@ pub fn files_refused(reason: FilesRefusal) -> Status {
     let code = match reason {
         FilesRefusal::InvalidBucket | FilesRefusal::PrefixTooLong => Code::InvalidArgument,
         FilesRefusal::KeyNotFound => Code::NotFound,
-        FilesRefusal::OldCluster | FilesRefusal::KeySpace | FilesRefusal::TooManyKeys => {
-            Code::FailedPrecondition
-        }
+        FilesRefusal::OldCluster
+        | FilesRefusal::NoManage
+        | FilesRefusal::KeySpace
+        | FilesRefusal::TooManyKeys => Code::FailedPrecondition,
     };
     status(code, &format!("synod: {reason}"), true)
 }

@@ -174,6 +174,7 @@ const ROUTES: &[Route] = &[
     ("synod.cluster.v1.Cluster/Upgrade", &[], Root),
     // This server has no files. The tests of `synod files` cover the rights to buckets and keys.
     ("synod.files.v1.Files/AbortUpload", &[], Login),
+    ("synod.files.v1.Files/ChangeBucket", &[], Login),
     ("synod.files.v1.Files/Check", &[], Root),
     ("synod.files.v1.Files/CompleteUpload", &[], Login),
     ("synod.files.v1.Files/CreateBucket", &[], Login),
@@ -191,6 +192,7 @@ const ROUTES: &[Route] = &[
     ("synod.files.v1.Files/Rename", &[], Login),
     ("synod.files.v1.Files/RenameDirectory", &[], Login),
     ("synod.files.v1.Files/Status", &[], RootReads),
+    ("synod.files.v1.Files/Undelete", &[], Login),
     ("synod.keyspace.v1.KeySpaces/Create", &[("name", "new"), ("port", "4000")], Root),
     ("synod.keyspace.v1.KeySpaces/Delete", &[("name", "none")], Root),
     ("synod.keyspace.v1.KeySpaces/List", &[], Login),

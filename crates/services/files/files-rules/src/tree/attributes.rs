@@ -1,6 +1,5 @@
 //! The owner, group and mode of files and directories. They are stored among the headers, and grant no rights.
 
-use super::create::marker;
 use crate::entry::has_keys;
 use crate::{Decision, Entry, Error, Headers, Now, Object, Path, Refusal, State, check_headers};
 
@@ -68,19 +67,34 @@ impl State {
         attributes: &Attributes,
         now: Now,
     ) -> Result<Decision<()>, Error> {
-        let putting = |key, object| {
-            let object = Object { write_id: now.write_id, ..attributes.applied_to(object)? };
-            Ok::<_, Refusal>(Entry::putting(self, key, object.encode()))
+        let changing = |name| {
+            let history = self.history(&name)?;
+            Ok::<_, Error>(match history.current() {
+                Some(old) => {
+                    old.properties.check_unlocked(false, now)?;
+                    history.updating(attributes.applied_to(old.clone())?, now).0
+                }
+                None => {
+                    history
+                        .writing(
+                            Entry::blank(self),
+                            attributes.applied_to(Object::empty(now))?,
+                            now,
+                        )?
+                        .0
+                }
+            })
         };
-        if let Some(object) = self.file(path)? {
-            return Ok(Decision::Propose(putting(path.file_key(), object)?, ()));
+        if self.file(path)?.is_some() {
+            return Ok(Decision::Propose(changing(path.name()?)?, ()));
         }
         self.directory(path)?.ok_or(Refusal::NoSuchKey)?;
         if path.is_bucket() {
             return Ok(Decision::Done(()));
         }
-        let entry =
-            putting(path.new_marker_key()?, self.marker(path)?.unwrap_or_else(|| marker(now)))?;
-        Ok(Decision::Propose(entry.only_if(has_keys(path.tree())).fenced(now), ()))
+        Ok(Decision::Propose(
+            changing(path.marker_name()?)?.only_if(has_keys(path.tree())).fenced(now),
+            (),
+        ))
     }
 }

@@ -93,9 +93,9 @@ impl Path {
         keys::within(keys::OBJECTS, &self.bucket, &self.prefix())
     }
 
-    /// The same for a marker that is about to be written.
-    pub(crate) fn new_marker_key(&self) -> Result<Bytes, Refusal> {
-        Ok(keys::object(&Name::new(&self.bucket, self.prefix())?))
+    /// The name of the directory's marker.
+    pub(crate) fn marker_name(&self) -> Result<Name, Refusal> {
+        Name::new(&self.bucket, self.prefix())
     }
 
     /// The keys of the marker and of all below it.

@@ -3,12 +3,12 @@
 use crate::limits::PAGE_RESULTS_MAX;
 use crate::state::{bucket_of, decoded, name_of};
 use crate::{Attributes, Bucket, Error, Object, Path, State, keys};
-use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_mvcc::{KeyRange, KeyValue};
 
 /// What a path names.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[expect(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 pub enum Item {
     /// An object.
     File(Object),
@@ -102,10 +102,6 @@ impl State {
 
     pub(super) fn marker(&self, path: &Path) -> Result<Option<Object>, Error> {
         self.object_at(path.marker_key())
-    }
-
-    fn object_at(&self, key: Bytes) -> Result<Option<Object>, Error> {
-        self.find(key)?.map(|found| decoded(&found, Object::decode)).transpose()
     }
 
     /// Whether a directory has more than its empty marker.

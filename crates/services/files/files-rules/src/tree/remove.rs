@@ -1,12 +1,11 @@
 //! Decides on the deletion of files and directories.
 
-use super::create::marker;
 use crate::entry::is_empty;
-use crate::limits::ENTRY_KEYS_MAX;
-use crate::state::decoded;
-use crate::write::releasing;
-use crate::{Decision, Entry, Error, Item, Now, Object, Path, Receipt, Refusal, State, keys};
-use bytes::Bytes;
+use crate::limits::{ENTRY_KEYS_MAX, PAGE_BYTES_MAX};
+use crate::state::name_of;
+use crate::{
+    Decision, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal, Settings, State, keys,
+};
 
 /// The number of objects that one entry deletes. Each changes two keys; receipt, marker and [`SUCCESS`] need the rest.
 const STEP_OBJECTS_MAX: usize = ENTRY_KEYS_MAX / 2 - 2;
@@ -51,9 +50,8 @@ impl State {
         let path = &unlink.path;
         match self.item(path)? {
             None => return Ok(Decision::Done(Removal::Absent)),
-            Some(Item::File(object)) => {
-                let entry =
-                    deleting(unlink.receipt.entry(self, now), path.file_key(), &object, now);
+            Some(Item::File(_)) => {
+                let entry = self.deleting(unlink.receipt.entry(self, now), &path.name()?, now)?;
                 return Ok(Decision::Propose(
                     self.keeping_parent(entry, unlink, now)?,
                     Removal::Complete,
@@ -66,8 +64,21 @@ impl State {
         }
         let mut page = self.page(path.tree(), STEP_OBJECTS_MAX)?;
         if page.keys.is_empty() {
+            // Hadoop deletes a directory to overwrite it, which must not end its protection.
+            if is_recursive && self.bucket(path.bucket())?.settings != Settings::default() {
+                return Ok(Decision::Done(Removal::Complete));
+            }
             return self.remove_bucket(unlink, now);
         }
+        // With versions, the entry has each record, and each key five times.
+        let mut bytes = 0;
+        let fitting = page.keys.iter().take_while(|it| {
+            bytes += 5 * it.key.len() + it.value.len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let fitting = fitting.count().max(1);
+        page.more |= fitting < page.keys.len();
+        page.keys.truncate(fitting);
         let success = keys::within(keys::OBJECTS, path.bucket(), &(path.prefix() + SUCCESS));
         if page.keys.iter().all(|it| it.key != success) {
             page.keys.extend(self.find(success)?);
@@ -79,7 +90,7 @@ impl State {
         };
         let mut entry = receipt.entry(self, now);
         for found in &page.keys {
-            entry = deleting(entry, found.key.clone(), &decoded(found, Object::decode)?, now);
+            entry = self.deleting(entry, &name_of(found)?, now)?;
         }
         if !is_recursive {
             entry = entry.only_if(is_empty(path.below()));
@@ -106,14 +117,20 @@ impl State {
         now: Now,
     ) -> Result<Entry, Error> {
         match unlink.path.parent().filter(|parent| unlink.keeps_parent && !parent.is_bucket()) {
-            Some(parent) if self.marker(&parent)?.is_none() => Ok(entry
-                .if_unchanged(parent.marker_key())
-                .put(parent.marker_key(), marker(now).encode())),
+            Some(parent) if self.marker(&parent)?.is_none() => self.marking(entry, &parent, now),
             _ => Ok(entry),
         }
     }
-}
 
-pub(super) fn deleting(entry: Entry, key: Bytes, object: &Object, now: Now) -> Entry {
-    releasing(entry.if_unchanged(key.clone()).delete(key), object, now)
+    /// Gives a directory a new marker.
+    pub(super) fn marking(&self, entry: Entry, path: &Path, now: Now) -> Result<Entry, Error> {
+        Ok(self
+            .history_in_any_bucket(&path.marker_name()?)?
+            .writing(entry, Object::empty(now), now)?
+            .0)
+    }
+
+    pub(super) fn deleting(&self, entry: Entry, name: &Name, now: Now) -> Result<Entry, Error> {
+        Ok(self.history(name)?.deleting(entry, now)?.0)
+    }
 }

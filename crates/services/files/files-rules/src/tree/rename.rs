@@ -1,13 +1,11 @@
-//! Decides on renames of files and directories. The entry of a directory has the same size whatever it moves.
+//! Decides on renames of files and directories. Without versions, the entry of a directory has the same size whatever it moves.
 
-use super::create::{instead_of, marker};
-use super::remove::deleting;
 use crate::entry::{has_keys, is_empty};
-use crate::limits::{KEY_BYTES_MAX, RENAMED_OBJECTS_MAX};
-use crate::state::decoded;
-use crate::write::releasing;
+use crate::limits::{ENTRY_BYTES_MAX, KEY_BYTES_MAX, RENAMED_OBJECTS_MAX, RENAMED_VERSIONS_MAX};
+use crate::state::{decoded, name_of};
 use crate::{
-    Decision, Entry, Error, Item, Now, Object, Path, Receipt, Refusal, State, Summary, Unlink, keys,
+    Decision, Document, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal, Settings,
+    State, Summary, Unlink, keys,
 };
 use synod_mvcc::{Compare, CompareOperator, CompareTarget, KeyRange, Move, TxnOperation};
 
@@ -59,7 +57,11 @@ impl State {
             (_, Some(_)) if if_exists != IfExists::Replace => {
                 return Err(Refusal::AlreadyExists.into());
             }
-            (Item::File(object), _) => self.moving_file(entry, (&from.path, &object), to, now)?,
+            (Item::File(_), replaced) => {
+                let entry =
+                    if replaced.is_some() { entry } else { entry.only_if(is_empty(to.tree())) };
+                self.moving_one(entry, &from.path.name()?, &to.name()?, now)?
+            }
             (Item::Directory(_), _) => {
                 let entry = entry.only_if(is_empty(KeyRange::single(to.file_key())));
                 let entry = self.moving(entry, &from.path, to, now)?.0;
@@ -88,16 +90,15 @@ impl State {
         to: &Path,
         now: Now,
     ) -> Result<Decision<Summary>, Error> {
-        self.bucket_key(from.bucket())?;
-        let bucket = self.bucket_key(to.bucket())?;
+        self.stored_bucket(from.bucket())?;
+        let bucket = self.stored_bucket(to.bucket())?;
         if from.contains(to) {
             return Err(Refusal::IntoItself.into());
         }
         if self.page(from.tree(), 1)?.keys.is_empty() {
             return Err(Refusal::NoSuchKey.into());
         }
-        let entry =
-            Receipt::unique(now).entry(self, now).if_created(bucket.key, bucket.create_revision);
+        let entry = Receipt::unique(now).entry(self, now).within(&bucket);
         let (entry, moved) = self.moving(entry.only_if(has_keys(from.tree())), from, to, now)?;
         Ok(Decision::Propose(entry, moved))
     }
@@ -139,22 +140,11 @@ impl State {
         Ok(if parent.is_bucket() { entry } else { entry.only_if(has_keys(parent.tree())) })
     }
 
-    fn moving_file(
-        &self,
-        entry: Entry,
-        (from, object): (&Path, &Object),
-        to: &Path,
-        now: Now,
-    ) -> Result<Entry, Error> {
-        let key = keys::object(&to.name()?);
-        let entry = entry.if_unchanged(from.file_key()).delete(from.file_key());
-        let entry = entry
-            .if_unchanged(key.clone())
-            .put(key, Object { write_id: now.write_id, ..object.clone() }.encode());
-        Ok(instead_of(entry, to, self.file(to)?.as_ref(), now))
+    fn moving_one(&self, entry: Entry, from: &Name, to: &Name, now: Now) -> Result<Entry, Error> {
+        Ok(self.history(from)?.moving(entry, &self.history_in_any_bucket(to)?, now)?.0)
     }
 
-    /// Moves the objects of a directory, those included that are created before the entry is applied.
+    /// Moves the objects of a directory and its marker.
     fn moving(
         &self,
         entry: Entry,
@@ -165,61 +155,111 @@ impl State {
         if self.has_children(to)? {
             return Err(Refusal::DirectoryNotEmpty.into());
         }
+        let source = self.stored_bucket(from.bucket())?;
+        let target =
+            self.find_bucket(to.bucket())?.map(|it| it.bucket.settings).unwrap_or_default();
+        let mut entry =
+            entry.within(&source).only_if(is_empty(to.below())).if_unchanged(to.marker_key());
+        if !from.is_bucket() {
+            entry = entry.only_if(has_keys(from.tree()));
+        }
+        let (entry, mut moved) =
+            match source.bucket.settings.is_versioned() || target.is_versioned() {
+                true => self.moving_each(entry, from, to, now)?,
+                false => self.moving_all(entry, from, (to, target))?,
+            };
+        let marker = self.marker(from)?;
+        moved.files += u64::from(marker.is_some());
+        let entry = match marker {
+            None => entry.if_unchanged(from.marker_key()),
+            // Its bytes would have no name.
+            Some(object) if to.is_bucket() && object.size > 0 => {
+                return Err(Refusal::FileAtTop.into());
+            }
+            Some(_) if to.is_bucket() => self.deleting(entry, &from.marker_name()?, now)?,
+            Some(_) => self.moving_one(entry, &from.marker_name()?, &to.marker_name()?, now)?,
+        };
+        Ok((entry, moved))
+    }
+
+    /// Names each object, since each has a history to keep.
+    fn moving_each(
+        &self,
+        mut entry: Entry,
+        from: &Path,
+        to: &Path,
+        now: Now,
+    ) -> Result<(Entry, Summary), Error> {
+        let (mut moved, prefix) = (Summary::default(), from.prefix());
+        for found in self.scan(from.below()) {
+            let (found, files) = (found?, moved.files + 1);
+            if files > RENAMED_VERSIONS_MAX {
+                return Err(Refusal::TooManyVersions.into());
+            }
+            moved = Summary {
+                files,
+                bytes: moved.bytes + decoded(&found, Object::decode)?.size,
+                ..moved
+            };
+            let name = name_of(&found)?;
+            let new_name = Name::new(to.bucket(), to.prefix() + &name.key()[prefix.len()..])?;
+            entry = self.moving_one(entry, &name, &new_name, now)?;
+        }
+        if entry.bytes() > ENTRY_BYTES_MAX {
+            return Err(Refusal::TooManyVersions.into());
+        }
+        let target = CompareTarget::Count(moved.files);
+        Ok((
+            entry.only_if(Compare {
+                range: from.below(),
+                operator: CompareOperator::Equal,
+                target,
+            }),
+            moved,
+        ))
+    }
+
+    /// Moves keys by their prefix, those included that are created before the entry is applied.
+    fn moving_all(
+        &self,
+        entry: Entry,
+        from: &Path,
+        (to, settings): (&Path, Settings),
+    ) -> Result<(Entry, Summary), Error> {
         let (source, target) = (from.marker_key(), to.marker_key());
         let rest_bytes_max =
             KEY_BYTES_MAX.checked_sub(to.prefix().len()).ok_or(Refusal::KeyTooLong)?;
         let key_bytes_max = (source.len() + rest_bytes_max) as u64;
-        let mut moved = Summary::default();
+        let (mut moved, leaves_bucket) = (Summary::default(), from.bucket() != to.bucket());
         for found in self.scan(from.below()) {
             let found = found?;
+            let object = decoded(&found, Object::decode)?;
             moved.files += 1;
-            moved.bytes += decoded(&found, Object::decode)?.size;
+            moved.bytes += object.size;
             if moved.files > RENAMED_OBJECTS_MAX {
                 return Err(Refusal::TooManyObjects.into());
             }
             if found.key.len() as u64 > key_bytes_max {
                 return Err(Refusal::KeyTooLong.into());
             }
+            if leaves_bucket {
+                settings.check_encrypted(&object)?;
+            }
         }
         let less_than =
             |target| Compare { range: from.below(), operator: CompareOperator::Less, target };
-        let mut entry = entry
-            .only_if(is_empty(to.below()))
-            .only_if(less_than(CompareTarget::Count(RENAMED_OBJECTS_MAX + 1)));
+        let mut entry = entry.only_if(less_than(CompareTarget::Count(RENAMED_OBJECTS_MAX + 1)));
         if to.prefix().len() > from.prefix().len() {
             entry = entry.only_if(less_than(CompareTarget::KeyBytes(key_bytes_max + 1)));
         }
-        if !from.is_bucket() {
-            entry = entry.only_if(has_keys(from.tree()));
+        if leaves_bucket {
+            entry = entry.growing(to.bucket(), moved.bytes);
         }
-        moved.files += u64::from(self.marker(from)?.is_some());
-        let entry = self.moving_marker(entry.if_unchanged(target.clone()), from, to, now)?;
+        if leaves_bucket && settings.encrypts {
+            // An object that is written meanwhile might not be encrypted.
+            entry = entry.only_if(less_than(CompareTarget::Mod(self.revision().next())));
+        }
         Ok((entry.and(TxnOperation::Move(Move { from: source, to: target })), moved))
-    }
-
-    fn moving_marker(
-        &self,
-        entry: Entry,
-        from: &Path,
-        to: &Path,
-        now: Now,
-    ) -> Result<Entry, Error> {
-        let key = from.marker_key();
-        Ok(match self.marker(from)? {
-            None => entry.if_unchanged(key),
-            // Its bytes would have no name.
-            Some(object) if to.is_bucket() && object.size > 0 => {
-                return Err(Refusal::FileAtTop.into());
-            }
-            Some(object) if to.is_bucket() => deleting(entry, key, &object, now),
-            Some(object) => {
-                let entry = entry
-                    .if_unchanged(key.clone())
-                    .delete(key)
-                    .put(to.marker_key(), object.encode());
-                self.marker(to)?.iter().fold(entry, |entry, old| releasing(entry, old, now))
-            }
-        })
     }
 
     /// Settles the target's marker if the source has none to give it: its attributes end, and a bucket may have been empty.
@@ -233,15 +273,11 @@ impl State {
         if to.is_bucket() || self.marker(from)?.is_some() {
             return Ok(entry);
         }
-        let entry = match self.marker(to)? {
-            None if !from.is_bucket() => return Ok(entry),
-            old => old.iter().fold(entry, |entry, old| releasing(entry, old, now)),
-        };
-        Ok(if from.is_bucket() {
-            entry.put(to.marker_key(), marker(now).encode())
-        } else {
-            entry.delete(to.marker_key())
-        })
+        match self.marker(to)? {
+            _ if from.is_bucket() => self.marking(entry, to, now),
+            Some(_) => self.deleting(entry, &to.marker_name()?, now),
+            None => Ok(entry),
+        }
     }
 
     /// Deletes the source if it is a bucket. Another bucket gets its CORS configuration.
@@ -250,14 +286,21 @@ impl State {
             return Ok(entry);
         }
         let uploads = keys::prefixed(&keys::within(keys::UPLOADS, from.bucket(), ""));
-        if !self.page(uploads.clone(), 1)?.keys.is_empty() {
+        if self.first(uploads.clone())?.is_some() {
             return Err(Refusal::OpenUploads.into());
         }
-        let (bucket, cors) = (keys::bucket(from.bucket()), keys::cors(from.bucket()));
-        let entry = entry.only_if(is_empty(uploads)).if_unchanged(bucket.clone()).delete(bucket);
+        let mut documents = self.documents(from.bucket())?;
+        let rules = documents.remove(&Document::Cors);
+        if !documents.is_empty() || self.bucket(from.bucket())?.settings != Settings::default() {
+            return Err(Refusal::HasSettings.into());
+        }
+        let cors = keys::document(Document::Cors, from.bucket());
+        let entry = entry.only_if(is_empty(uploads)).delete(keys::bucket(from.bucket()));
         let entry = entry.if_unchanged(cors.clone()).delete(cors);
-        Ok(match self.cors(from.bucket())? {
-            Some(rules) if to.is_bucket() => entry.put(keys::cors(to.bucket()), rules),
+        Ok(match rules {
+            Some(rules) if to.is_bucket() => {
+                entry.put(keys::document(Document::Cors, to.bucket()), rules)
+            }
             _ => entry,
         })
     }

@@ -5,8 +5,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 use synod_consensus::{Ballot, EntryKind, GroupId, Origin};
 use synod_files_rules::{
-    Blob, Conditions, Content, Decision, Digests, Entry, Error, Hasher, Leased, Name, Now, Object,
-    Piece, PutOptions, Stamp, State, WriterId,
+    Blob, BucketChange, Conditions, Content, Decision, Digests, Entry, Error, Hasher, Leased,
+    ListRequest, Listed, Name, Now, Object, Piece, Properties, PutOptions, Stamp, State, WriterId,
 };
 use synod_mvcc::{Applied, Command, KeySpace};
 use synod_storage::MemoryEngine;
@@ -39,7 +39,40 @@ impl Group {
 
     pub(crate) fn now(&self) -> Now {
         self.drawn.set(self.drawn.get() + 1);
-        Now { time_ms: 1000 * self.drawn.get(), write_id: self.drawn.get() }
+        let time_ms = 1000 * self.drawn.get();
+        Now { time_ms, write_id: self.drawn.get(), confirmed_ms: Some(time_ms) }
+    }
+
+    pub(crate) fn pass_days(&self, days: u64) {
+        self.drawn.set(self.drawn.get() + days * 86_400);
+    }
+
+    pub(crate) fn change(&mut self, change: &BucketChange) {
+        self.run(|state, now| state.change_bucket(BUCKET, change, now)).unwrap();
+    }
+
+    /// All versions and delete markers of the bucket, read in small pages.
+    pub(crate) fn versions(&self) -> Vec<(String, Object)> {
+        let mut all: Vec<(String, Object)> = Vec::new();
+        loop {
+            let (after, version) =
+                all.last().map(|(key, it)| (key.clone(), it.version.id())).unzip();
+            let (bucket, after) = (BUCKET.into(), after.unwrap_or_default());
+            let request = ListRequest { bucket, after, results_max: 2, ..ListRequest::default() };
+            let page = self.state().list_versions(&request, version).unwrap();
+            for listed in page.results {
+                let Listed::Key(key, object) = listed else { panic!("a prefix") };
+                all.push((key, object));
+            }
+            if !page.is_truncated {
+                return all;
+            }
+        }
+    }
+
+    pub(crate) fn put_with(&mut self, key: &str, properties: Properties) -> Result<Object, Error> {
+        let (options, blob) = (PutOptions { properties, ..PutOptions::default() }, self.blob());
+        self.run(|state, now| state.put(&name(key), &options, (blob, &inline("x")), now))
     }
 
     pub(crate) fn blob(&self) -> Blob {
@@ -112,7 +145,7 @@ impl Group {
 
     /// A piece of the writer in slot 0, whose chunks have one byte. Its hashes are those of other bytes.
     pub(crate) fn piece(&self, size: u64) -> Piece {
-        let Now { time_ms, write_id } = self.now();
+        let Now { time_ms, write_id, .. } = self.now();
         let stamp = Stamp { writer: WRITER.id(), number: write_id.try_into().unwrap() };
         let digests = Digests { size, ..digests(&write_id.to_le_bytes()) };
         Piece { stamp, slot: 0, chunk_bytes: 1, written_ms: time_ms, digests }

@@ -4,8 +4,9 @@ use crate::common::{BUCKET, Group, digests, inline, name};
 use bytes::Bytes;
 use proptest::prelude::*;
 use synod_files_rules::{
-    Algorithm, Attributes, ChecksumType, Content, IfExists, Object, Path, Piece, PutOptions,
-    Receipt, Unlink, Upload,
+    Algorithm, Attributes, BucketChange, ChecksumType, Content, DefaultRetention, Digests,
+    IfExists, Key, Lifecycle, Mode, Now, Object, Path, Piece, Policy, Properties,
+    PublicAccessBlock, PutOptions, Receipt, Rule, Saved, Unlink, Upload,
 };
 use synod_mvcc::{KeyRange, Range};
 
@@ -26,12 +27,14 @@ fn the_records_keep_their_format() {
         created_ms: 5,
         checksum: Some((Algorithm::Sha1, ChecksumType::Composite)),
         headers,
+        ..Upload::default()
     };
     let blob = group.blob();
     group.run(|state, _| state.create_upload(&name("open"), blob, &upload)).unwrap();
     group.put("deleted", &content);
     group.delete("deleted");
-    group.run(|state, _| state.set_cors(BUCKET, Some(&Bytes::from_static(b"<xml/>")))).unwrap();
+    let cors = BucketChange::Cors(Some(Bytes::from_static(b"<xml/>")));
+    group.run(|state, now| state.change_bucket(BUCKET, &cors, Now { write_id: 1, ..now })).unwrap();
     let (path, receipt) =
         (Path::new(BUCKET, "directory/name").unwrap(), Receipt::new(&["request"], 9));
     let attributes =
@@ -40,11 +43,65 @@ fn the_records_keep_their_format() {
     let (unlink, to) =
         (Unlink { path, keeps_parent: true, receipt }, Path::new(BUCKET, "moved").unwrap());
     group.run(|state, now| state.rename_path(&unlink, &to, IfExists::Refuse, now)).unwrap();
-    let records = group.state().0.range(&Range::of(KeyRange::all())).unwrap().keys;
-    let hex = |bytes: &Bytes| bytes.iter().map(|it| format!("{it:02x}")).collect::<String>();
-    let lines = records.iter().map(|it| format!("{} ={}\n", hex(&it.key), hex(&it.value)));
-    expect_test::expect_file!["../golden/records-3.txt"].assert_eq(&lines.collect::<String>());
+    expect_test::expect_file!["../golden/records-3.txt"].assert_eq(&records(&group));
     assert_eq!(group.state().upload(&name("open"), blob), Ok(upload));
+}
+
+#[test]
+fn the_records_of_cluster_version_4_keep_their_format() {
+    let (mut group, key) = (Group::new(), Key([1; 32]));
+    let policy = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"arn:aws:s3:::bucket"}}"#;
+    let changes = [
+        BucketChange::Block(Some(PublicAccessBlock { ignores_acls: true, ..Default::default() })),
+        BucketChange::Policy(Some(Policy::parse(policy.into(), BUCKET).unwrap())),
+        BucketChange::Tags(Some(Bytes::from_static(b"<xml/>"))),
+        BucketChange::Lifecycle(Some(Lifecycle(vec![Rule { days: Some(3), ..Rule::default() }]))),
+        BucketChange::Versioning(true),
+        BucketChange::Lock(Some(DefaultRetention {
+            mode: Mode::Governance,
+            count: 2,
+            is_in_years: false,
+        })),
+        BucketChange::Encryption(true),
+        BucketChange::Quota(Some(300)),
+    ];
+    changes.iter().for_each(|change| group.change(change));
+    group.run(|state, _| state.use_master_key(key.id(), |_| false)).unwrap();
+    let (envelope, tags) = (key.envelope(false, [2; 16]), vec![("a".into(), "b".into())]);
+    let (is_public, legal_hold) = (true, Some(true));
+    let properties =
+        Properties { is_public, tags, retention: None, legal_hold, envelope: Some(envelope) };
+    let upload = Upload { properties: properties.clone(), ..Upload::default() };
+    let (options, blob) = (PutOptions { properties, ..PutOptions::default() }, group.blob());
+    let digests = Digests { sealed_crc64: Some(7), ..digests(b"large") };
+    let content = Content::Piece(Piece { digests, ..group.piece(0) });
+    let object =
+        group.run(|state, now| state.put(&name("key"), &options, (blob, &content), now)).unwrap();
+    assert_eq!(group.object("key"), Some(object));
+    group.delete("key");
+    let blob = group.blob();
+    group.run(|state, _| state.create_upload(&name("open"), blob, &upload)).unwrap();
+    let tally = group.state().count_tally().unwrap();
+    assert!(group.commit(&group.state().save_tally(&tally).unwrap()));
+    let mut sealed = Vec::new();
+    key.cipher(&envelope)
+        .unwrap()
+        .seal((1, 0), [3; 8], b"large", |it| sealed.extend_from_slice(it));
+    let mut text = format!("{}block ={}\n", records(&group), hex(&sealed));
+    for saved in group.state().saved_after(&[]).unwrap() {
+        assert_eq!(Saved::decode(&saved.key(), saved.value()).as_ref(), Ok(&saved));
+        text += &format!("backup {} ={}\n", hex(&saved.key()), hex(&saved.value()));
+    }
+    expect_test::expect_file!["../golden/records-4.txt"].assert_eq(&text);
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|it| format!("{it:02x}")).collect()
+}
+
+fn records(group: &Group) -> String {
+    let records = group.state().0.range(&Range::of(KeyRange::all())).unwrap().keys;
+    records.iter().map(|it| format!("{} ={}\n", hex(&it.key), hex(&it.value))).collect()
 }
 
 proptest! {

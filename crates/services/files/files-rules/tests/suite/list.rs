@@ -28,7 +28,7 @@ proptest! {
         let mut group = Group::new();
         for key in &keys {
             group.put(key, &inline(""));
-            let (blob, upload) = (group.blob(), Upload { created_ms: 1, checksum: None, headers: Vec::new() });
+            let (blob, upload) = (group.blob(), Upload { created_ms: 1, ..Upload::default() });
             group.run(|state, _| state.create_upload(&name(key), blob, &upload)).unwrap();
         }
         let mut request = ListRequest { bucket: BUCKET.into(), prefix, delimiter, after, results_max };
@@ -50,7 +50,7 @@ fn the_uploads_of_one_key_are_listed_in_pages_by_age() {
     let mut group = Group::new();
     let blobs = [(); 3].map(|()| group.blob());
     for blob in blobs {
-        let upload = Upload { created_ms: 1, checksum: None, headers: Vec::new() };
+        let upload = Upload { created_ms: 1, ..Upload::default() };
         group.run(|state, _| state.create_upload(&name("key"), blob, &upload)).unwrap();
     }
     let request = ListRequest {

@@ -7,8 +7,7 @@ use synod_files_rules::{
 };
 
 fn begin(group: &mut Group) -> Blob {
-    let (blob, upload) =
-        (group.blob(), Upload { created_ms: 1, checksum: None, headers: Vec::new() });
+    let (blob, upload) = (group.blob(), Upload { created_ms: 1, ..Upload::default() });
     group.run(|state, _| state.create_upload(&name("key"), blob, &upload)).unwrap();
     blob
 }

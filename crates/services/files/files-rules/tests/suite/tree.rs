@@ -36,7 +36,7 @@ fn decide(group: &Group, request: &Request) -> Option<(Option<Entry>, bool)> {
             state.make_directory(&path(it), &Attributes::default(), now).ok().map(last)
         }
         Request::Create(it, text, overwrites) => state
-            .create_file(&new_file(it, *overwrites), (group.blob(), &[inline(text)]), now)
+            .create_file(&new_file(it, *overwrites), (group.blob(), &[inline(text)]), None, now)
             .ok()
             .map(last),
         Request::Rename(from, to, if_exists) => {
@@ -342,7 +342,7 @@ fn the_pieces_of_a_stream_appear_together_while_their_writer_lives() {
     let pieces = [6 << 20, 6 << 20, 1].map(|size| Content::Piece(group.piece(size)));
     let entry = |group: &Group, text| {
         group.entry(|state, now| {
-            state.create_file(&new_file(text, false), (group.blob(), &pieces), now)
+            state.create_file(&new_file(text, false), (group.blob(), &pieces), None, now)
         })
     };
     let (first, second) = (entry(&group, "bucket/a"), entry(&group, "bucket/b"));

@@ -77,6 +77,8 @@ impl Cluster {
             directory,
             reserve_bytes: Some(reserve_bytes),
             keep_deleted: Duration::ZERO,
+            retention_max: Duration::MAX,
+            master_keys: Default::default(),
             stream_piece_bytes: synod_files_server::limits::PART_BYTES_MIN,
         };
         let control = AccessControl::from(node.handle());

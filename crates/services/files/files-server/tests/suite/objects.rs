@@ -5,8 +5,8 @@ use futures::future::join_all;
 use synod_chunk_store::{BLOCK_BYTES, CHUNK_BYTES_MAX};
 use synod_files_server::limits::{INLINE_BYTES_MAX, PART_BYTES_MIN};
 use synod_files_server::{
-    Algorithm, Body, Checksum, ChecksumType, CompletedPart, Completion, Conditions, Error,
-    ListRequest, PutOptions, Refusal,
+    Algorithm, Body, Checksum, ChecksumType, CompletedPart, Completion, Conditions, Deletion,
+    Error, ListRequest, PutOptions, Refusal,
 };
 use synod_node::ClusterVersion;
 
@@ -49,12 +49,14 @@ async fn parts_in_any_order_become_one_object() {
     let (gateway, bytes) = (cluster.at("n1"), content(PART_BYTES_MIN as usize + 10));
     let Gateway { files, access } = &gateway;
     let kind = (Algorithm::Crc32, ChecksumType::FullObject);
-    let upload = files.create_upload(access, &name("key"), Vec::new(), Some(kind)).await.unwrap();
+    let (upload, _) =
+        files.create_upload(access, &name("key"), Default::default(), Some(kind)).await.unwrap();
     let (first, last) = bytes.split_at(PART_BYTES_MIN as usize);
     let mut parts = Vec::new();
     for (number, bytes) in [(7, last), (2, first)] {
         let body = Body { size: bytes.len() as u64, ..Body::default() };
-        let mut put = files.begin_part(access, name("key"), (upload, number), body).await.unwrap();
+        let mut put =
+            files.begin_part(access, name("key"), (upload, number), body, None).await.unwrap();
         put.write(bytes).await.unwrap();
         let etag = put.finish().await.unwrap().commit().await.unwrap().etag().to_string();
         parts.insert(0, CompletedPart { number, etag, checksums: Vec::new() });
@@ -103,9 +105,9 @@ async fn each_of_many_deletions_has_its_own_result() {
         .await
         .into_iter()
         .for_each(|it| drop(it.unwrap()));
-    let mut objects: Vec<_> = keys.iter().map(|key| (name(key), Conditions::default())).collect();
-    objects[1].1 = Conditions::absent();
-    objects.extend(["key299", "absent"].map(|key| (name(key), Conditions::default())));
+    let mut objects: Vec<_> = keys.iter().map(|key| Deletion::of(name(key))).collect();
+    objects[1].conditions = Conditions::absent();
+    objects.extend(["key299", "absent"].map(|key| Deletion::of(name(key))));
     let results = gateway.files.delete_many(&gateway.access, &objects).await;
     let failed: Vec<_> =
         results.into_iter().enumerate().filter_map(|(at, it)| Some((at, it.err()?))).collect();

@@ -4,7 +4,7 @@ use crate::common::{Cluster, Gateway, content, name, until};
 use std::os::unix::fs::FileExt;
 use synod_access::MemberChange;
 use synod_chunk_store::BLOCK_BYTES;
-use synod_files_server::{Body, Conditions, Error, Problems, PutOptions, StoreStatus};
+use synod_files_server::{Body, Deletion, Error, Problems, PutOptions, StoreStatus};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -78,7 +78,7 @@ async fn rotten_copies_are_never_returned_and_are_replaced() {
     }
     // The hold keeps the pieces of the deleted object, as the time for downloads would.
     let (hold, _) = files.hold(&access).await.unwrap();
-    files.delete(&access, &name("lost"), &Conditions::default()).await.unwrap();
+    files.delete(&access, &Deletion::of(name("lost"))).await.unwrap();
     cluster
         .until_stores(|stores| all_have(2)(stores) && stores.iter().all(|it| it.unexamined == 0))
         .await;
@@ -92,12 +92,12 @@ async fn a_hold_keeps_deleted_objects_until_a_disk_is_full() {
     let mut cluster = Cluster::start(&NODES).await;
     let (gateway, bytes) = (cluster.at("n1"), content(9000));
     let object = gateway.put("key", &bytes).await.unwrap();
-    let (hold, _) = gateway.files.hold(&gateway.access).await.unwrap();
-    gateway.files.delete(&gateway.access, &name("key"), &Conditions::default()).await.unwrap();
+    let hold = gateway.files.export(&gateway.access).await.unwrap().unwrap();
+    gateway.files.delete(&gateway.access, &Deletion::of(name("key"))).await.unwrap();
     cluster
         .until_stores(|stores| all_have(1)(stores) && stores.iter().all(|it| it.unexamined == 0))
         .await;
-    let mut download = hold.open(name("key"), object).unwrap().read(0..u64::MAX).await.unwrap();
+    let mut download = hold.read(name("key"), object).await.unwrap();
     assert!(download.next().await.unwrap().unwrap() == bytes && hold.has_lasted().await.unwrap());
     for node in ["n2", "n3"] {
         let stopped = cluster.stop_service(node).await;

@@ -79,7 +79,10 @@ async fn a_late_stream_does_not_bring_its_directory_back() {
     // A directory that only other files imply may vanish with them.
     gateway.put("implied/other", b"").await.unwrap();
     let open = stream(&gateway, "implied/file", b"bytes").await;
-    files.delete(access, &crate::common::name("implied/other"), &Default::default()).await.unwrap();
+    files
+        .delete(access, &synod_files_server::Deletion::of(crate::common::name("implied/other")))
+        .await
+        .unwrap();
     open.commit().await.unwrap();
     cluster.stop().await;
 }

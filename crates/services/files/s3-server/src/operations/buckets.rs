@@ -1,32 +1,47 @@
 //! Creates, finds, lists and deletes buckets.
 
+use super::tags::tagging_bucket;
 use super::{Call, owner};
 use crate::REGION;
 use crate::error::{Error, Result};
+use crate::limits::BUCKET_TAGS_MAX;
 use crate::payload::Payload;
+use crate::properties::{has_public_acl, tags_in};
 use crate::response::Response;
 use crate::time::xml_time;
 use crate::xml::{Document, Element};
-use http::StatusCode;
 use std::num::NonZeroUsize;
-use synod_files_server::{Bucket, check_s3_bucket_name};
+use synod_files_server::{Bucket, Refusal, Tags, check_s3_bucket_name};
 
 pub(super) async fn create(call: &Call, payload: Payload<'_>) -> Result<Response> {
-    payload.document(check_configuration).await?;
+    let tags = payload.document(parse_configuration).await?;
+    let has_lock = call.head.flag("x-amz-bucket-object-lock-enabled")?;
+    // As in AWS, a new bucket blocks public access.
+    if has_public_acl(&call.head)? {
+        return Err(Refusal::PublicAccessBlocked.into());
+    }
     // Tools create their bucket before an upload, and it may be a directory of Hadoop's.
     if let Err(refusal) = check_s3_bucket_name(&call.head.bucket) {
         call.files.bucket(&call.access, &call.head.bucket).await.map_err(|_| refusal)?;
     }
-    call.files.create_bucket(&call.access, &call.head.bucket).await?;
+    match has_lock {
+        true => call.files.create_bucket_with_lock(&call.access, &call.head.bucket).await?,
+        false => call.files.create_bucket(&call.access, &call.head.bucket).await?,
+    }
+    if !tags.is_empty() {
+        call.change_bucket(tagging_bucket(&tags)).await?;
+    }
     Ok(Response::ok().with_header("location", format!("/{}", call.head.bucket)))
 }
 
-/// Any location is accepted, as is any region in a signature.
-fn check_configuration(bytes: &[u8]) -> Result<()> {
+/// Returns the tags. Any location is accepted, as is any region in a signature.
+fn parse_configuration(bytes: &[u8]) -> Result<Tags> {
     if bytes.is_empty() {
-        return Ok(());
+        return Ok(Tags::new());
     }
-    Element::parse(bytes, "CreateBucketConfiguration")?.allow_only(&["LocationConstraint"])
+    let root =
+        Element::parse_with(bytes, "CreateBucketConfiguration", &["LocationConstraint", "Tags"])?;
+    root.child("Tags", &["Tag"])?.map_or(Ok(Tags::new()), |it| tags_in(it, BUCKET_TAGS_MAX))
 }
 
 pub(super) async fn head(call: &Call) -> Result<Response> {
@@ -36,7 +51,7 @@ pub(super) async fn head(call: &Call) -> Result<Response> {
 
 pub(super) async fn delete(call: &Call) -> Result<Response> {
     call.files.delete_bucket(&call.access, &call.head.bucket).await?;
-    Ok(Response::empty(StatusCode::NO_CONTENT))
+    Ok(Response::no_content())
 }
 
 /// The continuation token is the name of the last bucket.

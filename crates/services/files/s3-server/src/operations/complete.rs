@@ -15,9 +15,9 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
     check_type(call, &name, id).await?;
     let completion = Completion {
         conditions: conditions::of_target(head)?,
-        checksum: payload.take_checksum(),
+        // In this one operation, it is not that of the body.
+        checksum: payload.declared.checksum.take(),
         size: head.number_header("x-amz-mp-object-size")?,
-        original: None,
         parts: payload.document(parse_completion).await?,
     };
     let object = call.files.complete_upload(&call.access, &name, id, &completion).await?;
@@ -30,17 +30,19 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
             .text(names.element, value)
             .text("ChecksumType", kind);
     });
-    Ok(document.into())
+    Ok(Response::from(document).about(head, &object))
 }
 
 /// Refuses a type of checksum that is not the upload's.
 async fn check_type(call: &Call, name: &Name, id: Blob) -> Result<()> {
     let Some(declared) = checksum::chosen_type(&call.head)? else { return Ok(()) };
-    let actual = match call.files.parts(&call.access, name, id, 0, 0).await.map_err(Error::from) {
-        // The completion decides whether this is a retry.
-        Err(error) if error.code == Code::NoSuchUpload => return Ok(()),
-        parts => parts?.upload.checksum.map_or(ChecksumType::FullObject, |(_, kind)| kind),
-    };
+    // The caller may lack the right to list parts. The completion checks its own.
+    let actual =
+        match call.files.parts(&call.access.as_node(), name, id, 0, 0).await.map_err(Error::from) {
+            // The completion decides whether this is a retry.
+            Err(error) if error.code == Code::NoSuchUpload => return Ok(()),
+            parts => parts?.upload.checksum.map_or(ChecksumType::FullObject, |(_, kind)| kind),
+        };
     if declared != actual {
         let message = format!("The upload has the checksum type {}.", checksum::type_name(actual));
         return Err(Code::BadDigest.because(message));

@@ -1,102 +1,139 @@
 //! Copies an object, or a range of it into a part. Everything that can be refused is refused before the status is sent.
 
-use super::Call;
 use super::uploads::{part_id, write_part};
+use super::{Call, without_marker};
 use crate::checksum::{self, Shown};
+use crate::conditions;
 use crate::encoding::decode_component;
+use crate::encryption::{HEADER, OF_SOURCE, confirmation, customer_key};
 use crate::error::{Code, Error, Result};
-use crate::head::Head;
+use crate::head::{Head, version_id};
 use crate::limits::COPY_KEEPALIVE_INTERVAL;
+use crate::properties::put_options;
 use crate::range::copy_range;
 use crate::response::{Content, Response, quoted_etag};
-use crate::route::{COPY_SOURCE, check_version};
+use crate::route::COPY_SOURCE;
 use crate::time::xml_time;
 use crate::xml::Document;
-use crate::{conditions, metadata};
-use synod_files_server::{Body, Download, Name, Object, OpenObject, Put, PutOptions, Written};
+use futures::TryFutureExt;
+use synod_files_server::{
+    Action, Body, Download, Encryption, Name, Object, OpenObject, Put, Refusal, VersionId, Written,
+};
 use tokio::time::timeout;
 
 const DIRECTIVE: &str = "x-amz-metadata-directive";
 
 pub(super) async fn object(call: &Call) -> Result<Response> {
     let (head, name) = (&call.head, call.name()?);
-    let (source_name, source) = open_source(call).await?;
-    let original = source.object();
-    let (replaces, chosen) = (replaces_headers(head)?, checksum::chosen(head)?);
-    let algorithm = original.checksum.as_ref().map(|(checksum, _)| checksum.algorithm);
-    let options = PutOptions {
-        headers: if replaces { metadata::stored(head)? } else { original.headers.clone() },
-        conditions: conditions::of_target(head)?,
-        checksum: chosen.or(algorithm),
-        original: None,
-    };
-    if source_name == name && options.checksum == algorithm {
-        if !replaces {
+    let ((source_name, version), source) = open_source(call).await?;
+    let (original, mut options) = (source.object(), put_options(head)?);
+    let (replaces, algorithm) =
+        (replaces(head, DIRECTIVE)?, original.checksum.as_ref().map(|(it, _)| it.algorithm));
+    options.checksum = checksum::chosen(head)?.or(algorithm);
+    if !replaces {
+        options.headers.clone_from(&original.headers);
+    }
+    let replaces_tags = self::replaces(head, "x-amz-tagging-directive")?;
+    if !replaces_tags {
+        options.properties.tags.clone_from(&original.properties.tags);
+    }
+    let is_encrypted = original.properties.envelope.is_some()
+        || options.encryption != Encryption::Default
+        || source.settings.encrypts;
+    if source_name == name && version.is_none() && options.checksum == algorithm && !is_encrypted {
+        if !replaces && !replaces_tags {
             let message = format!(
                 "A copy of an object onto itself must change it. Send {DIRECTIVE}: REPLACE."
             );
             return Err(Code::InvalidRequest.because(message));
         }
-        let replaced =
-            call.files.replace_headers(&call.access, &name, original.blob, &options).await?;
-        let overtaken = || {
-            Code::SlowDown.because("Another request replaced the object meanwhile. Retry the copy.")
-        };
-        return Ok(object_result(&replaced.ok_or_else(overtaken)?).into());
+        // With versions, the old one keeps its bytes.
+        if !source.settings.is_versioned() {
+            let replaced =
+                call.files.replace_headers(&call.access, &name, original.blob, &options).await?;
+            let overtaken = || {
+                Code::SlowDown
+                    .because("Another request replaced the object meanwhile. Retry the copy.")
+            };
+            return Ok(object_result(&replaced.ok_or_else(overtaken)?).into());
+        }
     }
-    let size = original.size;
-    let put = call
-        .files
-        .begin_put(&call.access, name, options, Body { size, algorithms: Vec::new() })
-        .await?;
+    let (size, response) = (original.size, naming_source(original));
+    let put = call.files.begin_put(&call.access, name, options, Body::of(size)).await?;
     let download = source.read(0..size).await?;
-    respond(async { Ok(object_result(&transfer(download, put).await?.commit().await?)) }).await
+    let work = async { Ok(transfer(download, put).await?.commit().await?) };
+    respond(response, work, object_result, |response, object| response.about(head, object)).await
 }
 
 pub(super) async fn part(call: &Call) -> Result<Response> {
-    let (name, id) = (call.name()?, part_id(&call.head)?);
+    let (head, name, id) = (&call.head, call.name()?, part_id(&call.head)?);
     let (_, source) = open_source(call).await?;
-    let size = source.object().size;
-    let range = call
-        .head
+    let (size, response) = (source.object().size, naming_source(source.object()));
+    let range = head
         .header("x-amz-copy-source-range")?
         .map_or(Ok(0..size), |text| copy_range(text, size))?;
-    let body = Body { size: range.end - range.start, algorithms: Vec::new() };
-    let put = call.files.begin_part(&call.access, name, id, body).await?;
+    let (body, key) = (Body::of(range.end - range.start), customer_key(head, HEADER)?);
+    let put = call.files.begin_part(&call.access, name, id, body, key.as_ref()).await?;
     let download = source.read(range).await?;
-    respond(async {
+    let work = async {
         let written = transfer(download, put).await?;
-        let (algorithm, piece) = (written.upload_algorithm(), written.commit().await?);
-        Ok(Document::new("CopyPartResult", |xml| write_part(xml, algorithm, &piece)))
-    })
+        Ok((written.upload().clone(), written.commit().await?))
+    };
+    respond(
+        response,
+        work,
+        |(upload, piece)| Document::new("CopyPartResult", |xml| write_part(xml, upload, piece)),
+        |response, (upload, _)| {
+            response.with_headers(confirmation(head, upload.properties.envelope))
+        },
+    )
     .await
 }
 
 /// Parses `x-amz-copy-source`: an encoded `BUCKET/KEY`, with or without a leading slash and a version. As in AWS, `+` is a
 /// space: Go's `url.QueryEscape` writes it so.
-pub(crate) fn parse_source(text: &str) -> Result<Name> {
-    let (path, version) = text.split_once("?versionId=").unwrap_or((text, "null"));
-    check_version(version)?;
+pub(crate) fn parse_source(text: &str) -> Result<(Name, Option<VersionId>)> {
+    let (path, version) =
+        text.split_once("?versionId=").map_or((text, None), |(path, id)| (path, Some(id)));
     let invalid = || Error::invalid(COPY_SOURCE, text, "BUCKET/KEY, percent-encoded");
     let path = decode_component(path).ok_or_else(invalid)?;
     let (bucket, key) =
         path.strip_prefix('/').unwrap_or(&path).split_once('/').ok_or_else(invalid)?;
-    Ok(Name::new(bucket, key)?)
+    Ok((Name::new(bucket, key)?, version.map(version_id).transpose()?))
 }
 
-async fn open_source(call: &Call) -> Result<(Name, OpenObject)> {
-    let name = parse_source(call.head.header(COPY_SOURCE)?.unwrap_or_default())?;
-    let conditions = conditions::of_source(&call.head)?;
-    let source = call.files.open(&call.access.about(name.to_string()), name.clone()).await?;
+async fn open_source(call: &Call) -> Result<((Name, Option<VersionId>), OpenObject)> {
+    let (name, version) = parse_source(call.head.header(COPY_SOURCE)?.unwrap_or_default())?;
+    let (conditions, key) =
+        (conditions::of_source(&call.head)?, customer_key(&call.head, OF_SOURCE)?);
+    let source = call
+        .files
+        .open_for(
+            &call.access.about(name.to_string()),
+            name.clone(),
+            version,
+            &[Action::GET_OBJECT],
+        )
+        .await?;
+    if source.object().version.is_marker && version.is_some() {
+        return Err(Error { code: Code::InvalidRequest, ..Refusal::IsDeleteMarker.into() });
+    }
+    let source = without_marker(source, version)?.unlock(key.as_ref())?;
     conditions.check_read(source.object())?;
-    Ok((name, source))
+    Ok(((name, version), source))
 }
 
-fn replaces_headers(head: &Head) -> Result<bool> {
-    match head.header(DIRECTIVE)?.unwrap_or("COPY") {
+fn naming_source(source: &Object) -> Response {
+    let version = Some(source.version).filter(|it| it.has_id);
+    Response::ok()
+        .with_headers(version.map(|it| ("x-amz-copy-source-version-id", it.id().to_string())))
+}
+
+fn replaces(head: &Head, directive: &str) -> Result<bool> {
+    match head.header(directive)?.unwrap_or("COPY") {
         "COPY" => Ok(false),
         "REPLACE" => Ok(true),
-        other => Err(Error::invalid(DIRECTIVE, other, "COPY or REPLACE")),
+        other => Err(Error::invalid(directive, other, "COPY or REPLACE")),
     }
 }
 
@@ -107,14 +144,22 @@ async fn transfer<T>(mut download: Download, mut put: Put<T>) -> Result<Written<
     Ok(put.finish().await?)
 }
 
-/// Waits a while for the result, so that the errors of most copies have their own status.
-async fn respond(
-    work: impl Future<Output = Result<Document>> + Send + 'static,
+/// Waits a while for the result, so that most copies have the status of their error, or the headers of their result.
+async fn respond<T: 'static>(
+    response: Response,
+    work: impl Future<Output = Result<T>> + Send + 'static,
+    document: fn(&T) -> Document,
+    with_headers: impl FnOnce(Response, &T) -> Response,
 ) -> Result<Response> {
     let mut work = Box::pin(work);
     match timeout(COPY_KEEPALIVE_INTERVAL, &mut work).await {
-        Ok(result) => result.map(Response::from),
-        Err(_) => Ok(Response::ok().with_content(Content::Later(COPY_KEEPALIVE_INTERVAL, work))),
+        Ok(result) => {
+            result.map(|it| with_headers(response, &it).with_content(Content::Xml(document(&it))))
+        }
+        Err(_) => Ok(response.with_content(Content::Later(
+            COPY_KEEPALIVE_INTERVAL,
+            Box::pin(work.map_ok(move |it| document(&it))),
+        ))),
     }
 }
 

@@ -6,8 +6,8 @@ use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::payload::Payload;
 use crate::response::Response;
-use http::{HeaderMap, HeaderValue, StatusCode};
-use synod_files_server::Files;
+use http::{HeaderMap, HeaderValue};
+use synod_files_server::{BucketChange, Document, Files};
 
 /// Every response has it, so that a cache never gives a page the response to a request without an origin.
 pub(crate) const VARY: HeaderValue = HeaderValue::from_static(
@@ -15,7 +15,7 @@ pub(crate) const VARY: HeaderValue = HeaderValue::from_static(
 );
 
 pub(super) async fn get(call: &Call) -> Result<Response> {
-    match call.files.cors(&call.access, &call.head.bucket).await? {
+    match call.files.document(&call.access, &call.head.bucket, Document::Cors).await? {
         Some(stored) => Ok(Rules::parse(&stored)?.document().into()),
         None => Err(Code::NoSuchCORSConfiguration.because("The bucket has no CORS rules.")),
     }
@@ -23,13 +23,7 @@ pub(super) async fn get(call: &Call) -> Result<Response> {
 
 pub(super) async fn put(call: &Call, payload: Payload<'_>) -> Result<Response> {
     let document = payload.document(Rules::parse).await?.document().without_declaration();
-    call.files.set_cors(&call.access, &call.head.bucket, Some(document.into())).await?;
-    Ok(Response::ok())
-}
-
-pub(super) async fn delete(call: &Call) -> Result<Response> {
-    call.files.set_cors(&call.access, &call.head.bucket, None).await?;
-    Ok(Response::empty(StatusCode::NO_CONTENT))
+    call.change_bucket(BucketChange::Cors(Some(document.into()))).await
 }
 
 /// Tells a browser whether a page may send a request. Browsers send no credentials with this question.

@@ -3,57 +3,74 @@
 use super::Call;
 use crate::conditions;
 use crate::error::{Error, Result};
+use crate::head::version_id;
 use crate::limits::DELETIONS_MAX;
 use crate::payload::Payload;
-use crate::response::Response;
-use crate::route::check_version;
+use crate::properties::BYPASS;
+use crate::response::{DELETE_MARKER, Response, VERSION_ID};
 use crate::xml::{Document, Element, Writer, malformed};
-use http::StatusCode;
-use synod_files_server::{Conditions, Name};
+use synod_files_server::{Conditions, Deletion, Name, Version};
 
 /// The body of `DeleteObjects`.
 pub(crate) struct Deletions {
-    /// Each key, and what to delete or why not.
-    objects: Vec<(String, Result<(Name, Conditions)>)>,
+    /// Each key and version as the client has named them, and what to delete or why not.
+    objects: Vec<(Named, Result<Deletion>)>,
     /// Whether the response lists only errors.
     is_quiet: bool,
 }
 
+type Named = (String, Option<String>);
+
 pub(super) async fn object(call: &Call) -> Result<Response> {
-    call.files.delete(&call.access, &call.name()?, &conditions::of_target(&call.head)?).await?;
-    Ok(Response::empty(StatusCode::NO_CONTENT))
+    let (head, name) = (&call.head, call.name()?);
+    let deletion = Deletion {
+        name,
+        conditions: conditions::of_target(head)?,
+        version: head.version()?,
+        bypasses: head.flag(BYPASS)?,
+    };
+    let deleted = call.files.delete(&call.access, &deletion).await?;
+    let version =
+        deleted.map(Version::id).or(deletion.version).map(|id| (VERSION_ID, id.to_string()));
+    let marker = deleted.filter(|it| it.is_marker).map(|_| (DELETE_MARKER, "true"));
+    Ok(Response::no_content().with_headers(version).with_headers(marker))
 }
 
 pub(super) async fn objects(call: &Call, payload: Payload<'_>) -> Result<Response> {
     call.files.bucket(&call.access, &call.head.bucket).await?;
-    let bucket = call.head.bucket.clone();
+    let (bucket, bypasses) = (call.head.bucket.clone(), call.head.flag(BYPASS)?);
     let Deletions { objects, is_quiet } =
         payload.document(move |bytes| parse_deletions(bytes, &bucket)).await?;
-    let valid: Vec<_> = objects.iter().filter_map(|(_, deletion)| deletion.clone().ok()).collect();
+    let valid = objects.iter().filter_map(|(_, deletion)| deletion.clone().ok());
+    let valid: Vec<_> = valid.map(|it| Deletion { bypasses, ..it }).collect();
     let mut results = call.files.delete_many(&call.access, &valid).await.into_iter();
     let document = Document::new("DeleteResult", |xml| {
         let mut errors = Vec::new();
-        for (key, deletion) in objects {
+        for (named, deletion) in objects {
             match deletion.and_then(|_| Ok(results.next().expect("every deletion has a result")?)) {
-                Ok(()) if is_quiet => {}
-                Ok(()) => write_deleted(xml, &key),
-                Err(error) => errors.push((key, error)),
+                Ok(_) if is_quiet => {}
+                Ok(deleted) => write_deleted(xml, &named, deleted),
+                Err(error) => errors.push((named, error)),
             }
         }
-        errors.iter().for_each(|(key, error)| write_error(xml, key, error));
+        errors.iter().for_each(|(named, error)| write_error(xml, named, error));
     });
     Ok(document.into())
 }
 
-fn write_deleted(xml: &mut Writer, key: &str) {
+fn write_deleted(xml: &mut Writer, (key, version): &Named, deleted: Option<Version>) {
     xml.element("Deleted", |xml| {
-        xml.text("Key", key);
+        xml.text("Key", key).optional("VersionId", version.as_ref());
+        if let Some(marker) = deleted.filter(|it| it.is_marker) {
+            xml.text("DeleteMarker", true).text("DeleteMarkerVersionId", marker.id());
+        }
     });
 }
 
-fn write_error(xml: &mut Writer, key: &str, error: &Error) {
+fn write_error(xml: &mut Writer, (key, version): &Named, error: &Error) {
     xml.element("Error", |xml| {
-        xml.text("Key", key).text("Code", error.code.name()).text("Message", &error.message);
+        xml.text("Key", key).optional("VersionId", version.as_ref());
+        xml.text("Code", error.code.name()).text("Message", &error.message);
     });
 }
 
@@ -70,17 +87,25 @@ pub(crate) fn parse_deletions(bytes: &[u8], bucket: &str) -> Result<Deletions> {
             _ => return Err(malformed("Quiet must be true or false")),
         };
     let object = |element: &Element| {
-        Ok((element.required("Key")?.to_owned(), parse_deletion(element, bucket)))
+        let version = element.text_of("VersionId")?.filter(|id| !id.is_empty());
+        Ok((
+            (element.required("Key")?.to_owned(), version.map(Into::into)),
+            parse_deletion(element, bucket, version),
+        ))
     };
     Ok(Deletions { objects: root.all("Object").map(object).collect::<Result<_>>()?, is_quiet })
 }
 
-fn parse_deletion(element: &Element, bucket: &str) -> Result<(Name, Conditions)> {
+fn parse_deletion(element: &Element, bucket: &str, version: Option<&str>) -> Result<Deletion> {
     element.allow_only(&["Key", "VersionId", "ETag"])?;
-    element.text_of("VersionId")?.filter(|id| !id.is_empty()).map(check_version).transpose()?;
+    let version = version.map(version_id).transpose()?;
     let conditions = Conditions {
         if_match: element.text_of("ETag")?.map(conditions::etags),
         ..Conditions::default()
     };
-    Ok((Name::new(bucket, element.required("Key")?)?, conditions))
+    Ok(Deletion {
+        conditions,
+        version,
+        ..Deletion::of(Name::new(bucket, element.required("Key")?)?)
+    })
 }

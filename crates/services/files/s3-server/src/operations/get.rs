@@ -2,19 +2,34 @@
 
 use super::Call;
 use super::uploads::part_number;
+use crate::encryption::{HEADER, customer_key};
 use crate::error::{Code, Result};
 use crate::head::Head;
+use crate::properties::{LEGAL_HOLD, MODE, RETAIN_UNTIL, legal_hold_name, mode_name};
 use crate::range::ByteRange;
-use crate::response::{Content, Response};
-use crate::time::http_time;
+use crate::response::{Content, Response, VERSION_ID};
+use crate::time::{http_time, xml_time};
 use crate::{checksum, conditions, metadata};
 use futures::{StreamExt, stream};
 use http::{Method, StatusCode};
 use std::ops::Range;
-use synod_files_server::{Object, Refusal};
+use synod_files_server::{Action, Object, OpenObject, Refusal, Right};
 
 /// What a response of status 304 repeats beside ETag and time (RFC 9110, section 15.4.5).
 const CACHE_HEADERS: [&str; 2] = ["cache-control", "expires"];
+
+/// What the types begin with that no browser runs as a page.
+const PASSIVE_TYPES: [&str; 6] = [
+    "application/octet-stream",
+    "application/pdf",
+    "audio/",
+    "binary/octet-stream",
+    "image/",
+    "video/",
+];
+
+/// A page keeps all that needs no origin.
+const SANDBOX: &str = "sandbox allow-downloads allow-forms allow-modals allow-popups allow-popups-to-escape-sandbox allow-scripts";
 
 pub(super) async fn object(call: &Call) -> Result<Response> {
     let head = &call.head;
@@ -23,7 +38,8 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         return Err(Code::InvalidRequest
             .because("The response- parameters need a signed request, such as a presigned URL."));
     }
-    let found = call.files.open(&call.access, call.name()?).await?;
+    let found =
+        call.open(&[Action::GET_OBJECT]).await?.unlock(customer_key(head, HEADER)?.as_ref())?;
     let object = found.object();
     match conditions.check_read(object) {
         Err(Refusal::NotModified) => return Ok(not_modified(object)),
@@ -31,6 +47,7 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
     }
     let selected = select(head, object)?;
     let response = describe(head, object, selected.as_ref())?.with_headers(overrides);
+    let response = sandboxed(response.about(head, object).with_headers(properties(call, &found)?));
     let range = selected.unwrap_or(0..object.size);
     let length = range.end - range.start;
     let response = response.with_header("content-length", length.to_string());
@@ -41,6 +58,47 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         Ok(download.next().await?.map(|data| (data, download)))
     });
     Ok(response.with_content(Content::Data(length, data.boxed())))
+}
+
+/// The headers about the version beyond its id, as far as the caller may read them.
+fn properties(call: &Call, found: &OpenObject) -> Result<Vec<(&'static str, String)>> {
+    let (Object { version, properties, .. }, name, asked) =
+        (found.object(), call.name()?, call.head.version()?);
+    let may = |action: Action| {
+        call.files.allows(&call.access, &Right { version: asked, ..action.on(&name) })
+    };
+    let mut headers = Vec::new();
+    if found.settings.is_versioned() && !version.has_id {
+        headers.push((VERSION_ID, version.id().to_string()));
+    }
+    if !properties.tags.is_empty() && may(Action::GET_OBJECT_TAGGING) {
+        headers.push(("x-amz-tagging-count", properties.tags.len().to_string()));
+    }
+    if let Some(retention) = properties.retention.filter(|_| may(Action::GET_RETENTION)) {
+        headers.extend([
+            (MODE, mode_name(retention.mode).into()),
+            (RETAIN_UNTIL, xml_time(retention.until_ms)),
+        ]);
+    }
+    let legal_hold = properties.legal_hold.filter(|_| may(Action::GET_LEGAL_HOLD));
+    headers.extend(legal_hold.map(|is_on| (LEGAL_HOLD, legal_hold_name(is_on).into())));
+    Ok(headers)
+}
+
+/// Gives an uploaded page an origin of its own. Browsers share cookies between the ports of a host, so it could otherwise read and
+/// set those of the console, and of any application there.
+fn sandboxed(response: Response) -> Response {
+    let kind = response
+        .headers
+        .get("content-type")
+        .and_then(|it| it.to_str().ok())
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    // Browsers take the last of several types, and any `+xml` for a document. A sandbox would break their viewers of the others.
+    let is_passive = PASSIVE_TYPES.iter().any(|it| kind.starts_with(it))
+        && !kind.contains(',')
+        && !kind.contains("xml");
+    if is_passive { response } else { response.with_header("content-security-policy", SANDBOX) }
 }
 
 fn validators(status: StatusCode, object: &Object) -> Response {

@@ -1,10 +1,10 @@
-//! Lists the objects and the uploads of a bucket.
+//! Lists the objects, versions and uploads of a bucket.
 
 use super::uploads::write_checksum_choice;
 use super::{Call, STORAGE_CLASS, owner};
 use crate::encoding::encode_path;
 use crate::error::{Error, Result};
-use crate::head::Head;
+use crate::head::{Head, version_id};
 use crate::response::{Response, quoted_etag};
 use crate::time::xml_time;
 use crate::xml::{Document, Writer};
@@ -49,6 +49,42 @@ pub(super) async fn objects_v2(call: &Call) -> Result<Response> {
     Ok(document.into())
 }
 
+pub(super) async fn versions(call: &Call) -> Result<Response> {
+    let [key_marker, id_marker] =
+        ["key-marker", "version-id-marker"].map(|it| call.head.parameter(it).unwrap_or_default());
+    let listing = Listing::parse(&call.head, "max-keys", key_marker)?;
+    let after = Some(id_marker).filter(|id| !id.is_empty()).map(version_id).transpose()?;
+    if after.is_some() && key_marker.is_empty() {
+        return Err(Error::invalid("key-marker", "", "set beside version-id-marker"));
+    }
+    let page = call.files.list_versions(&call.access, listing.request.clone(), after).await;
+    let page = page.map_err(|error| listing.explain(error))?;
+    let document = Document::new("ListVersionsResult", |xml| {
+        xml.text("Name", &call.head.bucket).text("MaxKeys", listing.request.results_max);
+        xml.text("KeyMarker", listing.encode(key_marker)).text("VersionIdMarker", id_marker);
+        xml.optional("NextKeyMarker", last(&page).map(|last| listing.encode(last.name())));
+        if let Some(Listed::Key(_, object)) = last(&page) {
+            xml.text("NextVersionIdMarker", object.version.id());
+        }
+        let element = |it: &Object| if it.version.is_marker { "DeleteMarker" } else { "Version" };
+        listing.write_page(xml, &page, element, |xml, object| {
+            xml.text("VersionId", object.version.id())
+                .text("IsLatest", object.version.replaced_ms.is_none());
+            write_object(xml.element("Owner", owner), object);
+        });
+    });
+    Ok(document.into())
+}
+
+fn write_object(xml: &mut Writer, object: &Object) {
+    xml.text("LastModified", xml_time(object.modified_ms));
+    if !object.version.is_marker {
+        xml.text("ETag", quoted_etag(object.etag))
+            .text("Size", object.size)
+            .text("StorageClass", STORAGE_CLASS);
+    }
+}
+
 pub(super) async fn uploads(call: &Call) -> Result<Response> {
     let [key_marker, id_marker] =
         ["key-marker", "upload-id-marker"].map(|it| call.head.parameter(it).unwrap_or_default());
@@ -66,11 +102,18 @@ pub(super) async fn uploads(call: &Call) -> Result<Response> {
         if let Some(Listed::Key(_, (id, _))) = last(&page) {
             xml.text("NextUploadIdMarker", id);
         }
-        listing.write_page(xml, &page, "Upload", |xml, (id, upload)| {
-            xml.text("UploadId", id).text("Initiated", xml_time(upload.created_ms));
-            xml.element("Initiator", owner).element("Owner", owner);
-            write_checksum_choice(xml, upload);
-        });
+        listing.write_page(
+            xml,
+            &page,
+            |_| "Upload",
+            |xml, (id, upload)| {
+                xml.text("UploadId", id).text("Initiated", xml_time(upload.created_ms));
+                xml.element("Initiator", owner)
+                    .element("Owner", owner)
+                    .text("StorageClass", STORAGE_CLASS);
+                write_checksum_choice(xml, upload);
+            },
+        );
     });
     Ok(document.into())
 }
@@ -85,7 +128,7 @@ fn decode_token(token: &str) -> Result<String> {
     after.ok_or_else(|| Error::invalid("continuation-token", token, "the token of an earlier page"))
 }
 
-/// What the three listings have in common.
+/// What the listings have in common.
 struct Listing {
     request: ListRequest,
     is_url_encoded: bool,
@@ -132,13 +175,17 @@ impl Listing {
 
     fn write_objects(&self, xml: &mut Writer, page: &Page<Object>, has_owner: bool) {
         xml.text("Name", &self.request.bucket).text("MaxKeys", self.request.results_max);
-        self.write_page(xml, page, "Contents", |xml, object| {
-            xml.text("LastModified", xml_time(object.modified_ms));
-            xml.text("ETag", quoted_etag(object.etag)).text("Size", object.size);
-            if has_owner {
-                xml.element("Owner", owner);
-            }
-        });
+        self.write_page(
+            xml,
+            page,
+            |_| "Contents",
+            |xml, object| {
+                write_object(xml, object);
+                if has_owner {
+                    xml.element("Owner", owner);
+                }
+            },
+        );
     }
 
     /// Writes all keys, then all common prefixes: some parsers need equal elements to be adjacent.
@@ -146,7 +193,7 @@ impl Listing {
         &self,
         xml: &mut Writer,
         page: &Page<T>,
-        element: &'static str,
+        element: impl Fn(&T) -> &'static str,
         details: impl Fn(&mut Writer, &T),
     ) {
         let ListRequest { prefix, delimiter, .. } = &self.request;
@@ -156,9 +203,8 @@ impl Listing {
             .text("IsTruncated", page.is_truncated);
         for result in &page.results {
             if let Listed::Key(key, value) = result {
-                xml.element(element, |xml| {
-                    details(xml.text("Key", self.encode(key)), value);
-                    xml.text("StorageClass", STORAGE_CLASS);
+                xml.element(element(value), |xml| {
+                    details(xml.text("Key", self.encode(key)), value)
                 });
             }
         }

@@ -2,39 +2,45 @@
 
 use super::Call;
 use super::uploads::part_id;
+use crate::checksum;
+use crate::encryption::{HEADER, confirmation, customer_key};
 use crate::error::Result;
 use crate::payload::Payload;
+use crate::properties::put_options;
 use crate::response::Response;
-use crate::{checksum, conditions, metadata};
 use synod_files_server::{Body, Put, PutOptions, Written};
 
 pub(super) async fn object(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
     let head = &call.head;
     let options = PutOptions {
-        headers: metadata::stored(head)?,
-        conditions: conditions::of_target(head)?,
-        checksum: payload.algorithm().or(checksum::chosen(head)?),
-        original: None,
+        checksum: payload.declared.algorithm().or(checksum::chosen(head)?),
+        ..put_options(head)?
     };
     let body = describe(&payload)?;
     let put = call.files.begin_put(&call.access, call.name()?, options, body).await?;
     let object = receive(&mut payload, put).await?.commit().await?;
-    Ok(Response::ok().with_etag(object.etag).with_checksum(&object))
+    Ok(Response::ok().with_etag(object.etag).with_checksum(&object).about(head, &object))
 }
 
 pub(super) async fn part(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
     let (id, body) = (part_id(&call.head)?, describe(&payload)?);
-    let put = call.files.begin_part(&call.access, call.name()?, id, body).await?;
+    let key = customer_key(&call.head, HEADER)?;
+    let put = call.files.begin_part(&call.access, call.name()?, id, body, key.as_ref()).await?;
     let written = receive(&mut payload, put).await?;
-    let algorithms = payload.algorithm().into_iter().chain(written.upload_algorithm());
+    let algorithms = payload
+        .declared
+        .algorithm()
+        .into_iter()
+        .chain(written.upload().checksum.map(|(algorithm, _)| algorithm));
+    let encryption = confirmation(&call.head, written.upload().properties.envelope);
     let piece = written.commit().await?;
     let checksums = algorithms.filter_map(|algorithm| piece.digests.checksum(algorithm));
     let headers = checksums.map(|it| (checksum::names(it.algorithm).header, checksum::encode(it)));
-    Ok(Response::ok().with_etag(piece.etag()).with_headers(headers))
+    Ok(Response::ok().with_etag(piece.etag()).with_headers(headers).with_headers(encryption))
 }
 
 fn describe(payload: &Payload<'_>) -> Result<Body> {
-    Ok(Body { size: payload.length()?, algorithms: payload.algorithms() })
+    Ok(Body { size: payload.length()?, algorithms: payload.declared.algorithms() })
 }
 
 /// Writes all data, and returns what commits it only if it is as the client declared.
@@ -43,6 +49,6 @@ async fn receive<T>(payload: &mut Payload<'_>, mut put: Put<T>) -> Result<Writte
         put.write(&data).await?;
     }
     let written = put.finish().await?;
-    payload.verify(written.digests())?;
+    payload.declared.verify(written.digests())?;
     Ok(written)
 }

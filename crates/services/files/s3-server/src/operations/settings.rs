@@ -1,47 +1,88 @@
-//! Fixed responses about settings that Synod lacks. Clients query them before they work.
+//! A bucket's location, versioning, default encryption and lifecycle rules.
 
-use super::{Call, owner};
-use crate::error::{Code, Result};
+use super::Call;
+use crate::encryption::{ALGORITHM, check_algorithm};
+use crate::error::{Code, Error, Result};
+use crate::lifecycle::{self, TRANSITION_DEFAULT};
+use crate::payload::Payload;
 use crate::response::Response;
-use crate::xml::Document;
+use crate::xml::{Document, Element};
+use synod_files_server::{Action, BucketChange, Document as Setting, Lifecycle, Versioning};
 
-const CANONICAL_USER: &str =
-    r#" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser""#;
+const VERSIONING: &str = "VersioningConfiguration";
+const ENCRYPTION: &str = "ServerSideEncryptionConfiguration";
+const BY_DEFAULT: &str = "ApplyServerSideEncryptionByDefault";
 
-pub(super) async fn acl(call: &Call) -> Result<Response> {
-    let document = Document::new("AccessControlPolicy", |xml| {
-        xml.element("Owner", owner).element("AccessControlList", |xml| {
-            xml.element("Grant", |xml| {
-                xml.element_with("Grantee", CANONICAL_USER, owner)
-                    .text("Permission", "FULL_CONTROL");
-            });
+pub(super) async fn location(call: &Call) -> Result<Response> {
+    call.settings(Action::GET_BUCKET_LOCATION)
+        .await
+        .map(|_| Document::new("LocationConstraint", |_| {}).into())
+}
+
+pub(super) async fn versioning(call: &Call) -> Result<Response> {
+    let status = match call.settings(Action::GET_VERSIONING).await?.versioning {
+        Versioning::Never => None,
+        Versioning::Enabled => Some("Enabled"),
+        Versioning::Suspended => Some("Suspended"),
+    };
+    Ok(Document::with_text(VERSIONING, "Status", status).into())
+}
+
+pub(crate) fn parse_versioning(bytes: &[u8]) -> Result<BucketChange> {
+    let root = Element::parse_with(bytes, VERSIONING, &["Status", "MfaDelete"])?;
+    if root.choice("MfaDelete", ["Enabled", "Disabled"])? == Some(true) {
+        return Err(Error::unsupported("MfaDelete"));
+    }
+    root.choice("Status", ["Enabled", "Suspended"])?
+        .map(BucketChange::Versioning)
+        .ok_or_else(|| root.lacks("Status"))
+}
+
+pub(super) async fn encryption(call: &Call) -> Result<Response> {
+    if !call.settings(Action::GET_ENCRYPTION).await?.encrypts {
+        return Err(Code::ServerSideEncryptionConfigurationNotFoundError
+            .because("The bucket does not encrypt by default."));
+    }
+    let document = Document::new(ENCRYPTION, |xml| {
+        xml.element("Rule", |xml| {
+            xml.element(BY_DEFAULT, |xml| _ = xml.text("SSEAlgorithm", ALGORITHM))
+                .text("BucketKeyEnabled", false);
         });
     });
-    require_subject(call).await.map(|()| document.into())
+    Ok(document.into())
 }
 
-pub(super) async fn tags(call: &Call) -> Result<Response> {
-    let document = Document::new("Tagging", |xml| {
-        xml.text("TagSet", "");
-    });
-    require_subject(call).await.map(|()| document.into())
-}
-
-pub(super) async fn empty(call: &Call, root: &'static str) -> Result<Response> {
-    require_subject(call).await.map(|()| Document::new(root, |_| {}).into())
-}
-
-pub(super) async fn absent(call: &Call, code: Code) -> Result<Response> {
-    require_subject(call).await?;
-    Err(code.because("The bucket does not have this setting, which Synod does not support."))
-}
-
-/// Requires that the bucket or object exists, and that the caller may see it.
-async fn require_subject(call: &Call) -> Result<()> {
-    if call.head.key.is_empty() {
-        call.files.bucket(&call.access, &call.head.bucket).await?;
-    } else {
-        call.files.open(&call.access, call.name()?).await?;
+/// `BucketKeyEnabled` is about KMS, and has no effect with this algorithm in AWS either.
+pub(crate) fn parse_encryption(bytes: &[u8]) -> Result<BucketChange> {
+    let root = Element::parse_with(bytes, ENCRYPTION, &["Rule"])?;
+    let rule =
+        root.child("Rule", &[BY_DEFAULT, "BucketKeyEnabled"])?.ok_or_else(|| root.lacks("Rule"))?;
+    let default = rule
+        .child(BY_DEFAULT, &["SSEAlgorithm", "KMSMasterKeyID"])?
+        .ok_or_else(|| rule.lacks(BY_DEFAULT))?;
+    check_algorithm(default.required("SSEAlgorithm")?.trim())?;
+    match default.text_of("KMSMasterKeyID")? {
+        None | Some("") => Ok(BucketChange::Encryption(true)),
+        Some(_) => Err(Error::unsupported("KMSMasterKeyID")),
     }
-    Ok(())
+}
+
+pub(super) async fn lifecycle(call: &Call) -> Result<Response> {
+    let absent =
+        || Code::NoSuchLifecycleConfiguration.because("The bucket has no lifecycle rules.");
+    let stored = call
+        .files
+        .document(&call.access, &call.head.bucket, Setting::Lifecycle)
+        .await?
+        .ok_or_else(absent)?;
+    let rules = Lifecycle::decode(&stored).map_err(synod_files_server::Error::from)?;
+    Ok(Response::from(lifecycle::document(&rules))
+        .with_header(TRANSITION_DEFAULT.0, TRANSITION_DEFAULT.1[0]))
+}
+
+pub(super) async fn put_lifecycle(call: &Call, payload: Payload<'_>) -> Result<Response> {
+    let response = call
+        .change_bucket(BucketChange::Lifecycle(Some(payload.document(lifecycle::parse).await?)))
+        .await?;
+    Ok(response.with_header(TRANSITION_DEFAULT.0, TRANSITION_DEFAULT.1[0]))
 }

@@ -2,23 +2,22 @@
 
 use super::list::page_size;
 use super::{Call, STORAGE_CLASS, owner};
+use crate::checksum;
 use crate::encoding::decimal;
+use crate::encryption::confirmation;
 use crate::error::{Error, Result};
 use crate::head::Head;
+use crate::properties::put_options;
 use crate::response::{Response, quoted_etag};
 use crate::time::xml_time;
 use crate::xml::{Document, Writer};
-use crate::{checksum, metadata};
-use http::StatusCode;
 use synod_files_server::limits::PARTS_MAX;
-use synod_files_server::{Algorithm, Blob, Parts, Piece, Refusal, Upload};
+use synod_files_server::{Blob, Parts, Piece, Refusal, Upload};
 
 pub(super) async fn create(call: &Call) -> Result<Response> {
     let (name, choice) = (call.name()?, checksum::of_upload(&call.head)?);
-    let id = call
-        .files
-        .create_upload(&call.access, &name, metadata::stored(&call.head)?, choice)
-        .await?;
+    let (id, upload) =
+        call.files.create_upload(&call.access, &name, put_options(&call.head)?, choice).await?;
     let document = Document::new("InitiateMultipartUploadResult", |xml| {
         xml.text("Bucket", name.bucket()).requested_key(name.key()).text("UploadId", id);
     });
@@ -28,12 +27,14 @@ pub(super) async fn create(call: &Call) -> Result<Response> {
             (checksum::TYPE, checksum::type_name(kind)),
         ]
     });
-    Ok(Response::from(document).with_headers(headers))
+    Ok(Response::from(document)
+        .with_headers(headers)
+        .with_headers(confirmation(&call.head, upload.properties.envelope)))
 }
 
 pub(super) async fn abort(call: &Call) -> Result<Response> {
     call.files.abort_upload(&call.access, &call.name()?, upload_id(&call.head)?).await?;
-    Ok(Response::empty(StatusCode::NO_CONTENT))
+    Ok(Response::no_content())
 }
 
 pub(super) async fn list_parts(call: &Call) -> Result<Response> {
@@ -52,7 +53,7 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
         for (number, piece) in &parts {
             xml.element("Part", |xml| {
                 xml.text("PartNumber", number).text("Size", piece.digests.size);
-                write_part(xml, upload.checksum.map(|(algorithm, _)| algorithm), piece);
+                write_part(xml, &upload, piece);
             });
         }
     });
@@ -60,9 +61,11 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
 }
 
 /// What a client needs to list a part in its completion.
-pub(super) fn write_part(xml: &mut Writer, algorithm: Option<Algorithm>, piece: &Piece) {
+pub(super) fn write_part(xml: &mut Writer, upload: &Upload, piece: &Piece) {
     xml.text("LastModified", xml_time(piece.written_ms)).text("ETag", quoted_etag(piece.etag()));
-    if let Some(chosen) = algorithm.and_then(|algorithm| piece.digests.checksum(algorithm)) {
+    if let Some(chosen) =
+        upload.checksum.and_then(|(algorithm, _)| piece.digests.checksum(algorithm))
+    {
         xml.text(checksum::names(chosen.algorithm).element, checksum::encode(chosen));
     }
 }

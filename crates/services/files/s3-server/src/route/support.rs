@@ -7,26 +7,24 @@
 use super::Operation::{self, *};
 use super::SELECTORS;
 use crate::error::{Error, Result, quoted};
-use crate::head::{AMZ, Head, is_amz};
+use crate::head::{AMZ, Head, VERSION_2_PARAMETERS, is_amz};
 
 /// Headers that ask for nothing if they have one of these values. Clients send them by default.
-const DEFAULTS: [(&str, &[&str]); 10] = [
-    ("x-amz-acl", &["private", "bucket-owner-full-control", ""]),
-    ("x-amz-bucket-object-lock-enabled", &["false"]),
-    ("x-amz-bypass-governance-retention", &["false"]),
+const DEFAULTS: [(&str, &[&str]); 8] = [
+    ("x-amz-confirm-remove-self-bucket-access", &["true", "false"]),
     ("x-amz-object-annotation-directive", &["COPY", "EXCLUDE"]),
-    ("x-amz-object-ownership", &["BucketOwnerEnforced"]),
+    // Nothing has an owner, and guides set this to enable ACLs.
+    ("x-amz-object-ownership", &["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"]),
     ("x-amz-optional-object-attributes", &["RestoreStatus"]),
     ("x-amz-request-payer", &["requester"]),
+    ("x-amz-server-side-encryption-bucket-key-enabled", &["false"]),
     ("x-amz-storage-class", &["STANDARD", ""]),
-    ("x-amz-tagging", &[""]),
-    ("x-amz-tagging-directive", &["COPY", "REPLACE"]),
+    crate::lifecycle::TRANSITION_DEFAULT,
 ];
 
 /// How the names of the headers begin, after `x-amz-`, that describe a new object or bucket.
-const OF_CREATION: [&str; 9] = [
+const OF_CREATION: [&str; 8] = [
     "acl",
-    "bucket-object-lock-enabled",
     "grant-",
     "object-lock-",
     "object-ownership",
@@ -40,7 +38,7 @@ const OF_CREATION: [&str; 9] = [
 const CUSTOMER_KEY: &str = "server-side-encryption-customer-";
 
 /// The parameters of listings that clients send without a value.
-const LIST_PARAMETERS: [&str; 8] = [
+const LIST_PARAMETERS: [&str; 9] = [
     "continuation-token",
     "delimiter",
     "encoding-type",
@@ -49,6 +47,7 @@ const LIST_PARAMETERS: [&str; 8] = [
     "prefix",
     "start-after",
     "upload-id-marker",
+    "version-id-marker",
 ];
 
 /// Refuses what the request asks for and its operation would not do.
@@ -82,18 +81,37 @@ fn check_header(operation: Operation, head: &Head, name: &str) -> Result<()> {
 /// Whether S3 defines a header only for other operations, and ignores it in this one. Clients such as s3fs send one set of
 /// headers with every request of an upload or a move. `name` lacks `x-amz-`.
 fn is_ignored(operation: Operation, name: &str) -> bool {
-    let creates =
-        matches!(operation, CreateBucket | PutObject | CopyObject | CreateMultipartUpload);
+    let creates = operation == CreateBucket || creates_object(operation);
     match name {
+        "bucket-object-lock-enabled" => operation != CreateBucket,
+        "bypass-governance-retention" => {
+            !matches!(operation, DeleteObject | DeleteObjects | PutObjectRetention)
+        }
+        _ if matches!(operation, PutBucketAcl | PutObjectAcl)
+            && (name == "acl" || name.starts_with("grant-")) =>
+        {
+            false
+        }
         "metadata-directive" | "tagging-directive" => operation != CopyObject,
         "mp-object-size" => operation != CompleteMultipartUpload,
         // A copy of the whole object is not what the client has asked for.
         "copy-source-range" => !matches!(operation, CopyObject | UploadPartCopy),
         _ if name.starts_with("copy-source") => !matches!(operation, CopyObject | UploadPartCopy),
-        // Every request for an object with a customer's key carries that key.
-        _ if name.starts_with(CUSTOMER_KEY) => false,
+        _ if name.starts_with(CUSTOMER_KEY) => !takes_customer_key(operation),
         _ => !creates && OF_CREATION.iter().any(|start| name.starts_with(start)),
     }
+}
+
+fn creates_object(operation: Operation) -> bool {
+    matches!(operation, PutObject | PostObject | CopyObject | CreateMultipartUpload)
+}
+
+fn takes_customer_key(operation: Operation) -> bool {
+    creates_object(operation)
+        || matches!(
+            operation,
+            GetObject | HeadObject | GetObjectAttributes | UploadPart | UploadPartCopy
+        )
 }
 
 fn supports_header(operation: Operation, only_reads: bool, name: &str) -> bool {
@@ -117,12 +135,24 @@ fn supports_header(operation: Operation, only_reads: bool, name: &str) -> bool {
         | "copy-source-if-none-match"
         | "copy-source-if-unmodified-since"
         | "metadata-directive"
+        | "tagging-directive"
         | "mp-object-size" => true,
         "copy-source-range" => operation == UploadPartCopy,
         // Headers of responses. Clients that change an object's metadata send back what they have received.
-        "bucket-region" | "id-2" | "mp-parts-count" | "request-id" | "version-id" => true,
+        "bucket-region" | "id-2" | "mp-parts-count" | "request-id" | "tagging-count"
+        | "version-id" => true,
+        "acl" | "bucket-object-lock-enabled" | "bypass-governance-retention" => true,
+        "object-lock-legal-hold"
+        | "object-lock-mode"
+        | "object-lock-retain-until-date"
+        | "server-side-encryption"
+        | "tagging" => creates_object(operation),
         "expected-bucket-owner" => false,
-        _ if name.starts_with(CUSTOMER_KEY) => false,
+        _ if let Some(part) =
+            name.trim_start_matches("copy-source-").strip_prefix(CUSTOMER_KEY) =>
+        {
+            ["algorithm", "key", "key-md5"].contains(&part)
+        }
         // Some clients repeat an object's metadata in every request of its upload. `checksum.rs` refuses unknown algorithms.
         _ => only_reads || name.starts_with("meta-") || name.starts_with("checksum-"),
     }
@@ -130,7 +160,24 @@ fn supports_header(operation: Operation, only_reads: bool, name: &str) -> bool {
 
 fn check_parameter(operation: Operation, head: &Head, name: &str, value: &str) -> Result<()> {
     let is_supported = match name {
-        "versionId" => return check_version(value),
+        // Others would change the newest version in place of the one that is meant.
+        "versionId" => {
+            let takes_it = matches!(
+                operation,
+                DeleteObject
+                    | DeleteObjectTagging
+                    | PutObjectAcl
+                    | PutObjectTagging
+                    | PutObjectRetention
+                    | PutObjectLegalHold
+            );
+            takes_it || head.method.is_safe() || value == "null"
+        }
+        _ if VERSION_2_PARAMETERS.contains(&name)
+            && head.query.contains_key(VERSION_2_PARAMETERS[0]) =>
+        {
+            true
+        }
         "partNumber" => matches!(operation, GetObject | HeadObject | UploadPart | UploadPartCopy),
         "x-id" => true,
         _ if is_amz(name) || SELECTORS.contains(&name) => true,
@@ -145,15 +192,4 @@ fn check_parameter(operation: Operation, head: &Head, name: &str, value: &str) -
         )));
     }
     Ok(())
-}
-
-/// Without versioning, the only version of an object is `null`.
-pub(crate) fn check_version(id: &str) -> Result<()> {
-    match id {
-        "null" => Ok(()),
-        _ => Err(Error::unsupported(format_args!(
-            "versioning, so versionId must be null, not {}",
-            quoted(id)
-        ))),
-    }
 }

@@ -34,18 +34,15 @@ fn requests_of_real_clients_select_their_operation() {
 #[test]
 fn unsupported_operations_and_parameters_are_refused_by_name() {
     for (line, name) in [
-        ("PUT /b?versioning", "PutBucketVersioning"),
-        ("DELETE /b?policy", "DeleteBucketPolicy"),
-        ("GET /b?versions&prefix=a", "ListObjectVersions"),
-        ("POST /b", "PostObject"),
-        ("PUT /b/k?tagging", "PutObjectTagging"),
-        ("GET /b/k?attributes", "GetObjectAttributes"),
+        ("PUT /b?replication", "PutBucketReplication"),
+        ("DELETE /b?website", "DeleteBucketWebsite"),
+        ("GET /b/k?torrent", "GetObjectTorrent"),
         ("PUT /b/k?future", "future"),
         ("DELETE /b?future=1", "future"),
         ("GET /b/k?future", "future"),
         ("PUT /b/k?partNumber=1", "partNumber"),
-        ("DELETE /b/k?versionId=3", "versionId"),
-        ("PUT /b/k?x-amz-tagging=a%3Db", "x-amz-tagging"),
+        ("PUT /b/k?versionId=3", "versionId"),
+        ("PUT /b/k?x-amz-grant-read=a", "x-amz-grant-read"),
     ] {
         let error = route(line, &[]).unwrap_err();
         assert!(
@@ -62,22 +59,19 @@ fn unsupported_operations_and_parameters_are_refused_by_name() {
 #[test]
 fn unsupported_headers_and_conditions_are_refused_by_name() {
     for (line, name, value) in [
-        ("PUT /b/k", "x-amz-server-side-encryption", "AES256"),
-        ("PUT /b/k", "x-amz-acl", "public-read"),
+        ("PUT /b/k", "x-amz-server-side-encryption-aws-kms-key-id", "a"),
         ("PUT /b/k", "x-amz-grant-read", "id=a"),
         ("PUT /b/k", "x-amz-storage-class", "GLACIER"),
-        ("PUT /b/k", "x-amz-object-lock-mode", "COMPLIANCE"),
+        ("PUT /b", "x-amz-object-lock-mode", "COMPLIANCE"),
         ("PUT /b/k", "x-amz-write-offset-bytes", "5"),
         ("PUT /b/k", "content-range", "bytes 0-1/5"),
         ("PUT /b/k", "if-unmodified-since", "x"),
-        ("PUT /b", "x-amz-bucket-object-lock-enabled", "true"),
         ("DELETE /b/k", "if-none-match", "*"),
         ("DELETE /b/k", "x-amz-if-match-size", "1"),
         ("POST /b/k?uploads", "if-none-match", "*"),
         ("GET /b/k", "x-amz-expected-bucket-owner", "1"),
-        ("GET /b/k", "x-amz-server-side-encryption-customer-key", "a"),
         ("PUT /b/k", "x-amz-future", "1"),
-        ("POST /b/k?uploads", "x-amz-acl", "public-read"),
+        ("PUT /b/k?acl", "x-amz-grant-write", "id=a"),
     ] {
         let error = route(line, &[(name, value)]).unwrap_err();
         assert!(

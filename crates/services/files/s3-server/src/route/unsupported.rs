@@ -3,50 +3,33 @@
 use crate::head::Head;
 
 /// Parameters that select a setting of a bucket, and the names of its operations without `Get`, `Put` or `Delete`.
-const BUCKET_SETTINGS: [(&str, &str); 23] = [
+const BUCKET_SETTINGS: [(&str, &str); 14] = [
     ("abac", "BucketAbac"),
     ("accelerate", "BucketAccelerateConfiguration"),
-    ("acl", "BucketAcl"),
     ("analytics", "BucketAnalyticsConfiguration"),
-    ("encryption", "BucketEncryption"),
     ("intelligent-tiering", "BucketIntelligentTieringConfiguration"),
     ("inventory", "BucketInventoryConfiguration"),
-    ("lifecycle", "BucketLifecycle"),
     ("logging", "BucketLogging"),
     ("metadataConfiguration", "BucketMetadataConfiguration"),
     ("metadataTable", "BucketMetadataTableConfiguration"),
     ("metrics", "BucketMetricsConfiguration"),
     ("notification", "BucketNotificationConfiguration"),
-    ("object-lock", "ObjectLockConfiguration"),
     ("ownershipControls", "BucketOwnershipControls"),
-    ("policy", "BucketPolicy"),
-    ("policyStatus", "BucketPolicyStatus"),
-    ("publicAccessBlock", "PublicAccessBlock"),
     ("replication", "BucketReplication"),
     ("requestPayment", "BucketRequestPayment"),
-    ("tagging", "BucketTagging"),
-    ("versioning", "BucketVersioning"),
     ("website", "BucketWebsite"),
 ];
 
 /// The same for objects.
-const OBJECT_SETTINGS: [(&str, &str); 7] = [
-    ("acl", "ObjectAcl"),
-    ("annotation", "ObjectAnnotation"),
-    ("attributes", "ObjectAttributes"),
-    ("legal-hold", "ObjectLegalHold"),
-    ("retention", "ObjectRetention"),
-    ("tagging", "ObjectTagging"),
-    ("torrent", "ObjectTorrent"),
-];
+const OBJECT_SETTINGS: [(&str, &str); 2] =
+    [("annotation", "ObjectAnnotation"), ("torrent", "ObjectTorrent")];
 
 /// Parameters that select one operation, and its name.
-const OTHERS: [(&str, &str); 5] = [
+const OTHERS: [(&str, &str); 4] = [
     ("renameObject", "RenameObject"),
     ("restore", "RestoreObject"),
     ("select", "SelectObjectContent"),
     ("session", "CreateSession"),
-    ("versions", "ListObjectVersions"),
 ];
 
 pub(super) fn is_selector(name: &str) -> bool {
@@ -62,7 +45,6 @@ pub(super) fn operation(head: &Head, selector: &str) -> Option<String> {
     }
     let is_bucket = !head.bucket.is_empty() && head.key.is_empty();
     let verb = match head.method.as_str() {
-        "POST" if is_bucket && selector.is_empty() => return Some("PostObject".into()),
         "POST" => "Create",
         "GET" => "Get",
         "PUT" => "Put",

@@ -37,7 +37,6 @@ impl Claim {
                 .because("The request has a signature in its URL and an Authorization header. Send one of them.")),
             Some(value) => Self::of_header(head, value).map(Some),
             None if is_presigned => Self::of_query(head).map(Some),
-            None if has("AWSAccessKeyId") => Err(version_2()),
             None => Ok(None),
         }
     }
@@ -94,17 +93,7 @@ impl Claim {
         time: Timestamp,
         expires_seconds: Option<i64>,
     ) -> Result<Self, String> {
-        let parts: Vec<&str> = credential.rsplitn(5, '/').collect();
-        // Any region is accepted: s3cmd signs `US`.
-        let ["aws4_request", service, region, date, key_id] = parts[..] else {
-            return Err("The credential must have the form KEY/DATE/REGION/s3/aws4_request.".into());
-        };
-        if service != "s3" {
-            return Err(format!(
-                "The credential is for the service {}, not for s3.",
-                quoted(service)
-            ));
-        }
+        let (key_id, date, scope) = parse_credential(credential)?;
         if date != time.strftime("%Y%m%d").to_string() {
             return Err(format!(
                 "The credential has the date {}, but the request was signed at {time}.",
@@ -113,7 +102,7 @@ impl Claim {
         }
         Ok(Self {
             key_id: key_id.into(),
-            scope: format!("{date}/{region}/s3/aws4_request"),
+            scope,
             time,
             expires_seconds,
             signed_headers: signed_headers.into(),
@@ -123,9 +112,22 @@ impl Claim {
     }
 }
 
+/// The id of the key, the date and the scope.
+pub(super) fn parse_credential(credential: &str) -> Result<(&str, &str, String), String> {
+    let parts: Vec<&str> = credential.rsplitn(5, '/').collect();
+    // Any region is accepted: s3cmd signs `US`.
+    let ["aws4_request", service, region, date, key_id] = parts[..] else {
+        return Err("The credential must have the form KEY/DATE/REGION/s3/aws4_request.".into());
+    };
+    if service != "s3" {
+        return Err(format!("The credential is for the service {}, not for s3.", quoted(service)));
+    }
+    Ok((key_id, date, format!("{date}/{region}/s3/aws4_request")))
+}
+
 fn version_2() -> Error {
     Code::InvalidRequest.because(format!(
-        "Signature version 2 is not supported. Please use {ALGORITHM}: set the region to \"{REGION}\", or the signature \
+        "Signature version 2 is supported only in presigned URLs and forms. Please use {ALGORITHM}: set the region to \"{REGION}\", or the signature \
          version to s3v4."
     ))
 }

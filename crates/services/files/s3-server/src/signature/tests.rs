@@ -126,8 +126,4 @@ fn the_holder_of_a_presigned_url_cannot_change_what_it_does() {
             "{to}"
         );
     }
-    assert_eq!(
-        verify("GET /b/k?AWSAccessKeyId=KEY&Signature=a", &[], 0).err(),
-        Some(Code::InvalidRequest)
-    );
 }

@@ -1,12 +1,14 @@
 //! Reads an XML request into a tree of bounded depth and size. Namespaces and attributes are ignored.
 
 use super::is_forbidden;
+use crate::encoding::decimal;
 use crate::error::{Code, Error, Result, quoted};
 use crate::limits::{XML_DEPTH_MAX, XML_ELEMENTS_MAX};
 use quick_xml::Reader;
 use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesRef, Event};
 use std::fmt::Display;
+use std::str::FromStr;
 
 /// An element with all its text and children.
 #[derive(Debug, Default)]
@@ -38,18 +40,62 @@ impl Element {
         self.children.iter().filter(move |child| child.name == name)
     }
 
-    /// The text of a child that occurs at most once.
-    pub(crate) fn text_of<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>> {
+    /// Parses a document whose root may have only these children.
+    pub(crate) fn parse_with(bytes: &[u8], root: &str, children: &[&str]) -> Result<Self> {
+        let element = Self::parse(bytes, root)?;
+        element.allow_only(children).map(|()| element)
+    }
+
+    /// A child that occurs at most once, and may have only these children.
+    pub(crate) fn child<'a>(
+        &'a self,
+        name: &'a str,
+        children: &[&str],
+    ) -> Result<Option<&'a Self>> {
         let mut all = self.all(name);
         match (all.next(), all.next()) {
-            (only, None) => only.map(Self::text).transpose(),
+            (only, None) => only.map(|it| it.allow_only(children).map(|()| it)).transpose(),
             _ => Err(malformed(format_args!("{} has more than one {name}", self.name))),
         }
     }
 
+    /// The text of a child that occurs at most once.
+    pub(crate) fn text_of<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>> {
+        self.child(name, &[])?.map(Self::text).transpose()
+    }
+
+    /// The number in a child that occurs at most once.
+    pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {
+        let parse = |text: &str| {
+            decimal(text.trim())
+                .ok_or_else(|| Error::invalid(name, text, "a whole number in its range"))
+        };
+        self.text_of(name)?.map(parse).transpose()
+    }
+
+    /// Whether a child that occurs at most once has the first of two texts, and not the second one.
+    pub(crate) fn choice(&self, name: &str, [yes, no]: [&str; 2]) -> Result<Option<bool>> {
+        match self.text_of(name)?.map(str::trim) {
+            Some(text) if text != yes && text != no => {
+                Err(malformed(format_args!("{name} must be {yes} or {no}")))
+            }
+            text => Ok(text.map(|it| it == yes)),
+        }
+    }
+
+    /// The truth value in a child that occurs at most once.
+    pub(crate) fn flag(&self, name: &str) -> Result<Option<bool>> {
+        self.choice(name, ["true", "false"])
+    }
+
+    /// Refuses an element that lacks a child.
+    pub(crate) fn lacks(&self, name: &str) -> Error {
+        malformed(format_args!("{} lacks {name}", self.name))
+    }
+
     /// The text of a child that occurs exactly once.
     pub(crate) fn required<'a>(&'a self, name: &'a str) -> Result<&'a str> {
-        self.text_of(name)?.ok_or_else(|| malformed(format_args!("{} lacks {name}", self.name)))
+        self.text_of(name)?.ok_or_else(|| self.lacks(name))
     }
 
     /// Refuses children with other names, so that nothing that a client asks for is ignored.

@@ -27,6 +27,15 @@ impl Document {
         Self(writer.0)
     }
 
+    /// A root in S3's namespace with one child.
+    pub(crate) fn with_text(
+        root: &'static str,
+        name: &'static str,
+        value: Option<impl Display>,
+    ) -> Self {
+        Self::new(root, |xml| _ = xml.optional(name, value))
+    }
+
     pub(crate) fn with_declaration(mut self) -> String {
         self.0.insert_str(0, DECLARATION);
         self.0

@@ -8,8 +8,8 @@ fn buckets_are_created_listed_and_deleted() {
     let server = Server::start();
     let location = "<CreateBucketConfiguration><LocationConstraint>synod</LocationConstraint></CreateBucketConfiguration>";
     server.ok(request("PUT /other/").body(location));
-    let tags = request("PUT /tagged").body(location.replace("LocationConstraint", "Tags"));
-    assert_eq!(server.outcome(tags), "400 MalformedXML");
+    let zonal = request("PUT /zonal").body(location.replace("LocationConstraint", "Location"));
+    assert_eq!(server.outcome(zonal), "400 MalformedXML");
     server.ok(request("PUT /bucket/key").body(""));
     assert_eq!(server.ok(request("GET /")).all("Name"), ["bucket", "other"]);
     assert_eq!(server.ok(request("GET /?prefix=o")).all("Name"), ["other"]);
@@ -38,7 +38,8 @@ fn buckets_are_created_listed_and_deleted() {
         ("GET /bucket?tagging", "404 NoSuchTagSet"),
         ("GET /bucket?encryption", "404 ServerSideEncryptionConfigurationNotFoundError"),
         ("GET /bucket?object-lock", "404 ObjectLockConfigurationNotFoundError"),
-        ("PUT /bucket?versioning", "501 NotImplemented"),
+        ("PUT /bucket?website", "501 NotImplemented"),
+        ("GET /bucket/key?AWSAccessKeyId=a&Signature=a&Expires=1", "403 AccessDenied"),
         ("GET /bucket?max-keys=-1", "400 InvalidArgument"),
         ("GET /bucket?list-type=3", "400 InvalidArgument"),
         ("GET /bucket?encoding-type=base64", "400 InvalidArgument"),

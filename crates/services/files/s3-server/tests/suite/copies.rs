@@ -38,7 +38,7 @@ fn a_copy_that_cannot_succeed_is_refused_with_its_status() {
     for (request, outcome) in [
         (copy("key", "bucket/absent"), "404 NoSuchKey"),
         (copy("key", "bucket"), "400 InvalidArgument"),
-        (copy("key", "bucket/source?versionId=3"), "501 NotImplemented"),
+        (copy("key", "bucket/source?versionId=3"), "400 InvalidArgument"),
         (copy("source", "bucket/source"), "400 InvalidRequest"),
         (copy("exists", "bucket/source").header("if-none-match", "*"), "412 PreconditionFailed"),
         (plain().header("x-amz-copy-source-if-match", "other"), "412 PreconditionFailed"),

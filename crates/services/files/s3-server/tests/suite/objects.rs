@@ -105,7 +105,7 @@ fn each_key_of_a_deletion_has_its_own_result() {
     };
     let response = server.ok(delete(false));
     assert_eq!(response.all("Key"), ["a&amp;b", "absent", "kept", "versioned"]);
-    assert_eq!(response.all("Code"), ["PreconditionFailed", "NotImplemented"]);
+    assert_eq!(response.all("Code"), ["PreconditionFailed", "InvalidArgument"]);
     assert_eq!(server.ok(delete(true)).all("Key"), ["kept", "versioned"]);
     assert_eq!(server.ok(request("GET /bucket")).all("Key"), ["kept", "versioned"]);
     let mut elsewhere = delete(false);

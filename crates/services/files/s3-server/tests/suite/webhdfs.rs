@@ -100,7 +100,7 @@ fn wrong_requests_get_the_exceptions_of_hdfs() {
             ("GET /bucket", "400 UnsupportedOperationException"),
             ("GET /bucket?op=NOTHING", "400 IllegalArgumentException"),
             ("GET /bucket?op=MKDIRS", "400 IllegalArgumentException"),
-            ("POST /bucket/g?op=APPEND", "400 UnsupportedOperationException"),
+            ("POST /bucket/g?op=TRUNCATE", "400 UnsupportedOperationException"),
             ("GET /bucket/%zz?op=GETFILESTATUS", "400 IllegalArgumentException"),
             ("GET /bucket/d/../g?op=GETFILESTATUS", "400 InvalidPathException"),
             ("GET /no%20bucket?op=GETFILESTATUS", "404 FileNotFoundException"),

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
 use synod_consensus::GroupId;
 use synod_files_server::{
-    Algorithm, Blob, Body, ChecksumType, CompletedPart, Completion, Conditions, DIRECTORY, Files,
-    FilesOptions, FilesService, Headers, Name, Object, PutOptions, Saved,
+    Algorithm, Blob, Body, BucketChange, ChecksumType, CompletedPart, Completion, DIRECTORY,
+    Deletion, Document, Files, FilesOptions, FilesService, Headers, Name, Object, PutOptions,
+    Saved,
 };
 use synod_frontend::Frontend;
 use synod_node::{Node, NodeConfig};
@@ -106,8 +107,8 @@ impl Member {
 
     pub(super) async fn create_bucket(&self) {
         self.files.create_bucket(&self.access, BUCKET).await.unwrap();
-        let cors = Some("<CORSConfiguration/>".into());
-        self.files.set_cors(&self.access, BUCKET, cors).await.unwrap();
+        let cors = BucketChange::Cors(Some("<CORSConfiguration/>".into()));
+        self.files.change_bucket(&self.access, BUCKET, &cors).await.unwrap();
     }
 
     pub(super) async fn put(&self, key: &str, bytes: &[u8]) {
@@ -125,10 +126,13 @@ impl Member {
     pub(super) async fn upload(&self, key: &str, parts: &[(u16, &[u8])]) {
         let (Self { files, access, .. }, mut completion) = (self, Completion::default());
         let checksum = Some((Algorithm::Sha256, ChecksumType::Composite));
-        let upload = files.create_upload(access, &name(key), headers(), checksum).await.unwrap();
+        let options = PutOptions { headers: headers(), ..Default::default() };
+        let (upload, _) = files.create_upload(access, &name(key), options, checksum).await.unwrap();
         for &(number, bytes) in parts {
-            let mut put =
-                files.begin_part(access, name(key), (upload, number), body(bytes)).await.unwrap();
+            let mut put = files
+                .begin_part(access, name(key), (upload, number), body(bytes), None)
+                .await
+                .unwrap();
             put.write(bytes).await.unwrap();
             let etag = put.finish().await.unwrap().commit().await.unwrap().etag().to_string();
             completion.parts.push(CompletedPart { number, etag, checksums: Vec::new() });
@@ -137,14 +141,15 @@ impl Member {
     }
 
     pub(super) async fn delete(&self, key: &str) {
-        self.files.delete(&self.access, &name(key), &Conditions::default()).await.unwrap();
+        self.files.delete(&self.access, &Deletion::of(name(key))).await.unwrap();
     }
 
     /// Reads as clients do, not as a backup does.
     pub(super) async fn contents(&self) -> Contents {
         let (Self { files, access, .. }, mut found) = (self, Vec::new());
         for bucket in files.buckets(access).await.unwrap() {
-            let cors = files.cors(access, &bucket.name).await.unwrap();
+            let cors = files.document(access, &bucket.name, Document::Cors).await.unwrap();
+            let cors = cors.map(|it| (Document::Cors, it)).into_iter().collect();
             found.push((Saved::Bucket(bucket, cors), Vec::new()));
         }
         for (name, object) in files.hold(access).await.unwrap().1.objects().map(Result::unwrap) {

@@ -1,0 +1,364 @@
+//! The versions of one name. Every entry that writes, renames or deletes a single object is built here.
+//!
+//! The newest version is the *head*: an object under the name's own key, or a delete marker under a fixed key beside the older
+//! versions. So reads and listings of objects never pass over old versions.
+//!
+//! # Invariants
+//! - An entry requires the bucket's settings unchanged, and every key that it changes.
+//! - An entry that changes the head requires both of its keys unchanged. So the orders of a name's versions ascend.
+//! - A name has at most one version `null`.
+//! - Only [`History::releasing`] gives up the bytes of a version, and it refuses a locked one.
+
+use crate::entry::Witness;
+use crate::state::{StoredBucket, decoded};
+use crate::{
+    Action, Decision, Entry, Error, Name, Now, Object, Properties, Refusal, Settings, State,
+    Versioning, keys,
+};
+use bytes::Bytes;
+use std::fmt;
+use synod_mvcc::KeyRange;
+
+/// The number of random bits below the time in [`Version::order`]. They keep the id of a deleted version from being used again.
+const RANDOM_BITS: u32 = 16;
+
+/// The place of an object among the versions of its name. The default is that of an object in a bucket without versioning.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Version {
+    /// Newer versions have greater ones. It begins with the time at which the version became the head; 0 before versioning.
+    pub order: u64,
+    /// Whether the order is its id. Otherwise it is the version `null`.
+    pub has_id: bool,
+    /// Whether it is a delete marker, which has no bytes.
+    pub is_marker: bool,
+    /// When it ceased to be the head, in milliseconds since 1970; `None` for the head.
+    pub replaced_ms: Option<u64>,
+}
+
+impl Version {
+    /// Its id.
+    #[must_use]
+    pub fn id(self) -> VersionId {
+        if self.has_id { VersionId::Order(self.order) } else { VersionId::Null }
+    }
+}
+
+/// What clients call a version.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum VersionId {
+    /// The version that was written before versioning was enabled, or while it was suspended.
+    Null,
+    /// See [`Version::order`].
+    Order(u64),
+}
+
+impl VersionId {
+    /// The id that is displayed as `text`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let is_hex = text.len() == 16 && text.bytes().all(|it| it.is_ascii_hexdigit());
+        let order = u64::from_str_radix(text, 16).ok().filter(|_| is_hex);
+        order.map(Self::Order).or((text == "null").then_some(Self::Null))
+    }
+}
+
+impl fmt::Display for VersionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Null => f.write_str("null"),
+            Self::Order(order) => write!(f, "{order:016x}"),
+        }
+    }
+}
+
+impl Object {
+    /// When it became the head of its name, in milliseconds since 1970.
+    pub(crate) fn since_ms(&self) -> u64 {
+        if self.version.order == 0 { self.modified_ms } else { self.version.order >> RANDOM_BITS }
+    }
+}
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub struct History<'a> {
+    state: &'a State,
+    /// `None` if the entry creates it.
+    bucket: Option<StoredBucket>,
+    name: Name,
+    pub(crate) head: Option<Object>,
+}
+
+impl State {
+    /// The versions of a name.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`].
+    pub fn history(&self, name: &Name) -> Result<History<'_>, Error> {
+        let history = self.history_in_any_bucket(name)?;
+        if history.bucket.is_some() { Ok(history) } else { Err(Refusal::NoSuchBucket.into()) }
+    }
+
+    /// The same for an entry that creates the bucket if it is missing.
+    pub(crate) fn history_in_any_bucket(&self, name: &Name) -> Result<History<'_>, Error> {
+        let (bucket, head) =
+            (self.find_bucket(name.bucket())?, self.object_at(keys::object(name))?);
+        let mut history = History { state: self, bucket, name: name.clone(), head };
+        if history.head.is_none() && history.settings().is_versioned() {
+            history.head = self.object_at(keys::versions(name))?;
+        }
+        Ok(history)
+    }
+
+    /// Deletes a version for good, and returns it. If it was the head, the next older one becomes that.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`], a condition on the version does not hold, or it is locked.
+    pub fn delete_version(
+        &self,
+        name: &Name,
+        (id, conditions): (VersionId, &crate::Conditions),
+        bypasses: bool,
+        now: Now,
+    ) -> Result<Decision<Option<Version>>, Error> {
+        let history = self.history(name)?;
+        let found = history.find(Some(id))?;
+        conditions.check_write(found.as_ref().filter(|it| !it.version.is_marker))?;
+        let Some(found) = found else { return Ok(Decision::Done(None)) };
+        let entry = history.erasing(&found, bypasses, now)?;
+        let entry =
+            entry.needing_if(history.settings().is_versioned(), Action::DELETE_VERSION, name);
+        Ok(Decision::Propose(entry, Some(found.version)))
+    }
+}
+
+impl History<'_> {
+    /// The settings of the bucket.
+    #[must_use]
+    pub fn settings(&self) -> Settings {
+        self.bucket.as_ref().map(|it| it.bucket.settings).unwrap_or_default()
+    }
+
+    /// The head, unless it is a delete marker.
+    #[must_use]
+    pub fn current(&self) -> Option<&Object> {
+        self.head.as_ref().filter(|it| !it.version.is_marker)
+    }
+
+    /// A version or delete marker, by default the head.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn find(&self, id: Option<VersionId>) -> Result<Option<Object>, Error> {
+        let Some(id) = id.filter(|id| self.head.as_ref().is_none_or(|it| it.version.id() != *id))
+        else {
+            return Ok(self.head.clone());
+        };
+        let order = if let VersionId::Order(order) = id { order } else { 0 };
+        match self.state.object_at(keys::old_version(&self.name, order))? {
+            // A version that was written while versioning was suspended may have any order.
+            None if id == VersionId::Null => {
+                self.older().find(|it| !it.as_ref().is_ok_and(|it| it.version.has_id)).transpose()
+            }
+            found => Ok(found.filter(|it| it.version.id() == id)),
+        }
+    }
+
+    /// A version with bytes, by default the current one.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchKey`], or with an id [`Refusal::NoSuchVersion`] or [`Refusal::IsDeleteMarker`].
+    pub fn object(&self, id: Option<VersionId>) -> Result<Object, Error> {
+        Err(Error::from(match (self.find(id)?, id) {
+            (Some(found), _) if !found.version.is_marker => return Ok(found),
+            (_, None) => Refusal::NoSuchKey,
+            (None, Some(_)) => Refusal::NoSuchVersion,
+            (Some(_), Some(_)) => Refusal::IsDeleteMarker,
+        }))
+    }
+
+    /// The versions below the head, the newest first.
+    pub(crate) fn older(&self) -> impl Iterator<Item = Result<Object, Error>> + use<> {
+        let range = KeyRange::below(&keys::versions(&self.name));
+        self.state.scan(range).map(|found| decoded(&found?, Object::decode))
+    }
+
+    fn key_of(&self, object: &Object) -> Bytes {
+        keys::version(&self.name, object.version)
+    }
+
+    fn within_bucket(&self, entry: Entry) -> Entry {
+        self.bucket.iter().fold(entry, Entry::within)
+    }
+
+    pub(crate) fn if_head_unchanged(&self, entry: Entry) -> Entry {
+        let entry = self.within_bucket(entry).if_unchanged(keys::object(&self.name));
+        if self.settings().is_versioned() {
+            entry.if_unchanged(keys::versions(&self.name))
+        } else {
+            entry
+        }
+    }
+
+    /// The place of a new head.
+    pub(crate) fn next_version(&self, is_marker: bool, now: Now) -> Version {
+        let versioning = self.settings().versioning;
+        if versioning == Versioning::Never {
+            return Version::default();
+        }
+        let by_time = now.time_ms << RANDOM_BITS | now.write_id >> (u64::BITS - RANDOM_BITS);
+        let order = by_time.max(self.head.as_ref().map_or(0, |it| it.version.order) + 1);
+        Version { order, has_id: versioning == Versioning::Enabled, is_marker, replaced_ms: None }
+    }
+
+    /// Makes an object the head, and returns it as it is stored.
+    pub(crate) fn writing(
+        &self,
+        entry: Entry,
+        mut object: Object,
+        now: Now,
+    ) -> Result<(Entry, Object), Error> {
+        let by_default = self.settings().default_retention.map(|it| it.at(now.time_ms));
+        object.properties.retention = object.properties.retention.or(by_default);
+        let object =
+            Object { write_id: now.write_id, version: self.next_version(false, now), ..object };
+        Ok((self.pushing(entry, &object, now)?, object))
+    }
+
+    /// Deletes the name: with a delete marker, which it returns, if the bucket has versions.
+    pub(crate) fn deleting(
+        &self,
+        entry: Entry,
+        now: Now,
+    ) -> Result<(Entry, Option<Version>), Error> {
+        if self.settings().is_versioned() {
+            let marker = Object { version: self.next_version(true, now), ..Object::empty(now) };
+            return Ok((self.pushing(entry, &marker, now)?, Some(marker.version)));
+        }
+        let entry = self.if_head_unchanged(entry).delete(keys::object(&self.name));
+        Ok((
+            self.head
+                .iter()
+                .try_fold(entry, |entry, old| self.releasing(entry, old, false, now))?,
+            None,
+        ))
+    }
+
+    fn pushing(&self, entry: Entry, new: &Object, now: Now) -> Result<Entry, Error> {
+        let mut entry = self.if_head_unchanged(entry).put_unique(self.key_of(new), new.encode());
+        let Some(old) = &self.head else { return Ok(entry) };
+        if old.version.is_marker != new.version.is_marker {
+            entry = entry.delete(self.key_of(old));
+        }
+        if !new.version.has_id && !old.version.has_id {
+            return self.releasing(entry, old, false, now);
+        }
+        if !new.version.has_id
+            && let Some(null) = self.find(Some(VersionId::Null))?
+        {
+            let key = self.key_of(&null);
+            entry =
+                self.releasing(entry.if_unchanged(key.clone()).delete(key), &null, false, now)?;
+        }
+        let version = Version { replaced_ms: Some(new.since_ms()), ..old.version };
+        let old = Object { version, ..old.clone() };
+        Ok(entry.put(self.key_of(&old), old.encode()))
+    }
+
+    /// Gives the current version another name. It leaves this history, and a delete marker hides the older ones.
+    pub(crate) fn moving(
+        &self,
+        entry: Entry,
+        to: &Self,
+        now: Now,
+    ) -> Result<(Entry, Object), Error> {
+        let mut object = self.object(None)?;
+        object.properties.check_unlocked(false, now)?;
+        object.properties = Properties { retention: None, legal_hold: None, ..object.properties };
+        let (settings, leaves_bucket) = (self.settings(), self.name.bucket() != to.name.bucket());
+        // A plain write could then replace what only the deletion of a version can remove here.
+        let loses_protection = match settings.versioning {
+            Versioning::Never => false,
+            Versioning::Enabled => leaves_bucket,
+            Versioning::Suspended => object.version.has_id,
+        };
+        let mut entry = self.if_head_unchanged(entry).delete(keys::object(&self.name));
+        if settings.is_versioned() && self.older().next().is_some() {
+            let version = Version { has_id: true, ..self.next_version(true, now) };
+            entry = entry
+                .put(keys::versions(&self.name), Object { version, ..Object::empty(now) }.encode());
+        }
+        if leaves_bucket {
+            to.settings().check_encrypted(&object)?;
+            entry = to.adding(entry, object.size);
+        }
+        to.writing(
+            entry.needing_if(loses_protection, Action::DELETE_VERSION, &self.name),
+            object,
+            now,
+        )
+    }
+
+    /// The entry that replaces the record of a version, and the new record.
+    pub(crate) fn updating(&self, object: Object, now: Now) -> (Entry, Object) {
+        let object = Object { write_id: now.write_id, ..object };
+        (
+            self.within_bucket(Entry::putting(self.state, self.key_of(&object), object.encode())),
+            object,
+        )
+    }
+
+    /// The entry that deletes a version for good.
+    pub(crate) fn erasing(
+        &self,
+        object: &Object,
+        bypasses: bool,
+        now: Now,
+    ) -> Result<Entry, Error> {
+        let (key, is_head) = (self.key_of(object), object.version.replaced_ms.is_none());
+        let entry = match is_head.then(|| self.older().next()).flatten().transpose()? {
+            Some(next) => {
+                let (old_key, version) =
+                    (self.key_of(&next), Version { replaced_ms: None, ..next.version });
+                let head = Object { write_id: now.write_id, version, ..next };
+                let entry = Entry::blank(self.state).if_unchanged(old_key.clone()).delete(old_key);
+                let entry =
+                    self.if_head_unchanged(entry).put_unique(self.key_of(&head), head.encode());
+                if self.key_of(&head) == key { entry } else { entry.delete(key) }
+            }
+            None => {
+                let entry = Entry::new(self.state, key.clone(), Witness::ConditionalDeletion);
+                self.within_bucket(entry).if_unchanged(key.clone()).delete(key)
+            }
+        };
+        self.releasing(entry, object, bypasses, now)
+    }
+
+    /// Gives up the bytes of a version. Pieces stay for a while, for downloads that have begun.
+    pub(crate) fn releasing(
+        &self,
+        entry: Entry,
+        object: &Object,
+        bypasses: bool,
+        now: Now,
+    ) -> Result<Entry, Error> {
+        let is_bypassed = object.properties.check_unlocked(bypasses, now)?;
+        let entry = entry.needing_if(is_bypassed, Action::BYPASS_GOVERNANCE, &self.name);
+        Ok(match object.runs.is_empty() {
+            true => entry.delete(keys::inline(object.blob)),
+            false => entry.put(keys::deleted(now.time_ms, object.blob), Bytes::new()),
+        })
+    }
+
+    /// By how many bytes the bucket grows with a new head of this size.
+    #[must_use]
+    pub fn growth(&self, size: u64) -> u64 {
+        let is_replaced =
+            |it: &&Object| !it.version.has_id && self.settings().versioning != Versioning::Enabled;
+        size.saturating_sub(self.head.as_ref().filter(is_replaced).map_or(0, |it| it.size))
+    }
+
+    /// Notes that an entry writes a new head of this size, for the bucket's quota.
+    pub(crate) fn adding(&self, entry: Entry, size: u64) -> Entry {
+        entry.growing(self.name.bucket(), self.growth(size))
+    }
+}

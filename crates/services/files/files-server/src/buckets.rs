@@ -1,0 +1,152 @@
+//! The calls on buckets and their settings.
+
+use crate::limits::DAY_MS;
+use crate::rights::allows;
+use crate::shared::blocking;
+use crate::{Error, Files, usage};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_access::{Access, AuditResult};
+use synod_files_rules::{Action, Bucket, BucketChange, Document, Refusal, Retention, Usage};
+
+impl Files {
+    /// The buckets in which the caller has a right, by name.
+    pub async fn buckets(&self, access: &Access) -> Result<Vec<Bucket>, Error> {
+        let state = self.request(access, &[Action::LOGIN.anywhere()])?.confirmed_state().await?;
+        let access = access.clone();
+        let is_seen =
+            move |state: &_, it: &Bucket| allows(state, &access, &Action::SEE.in_bucket(&it.name));
+        blocking(move || {
+            Ok::<_, Error>(state.buckets()?.into_iter().filter(|it| is_seen(&state, it)).collect())
+        })
+        .await
+    }
+
+    /// The sizes of the buckets that are not empty, in this node's state; `None` until they are counted. It checks no rights.
+    pub async fn usage(&self) -> Result<Option<BTreeMap<String, Usage>>, Error> {
+        usage::read(&self.shared, |tally| tally.buckets.clone()).await
+    }
+
+    /// All buckets with the sizes that the leader has last saved, for metrics. Empty until it has.
+    pub fn saved_usage(&self) -> Result<Vec<(Bucket, Usage)>, Error> {
+        let state = self.shared.cluster.state()?;
+        let Some(tally) = state.saved_tally()? else { return Ok(Vec::new()) };
+        let with_usage =
+            |it: Bucket| (tally.buckets.get(&it.name).copied().unwrap_or_default(), it);
+        Ok(state.buckets()?.into_iter().map(with_usage).map(|(usage, it)| (it, usage)).collect())
+    }
+
+    /// A bucket in which the caller has a right.
+    pub async fn bucket(&self, access: &Access, name: &str) -> Result<Bucket, Error> {
+        self.bucket_for(access, name, Action::SEE).await
+    }
+
+    /// A bucket, for a caller who may do this with it.
+    pub async fn bucket_for(
+        &self,
+        access: &Access,
+        name: &str,
+        action: Action,
+    ) -> Result<Bucket, Error> {
+        Ok(self
+            .request(access, &[action.in_bucket(name)])?
+            .confirmed_state()
+            .await?
+            .bucket(name)?)
+    }
+
+    /// Creates a bucket, unless it exists. Tools do this before every upload, so any right in a bucket that exists is enough.
+    pub async fn create_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
+        let rights = [Action::CREATE_BUCKET.in_bucket(name)];
+        if !self.allows(access, &rights[0]) && self.bucket(access, name).await.is_ok() {
+            return Ok(());
+        }
+        self.request(access, &rights)?.write(|state, now| state.create_bucket(name, now)).await
+    }
+
+    /// Creates a bucket with versioning and object lock.
+    pub async fn create_bucket_with_lock(&self, access: &Access, name: &str) -> Result<(), Error> {
+        self.shared.cluster.require_version_4()?;
+        let rights =
+            [Action::CREATE_BUCKET, Action::PUT_LOCK_CONFIGURATION].map(|it| it.in_bucket(name));
+        self.request(access, &rights)?
+            .write(|state, now| state.create_bucket_with_lock(name, now))
+            .await
+    }
+
+    /// Deletes a bucket without objects and versions, and aborts its uploads.
+    pub async fn delete_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
+        let rights = [Action::DELETE_BUCKET.in_bucket(name)];
+        let request = self.request(access, &rights)?;
+        while !request.write_confirmed(|state, now| state.delete_bucket(name, now)).await? {}
+        Ok(())
+    }
+
+    /// A large setting of a bucket.
+    pub async fn document(
+        &self,
+        access: &Access,
+        bucket: &str,
+        kind: Document,
+    ) -> Result<Option<Bytes>, Error> {
+        let action = match kind {
+            Document::Cors => Action::GET_BUCKET_CORS,
+            Document::Policy => Action::GET_BUCKET_POLICY,
+            Document::Lifecycle => Action::GET_LIFECYCLE,
+            Document::Tags => Action::GET_BUCKET_TAGGING,
+        };
+        Ok(self
+            .request(access, &[action.in_bucket(bucket)])?
+            .confirmed_state()
+            .await?
+            .document(bucket, kind)?)
+    }
+
+    /// The CORS rules for the protocol itself, which needs them for requests without a user.
+    pub async fn cors_in_force(&self, bucket: &str) -> Result<Option<Bytes>, Error> {
+        Ok(self.shared.cluster.confirmed_state().await?.document(bucket, Document::Cors)?)
+    }
+
+    /// Changes a setting of a bucket. The audit log gets the changes of those that protect its data.
+    pub async fn change_bucket(
+        &self,
+        access: &Access,
+        bucket: &str,
+        change: &BucketChange,
+    ) -> Result<(), Error> {
+        let rights = [change.action().in_bucket(bucket)];
+        let request = self.request(access, &rights)?;
+        request.require_rights().await?;
+        if !matches!(change, BucketChange::Cors(_) | BucketChange::PublicAcl(false)) {
+            self.shared.cluster.require_version_4()?;
+        }
+        match change {
+            BucketChange::Encryption(true) => drop(self.master_key().await?),
+            BucketChange::Lock(Some(default)) => {
+                self.check_retention(|time_ms| Some(default.at(time_ms)))?
+            }
+            _ => {}
+        }
+        request.write_confirmed(|state, now| state.change_bucket(bucket, change, now)).await?;
+        if !matches!(change, BucketChange::Cors(_) | BucketChange::Tags(_)) {
+            access.log_change(AuditResult::Done).await;
+        }
+        Ok(())
+    }
+
+    /// Refuses a retention, which may depend on the time, if it has ended or is longer than the operator allows.
+    pub(crate) fn check_retention(
+        &self,
+        at: impl FnOnce(u64) -> Option<Retention>,
+    ) -> Result<(), Error> {
+        let (time_ms, max) =
+            (self.shared.cluster.clock().now_ms(), self.shared.options.retention_max);
+        let max_ms = u64::try_from(max.as_millis()).unwrap_or(u64::MAX);
+        match at(time_ms).map(|it| it.until_ms.saturating_sub(time_ms)) {
+            Some(rest_ms) if !(1..=max_ms).contains(&rest_ms) => {
+                Err(Refusal::InvalidRetention(max_ms / DAY_MS).into())
+            }
+            _ => Ok(()),
+        }
+    }
+}
