@@ -6,6 +6,7 @@ import subprocess
 from typing import Any
 
 from tests.cluster.lifecycle_data import client_tls
+from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, expiry, rule
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import KAFKA_PORT, ROOT_USER, S3_PORT, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
@@ -139,6 +140,31 @@ class Files(Kind):
         web.change("DELETE", f"/{bucket}", recursive="true")
 
 
+class Versions(Kind):
+    """A bucket that lasts. Its encrypted, tagged and locked versions, and its uploads, are left to a lifecycle rule.
+    Each week, a bucket with settings is deleted again."""
+
+    def live(self, day: Day) -> None:
+        gateway = Gateway(self.cluster.host(day.node), S3_PORT, day.key, client_tls(self.cluster))
+        bucket = Bucket(gateway, "versions")
+        if day.number == 1:
+            self.configure(bucket)
+        for key, size in (("day", 10), (day.name, 10 * KIB), (day.name, 10)):
+            bucket.put(key, bytes(size), {"x-amz-tagging": f"day={day.number}"})
+        gateway.create_upload(f"versions/{day.name}").expect(200, "an upload")
+        if day.number % WEEK == 0:
+            self.configure(Bucket(gateway, f"{day.name}-settings")).request("DELETE").expect(204, "a deletion")
+
+    def configure(self, bucket: Bucket) -> Bucket:
+        eventually(lambda: bucket.create(has_lock=True))
+        bucket.set("encryption", BY_DEFAULT)
+        bucket.set("object-lock", "<ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+                                  "<Mode>COMPLIANCE</Mode><Days>2</Days></DefaultRetention></Rule>")
+        bucket.set("lifecycle", rule("", expiry(1) + ABORT_UPLOADS))
+        bucket.publish("day")
+        return bucket
+
+
 class Sagas(Kind):
     """A saga that succeeds, and a TCC transaction that its client abandons. Both are left to expire."""
 
@@ -248,4 +274,4 @@ class Transactions(Kind):
 
 
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Sagas, Topics, Transactions)
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions)

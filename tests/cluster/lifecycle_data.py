@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, customer_key, expiry, locked, rule
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
 from tests.harness.checks import Failed, eventually, expect
@@ -329,6 +330,52 @@ class Files(Kind):
         """The contents with a part that is on none of these nodes' disks."""
         held = {mark for node in nodes for mark in copies(self.cluster.directory / node)}
         return {it for it in self.contents.values() if it.size > INLINE_BYTES_MAX and not marks_of_parts(it) <= held}
+
+
+class Versions(Kind):
+    """A bucket with every setting, and its locked, tagged and encrypted versions, from cluster version 4 on."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.described: dict[object, object] = {}
+        self.key, self.tls = ANY_KEY, client_tls(cluster)
+
+    def at(self, node: str) -> Bucket:
+        return Bucket(Gateway(self.cluster.host(node), S3_PORT, self.key, self.tls), "vault")
+
+    def write(self, step: int) -> None:
+        """Its objects have no chunks, so a recovery loses none."""
+        node = self.cluster.running()[-1]
+        if not self.described:
+            if self.cluster.read("cluster", "status")["version"] < 4:
+                return
+            self.cluster.run("role", "grant-permission", "app", "manage", "--files=vault")
+            self.key = self.cluster.create_key(APP[0])
+            bucket = eventually(lambda: self.at(node).create(has_lock=True))
+            bucket.set("encryption", BY_DEFAULT)
+            bucket.set("lifecycle", rule("<Prefix>step</Prefix>", expiry(3000)))
+            bucket.publish("step")
+            bucket.put("own", b"own", customer_key("own"))
+            self.cluster.run("files", "bucket", "vault", "--quota=1GiB")
+        self.at(node).request("DELETE", "step").expect(204, "a delete marker")
+        headers = {"x-amz-tagging": f"step={step}", **locked("COMPLIANCE", 3000)}
+        self.at(node).put("step", f"step {step}".encode(), headers)
+        self.described = self.at(node).describe()
+
+    def compare(self, node: str) -> None:
+        if self.described:
+            bucket, sizes = self.at(node), self.cluster.read("files", "bucket", "vault", at=node)[0]
+            expect(bucket.describe() == self.described, f"{node} has {bucket.describe()}, not {self.described}")
+            expect(bucket.get("own", customer_key("own")) == b"own", f"{node} has other encrypted bytes")
+            bucket.get_anonymously("step").expect(200, "a public object")
+            expect((sizes["old_versions"] + 2, sizes["quota_bytes"]) == (len(bucket.versions()), 1 << 30),
+                   f"{node} has the sizes {sizes}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.described:
+            bucket = self.at(node)
+            bucket.request("DELETE", "step", b"", BYPASS, versionId=bucket.versions("step")[0].id).expect(403, "a lock")
+            bucket.get_anonymously("own").expect(403, "a private object")
 
 
 class Directories(Kind):
@@ -739,5 +786,5 @@ class Monitoring(Kind):
             self.cluster.is_refused("cluster", view, at=node, user=user)
 
 
-KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Directories, Commits,
-                                 Sagas, Topics, CompactedTopic, Console, Definitions, Monitoring)
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Versions, Directories,
+                                 Commits, Sagas, Topics, CompactedTopic, Console, Definitions, Monitoring)

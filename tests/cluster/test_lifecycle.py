@@ -16,7 +16,7 @@ from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_
 from tests.cluster.lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Members, Monitoring, Sagas, Topics
 from tests.harness.cargo import SECOND_RELEASE, release
 from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
-from tests.harness.cluster import EXISTING, Cluster
+from tests.harness.cluster import EXISTING, MASTER_KEY_FILE, Cluster
 from tests.harness.run import Run
 
 # These nodes write tables often, and may compress them only once the released binary cannot come back.
@@ -203,7 +203,7 @@ class Lifecycle:
         self.cluster.kill(*self.names)
         self.cluster.wipe(*self.names)
         self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
-                         f"--key-secret-file={KEY_SECRET_FILE}",
+                         f"--key-secret-file={KEY_SECRET_FILE}", f"--files-key-file={MASTER_KEY_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
         self.start(self.new, "n1")
         self.monitoring.backups.clear()

@@ -74,18 +74,51 @@ def read_all(gateway: Gateway, bucket: str, more: Sequence[str] = ()) -> State:
 
 
 class Writer(threading.Thread, abc.ABC):
-    """Uploads, overwrites, lists and deletes in a bucket of its own, each time through a random node."""
+    """Changes a bucket of its own, each time through a random node."""
 
-    def __init__(self, cluster: Cluster, bucket: str, seed: float, large_bytes: int) -> None:
+    def __init__(self, cluster: Cluster, bucket: str, seed: float) -> None:
         super().__init__(daemon=True)
-        self.cluster, self.bucket, self.large_bytes = cluster, bucket, large_bytes
-        self.chance, self.ledger = random.Random(seed), Ledger()
+        self.cluster, self.bucket, self.chance = cluster, bucket, random.Random(seed)
         self.outcomes: collections.Counter[Outcome] = collections.Counter()
         self.steps, self.is_stopping = 0, False
         self.may_go_on = threading.Event()
         self.may_go_on.set()
         self.failure: BaseException | None = None
         cluster.gateways()[0].request("PUT", bucket).expect(200, "creating a bucket")
+
+    @abc.abstractmethod
+    def step(self) -> None: ...
+
+    @abc.abstractmethod
+    def check_all(self) -> None: ...
+
+    def run(self) -> None:
+        try:
+            while not self.is_stopping:
+                self.may_go_on.wait()
+                self.steps += 1
+                self.step()
+        except BaseException as failure:
+            self.failure = failure
+
+    def gateway(self) -> Gateway:
+        return self.chance.choice(self.cluster.gateways())
+
+    def raise_failure(self) -> None:
+        if self.failure is not None:
+            raise self.failure
+
+    def summary(self) -> str:
+        counts = (f"{self.outcomes[it]} {it.name.lower().replace('_', ' ')}" for it in Outcome)
+        return f"{self.bucket}: {', '.join(counts)}"
+
+
+class ObjectWriter(Writer):
+    """Uploads, overwrites, lists and deletes objects."""
+
+    def __init__(self, cluster: Cluster, bucket: str, seed: float, large_bytes: int) -> None:
+        super().__init__(cluster, bucket, seed)
+        self.large_bytes, self.ledger = large_bytes, Ledger()
 
     @abc.abstractmethod
     def put(self, key: str, content: Content) -> Outcome: ...
@@ -96,15 +129,6 @@ class Writer(threading.Thread, abc.ABC):
     @abc.abstractmethod
     def names(self) -> list[str]:
         """Raises `Failed` if the node is unavailable."""
-
-    def run(self) -> None:
-        try:
-            while not self.is_stopping:
-                self.may_go_on.wait()
-                self.steps += 1
-                self.step()
-        except BaseException as failure:
-            self.failure = failure
 
     def step(self) -> None:
         key, turn = self.busy_key(f"busy-{self.chance.randrange(BUSY_KEYS)}"), self.steps % 8
@@ -139,17 +163,10 @@ class Writer(threading.Thread, abc.ABC):
                    f"{self.bucket}/{key} is {found}, though its change to {change[key]} was {outcome.name}")
         self.outcomes[outcome] += 1
 
-    def gateway(self) -> Gateway:
-        return self.chance.choice(self.cluster.gateways())
-
     def read(self, key: str) -> Response:
         response = self.gateway().request("GET", f"{self.bucket}/{key}")
         expect(not response.is_unavailable(), f"{self.bucket}/{key} is unavailable: {response}")
         return response
-
-    def raise_failure(self) -> None:
-        if self.failure is not None:
-            raise self.failure
 
     def check_all(self) -> None:
         """Reads every file through every node. They must also agree on the changes with an unknown outcome."""
@@ -159,12 +176,8 @@ class Writer(threading.Thread, abc.ABC):
             self.ledger.check(state, f"{self.bucket} at {name}")
             expect(state == states[0], f"the nodes differ in {self.bucket}: {state.items() ^ states[0].items()}")
 
-    def summary(self) -> str:
-        counts = (f"{self.outcomes[it]} {it.name.lower().replace('_', ' ')}" for it in Outcome)
-        return f"{self.bucket}: {', '.join(counts)}"
 
-
-class DirectWriter(Writer):
+class DirectWriter(ObjectWriter):
     """Never retries, so it also knows which writes were refused. It renames with `synod files mv`."""
 
     def outcome_of(self, response: Response) -> Outcome:
@@ -193,7 +206,7 @@ class DirectWriter(Writer):
         self.note({key: None, target: self.ledger.certain[key]}, outcome)
 
 
-class ToolWriter(Writer):
+class ToolWriter(ObjectWriter):
     """Uses a real client. It retries by itself, so a failure that it reports has an unknown outcome."""
 
     def __init__(self, tools: list[Tool], bucket: str, seed: float, large_bytes: int) -> None:

@@ -92,6 +92,9 @@ def check_changes(client: Hadoop, cluster: Cluster, file: pathlib.Path) -> None:
     expect(listed("/work/a/b/file")[SIZE] == "0", "-touchz creates no empty file")
     client.shell("-put", "-f", file, "/work/a/b/file")
     client.shell("-cp", "/work/a/b/file", "/work/copy")
+    client.shell("-appendToFile", file, file, "/work/appended")
+    client.shell("-appendToFile", file, "/work/appended")
+    expect(client.shell("-cat", "/work/appended") == 3 * file.read_bytes(), "-appendToFile leaves other bytes")
     client.shell("-chmod", "-R", "750", "/work/a")
     client.shell("-chown", "-R", "ann:staff", "/work/a")
     client.shell("-touch", "-m", "-t", "20200615:120000", "/work/a/b/file")
@@ -127,7 +130,7 @@ def check_messages(client: Hadoop, web: WebHdfs, file: pathlib.Path) -> None:
         ("Is a directory", "-rm", "/work/c"),
         ("Directory is not empty", "-rmdir", "/work"),
         ("not a directory", "-mkdir", "-p", "/work/file/below"),
-        ("APPEND", "-appendToFile", str(file), "/work/file"),
+        ("TRUNCATE", "-truncate", "1", "/work/file"),
         ("GETFILECHECKSUM", "-checksum", "/work/file"),
         ("letters, digits", "-mkdir", "/two words"),
         ("directory", "-put", str(file), "/file"),

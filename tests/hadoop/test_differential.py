@@ -57,8 +57,8 @@ BELOW_FILE = (403, "ParentNotDirectoryException")
 FALSE = (200, {"boolean": False})
 ABSENT = ((404, "FileNotFoundException"), FALSE)
 DIFFERENCES = (
-    Difference("files do not change once they are written, and have none of HDFS's checksums",
-               lambda it, _, ours: it.op in ("APPEND", "TRUNCATE", "GETFILECHECKSUM") and ours == UNSUPPORTED),
+    Difference("files are not truncated, and have none of HDFS's checksums",
+               lambda it, _, ours: it.op in ("TRUNCATE", "GETFILECHECKSUM") and ours == UNSUPPORTED),
     Difference("a top-level name is a bucket, so it is no file",
                lambda it, _, ours: it.op == "CREATE" and it.path == "/new" and ours[0] in (400, 403)),
     Difference("a bucket's name has only letters, digits, `.`, `-` and `_`",

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import json
 import pathlib
+import secrets
 import shutil
 import ssl
 import struct
@@ -40,6 +41,7 @@ DISK_BYTES = RESERVE_BYTES + 512 * MIB
 # Runs a command that may mount such disks.
 OWN_MOUNTS = ("unshare", "--map-root-user", "--mount")
 NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+MASTER_KEY_FILE = "files.key"
 DAY_SECONDS = 24 * 3600
 
 
@@ -65,6 +67,8 @@ class Cluster:
     has_own_clocks: bool = False
     # Sagas may call services on loopback.
     has_sagas: bool = False
+    # The nodes can encrypt objects.
+    has_master_key: bool = False
     # Gives each node a host, so that links can be cut. Otherwise each has an address of loopback.
     network: Network | None = None
     # Of the client commands. Nodes ignore a login while authentication is disabled.
@@ -79,6 +83,7 @@ class Cluster:
         self.peer_ports: dict[str, int] = {}
         self.key = ANY_KEY
         (self.directory / "root-password").write_text(ROOT_USER[1] + "\n")
+        (self.directory / MASTER_KEY_FILE).write_text(secrets.token_hex(32) + "\n")
         if self.has_own_clocks:
             self.create_clocks()
         if self.has_tls:
@@ -186,6 +191,7 @@ class Cluster:
         if not isinstance(binary, Release):
             flags += [f"--files-reserve-bytes={RESERVE_BYTES}", f"--streams-reserve-bytes={RESERVE_BYTES}"]
             flags += [SAGAS_ON_LOOPBACK] if self.has_sagas else []
+            flags += [f"--files-key-file={MASTER_KEY_FILE}"] if self.has_master_key else []
         if self.user:
             flags.append("--bcrypt-cost=4")
         if self.has_tls:

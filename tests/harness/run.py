@@ -61,7 +61,7 @@ class Run:
         """Nodes with every service, users, and TLS with certificates on every port. They have yet to be started."""
         return self.nodes("--root-password-file=root-password", *flags, size=size, has_sagas=True, has_tls=True,
                           ports=("zookeeper", "s3", "webhdfs", "kafka"), has_client_certs=True, has_peer_tls=True,
-                          **options)
+                          has_master_key=True, **options)
 
 
 @contextlib.contextmanager
