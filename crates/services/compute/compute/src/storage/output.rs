@@ -14,7 +14,8 @@ use synod_access::{Access, draw};
 use synod_auth::{FileNeed, Need};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, RENAMED_OBJECTS_MAX};
 use synod_files_server::{
-    Attributes, Deletion, Files, Item, ListRequest, Name, Object, Path, PutOptions, Refusal,
+    Attributes, Conditions, Deletion, Files, Item, ListRequest, Name, Object, Path, PutOptions,
+    Refusal,
 };
 
 use super::Storage;
@@ -325,7 +326,7 @@ impl Target {
                 .delete_many(&self.node, &names.map_err(refused)?)
                 .await
                 .into_iter()
-                .collect::<Result<(), _>>()?;
+                .try_for_each(|deleted| deleted.map(drop))?;
         }
     }
 }
