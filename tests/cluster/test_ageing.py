@@ -19,7 +19,7 @@ import pytest
 from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day
 from tests.cluster.lifecycle_data import add_user, client_tls
 from tests.harness.checks import eventually, expect
-from tests.harness.cluster import CLIENT_PORT, ROOT_USER, Cluster
+from tests.harness.cluster import CLIENT_PORT, KAFKA_PORT, ROOT_USER, Cluster
 from tests.harness.run import Run
 from tests.sagas.api import send
 
@@ -44,6 +44,8 @@ NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 3.0
          "restart MiB read": (1.25, 1.0)}
 # The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
 CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
+# The state of a socket in /proc.
+ESTABLISHED = "01"
 
 # The values of each figure within a week.
 Figures = dict[str, list[float]]
@@ -80,12 +82,17 @@ class Ageing:
         return pathlib.Path(f"/proc/{self.cluster.processes[node].pid}/{name}")
 
     def descriptors(self, node: str) -> int:
-        """Without one for each table and blob file that exists: those count as files, and are opened as merges go."""
+        """Without one for each table and blob file that exists: those count as files, and are opened as merges go.
+
+        Without the established connections of Kafka's clients, too: those that last open one to each new leader.
+        """
+        rows = (line.split() for line in self.process_file(node, "net/tcp").read_text().splitlines()[1:])
+        of_kafka = {f"socket:[{it[9]}]" for it in rows if it[1].endswith(f":{KAFKA_PORT:04X}") and it[3] == ESTABLISHED}
         targets = []
         for link in self.process_file(node, "fd").iterdir():
             with contextlib.suppress(FileNotFoundError):
                 targets.append(os.readlink(link))
-        return len(targets) - len({it for it in targets if re.search(r"/(tables|blobs)/\d+$", it)})
+        return len(targets) - len({it for it in targets if it in of_kafka or re.search(r"/(tables|blobs)/\d+$", it)})
 
     def measure(self, node: str) -> dict[str, float]:
         login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
