@@ -6,6 +6,7 @@ import pytest
 
 from tests.compute.test_limits import COUNT
 from tests.compute.tools import add_user, expect_refusal, sql, store
+from tests.files.buckets import BY_DEFAULT, Bucket, statement
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import BUCKET, REFUSED, Cluster, User
 from tests.harness.run import Run
@@ -84,3 +85,20 @@ def test_rights(run: Run) -> None:
         check_reads(cluster, ann)
         check_writes(cluster, ann)
         check_withdrawal(cluster, ann)
+
+
+def test_settings(run: Run) -> None:
+    """Queries read and write a bucket with versions and encryption, and its policy denies them."""
+    with run.cluster(has_master_key=True) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        bucket.set_versioning()
+        bucket.set("encryption", BY_DEFAULT)
+        cluster.run("sql", f"COPY (SELECT * FROM generate_series(1, 100000)) TO '{OWN}table/' STORED AS PARQUET")
+        total = f"SELECT sum(value) AS total FROM '{OWN}table/'"
+        expect(cluster.read("sql", total) == [{"total": 5_000_050_000}], "the table has other rows")
+        file = next(it for it in bucket.gateway.names(BUCKET) if it.endswith(".parquet"))
+        expect("x-amz-server-side-encryption" in bucket.request("HEAD", file).headers, "the result is not encrypted")
+        bucket.try_policy(statement("Deny", "*", "s3:*Object", f"{BUCKET}/ann/*")).expect(204, "a policy")
+        for denied in (total, f"COPY (SELECT 1 AS one) TO '{OWN}other/' STORED AS CSV"):
+            ended = cluster.attempt("sql", denied)
+            expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{denied}: {ended}")

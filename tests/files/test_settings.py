@@ -29,6 +29,7 @@ from tests.harness.checks import eventually, expect
 from tests.harness.cluster import BUCKET, FREE_SOON, MASTER_KEY_FILE, REFUSED, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Fields, Response
+from tests.sagas.api import send
 
 PLANTED = b"the merger is on Friday. "
 
@@ -88,6 +89,7 @@ def check_policies(cluster: Cluster) -> None:
     web.request("OPEN", f"/{name}/public/secret").expect(403, "a denied get through WebHDFS")
     web.request("RENAME", f"/{name}/public", destination=f"/{name}/moved").expect(403, "a rename of what is denied")
     cluster.is_refused("files", "get", f"{name}/public/secret", "-")
+    cluster.is_refused("txn", f"--then=mv s3://{name}/public/secret s3://{name}/moved")
     writer.request("GET", "public/secret", versionId="null").expect(403, "a denied get by its version")
     cluster.run("files", "bucket", name, "--public-access=blocked")
     for key in ("public/a", "by-acl"):
@@ -131,6 +133,8 @@ def check_quota(cluster: Cluster) -> None:
     first, _ = (bucket.put("key", bytes(40 * KIB)) for _ in range(2))
     sizes = described(cluster, bucket.name, "objects", "bytes", "old_versions", "total_bytes")
     expect(sizes == [1, 40 * KIB, 1, 80 * KIB], f"the sizes are {sizes}")
+    url, line = f"https://{cluster.addresses()[0]}/metrics", f'synod_files_bucket_bytes{{bucket="limited"}} {80 * KIB}'
+    eventually(lambda: expect(line in send(url, None, {}, cluster.tls)[1], "the metrics lack the size"))
     bucket.gateway.begin("PUT", "limited/key", 40 * KIB).response().expect(403, "a head alone", "QuotaExceeded")
     web = webhdfs(cluster, "n3").with_key(cluster.key)
     for op, path in (("CREATE", "/limited/other"), ("APPEND", "/limited/key")):
@@ -158,6 +162,7 @@ def check_locks(cluster: Cluster) -> None:
         listed = f"<Delete><Object><Key>{key}</Key><VersionId>{ids[key]}</VersionId></Object></Delete>"
         expect_text(root.request("POST", body=listed.encode(), headers=BYPASS, delete=""), 200, "AccessDenied")
         cluster.is_refused("files", "mv", f"vault/{key}", f"{BUCKET}/taken")
+        cluster.is_refused("txn", "--then=put key 1", f"--then=mv s3://vault/{key} s3://vault/taken")
         expect_audited(cluster, "s3/DeleteObject", f"vault/{key}", '"refused"', '"root"')
     root.try_set("retention", "", "dir/kept", BYPASS).expect(403, "root ends a retention")
     root.try_set("versioning", "<Status>Suspended</Status>").expect(409, "suspending the versions")
@@ -166,6 +171,8 @@ def check_locks(cluster: Cluster) -> None:
     for path in ("/vault/dir", "/vault"):
         web.request("RENAME", path, destination="/taken").expect(403, f"a rename of {path}")
     expect_audited(cluster, "webhdfs/RENAME", '"refused"')
+    cluster.run("txn", "--then=put key 1", "--then=del s3://vault/held")
+    root.gateway.expect_absent("vault/held")
     web.change("DELETE", "/vault", recursive="true")
     root.request("DELETE").expect(409, "the deletion of the bucket", "BucketNotEmpty")
     for key, version in ids.items():
