@@ -2,9 +2,9 @@
 """Measures what the settings of buckets cost, on three nodes of this machine.
 
 parts:
-  speed   puts and gets in a plain bucket, in one that encrypts, and with --before in a plain one of another binary
-  expiry  a rule expires --objects objects in a bucket with versions, beside puts of etcd and S3 at a fixed rate. Then
-          a page of 1,000 names is listed behind their old versions
+  speed    puts and gets in a plain bucket, in one that encrypts, and with --before in a plain one of another binary
+  listing  a page of 1,000 names, before and after they have got --objects old versions
+  expiry   a rule expires --objects objects in a bucket with versions, beside puts of etcd and S3 at a fixed rate
 """
 
 import argparse
@@ -19,10 +19,11 @@ from bench.s3 import load
 from bench.s3.parts import ETCD_PUTS_PER_SECOND, PAGE_NAMES, PREFIX, TIMED_PAGES
 from tests.files.buckets import BY_DEFAULT, Bucket, rule
 from tests.harness import cargo
-from tests.harness.checks import expect, in_parallel
+from tests.harness.checks import expect
 from tests.harness.cluster import BUCKET, S3_PORT, Cluster
 from tests.harness.run import benchmark
 
+PARTS = ("speed", "listing", "expiry")
 S3_PUTS_PER_SECOND = 100
 KEEP = ("--reuse-keys", "--keep-keys")
 S3 = ("--protocol=s3", f"--bucket={BUCKET}")
@@ -56,8 +57,25 @@ def time_page(bucket: Bucket, name: str, figures: load.Figures) -> None:
         began = time.perf_counter()
         page = bucket.gateway.request("GET", bucket.name, query={"list-type": "2"})
         times.append(1e3 * (time.perf_counter() - began))
-        expect(page.body.count(b"<Key>z/") == PAGE_NAMES, f"the page is {page}")
+        expect(page.body.count(b"<Key>") == PAGE_NAMES, f"the page is {page}")
     figures.add("plain", name, {"p50, ms": statistics.median(times)})
+
+
+def fill(cluster: Cluster, count: int) -> None:
+    load.run(cluster.synod, cluster.addresses(S3_PORT), *S3, f"--objects={count}", "--object-size=0",
+             "--workload=reads", "--rate=100", "--seconds=0.02", "--keep-keys")
+
+
+def listing(options: argparse.Namespace, figures: load.Figures) -> None:
+    with benchmark(options.synod, "raft", options.directory) as run, run.cluster(user=None) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        bucket.set_versioning()
+        fill(cluster, PAGE_NAMES)
+        time_page(bucket, "a page without old versions", figures)
+        while cluster.read("files", "bucket", BUCKET)[0]["old_versions"] < options.objects:
+            load.run(run.synod, [cluster.addresses(S3_PORT)[0]], *S3, f"--objects={PAGE_NAMES}", "--object-size=0",
+                     "--workload=puts", "--clients=128", f"--seconds={options.seconds}", *KEEP)
+        time_page(bucket, f"a page with {options.objects:,} old versions", figures)
 
 
 def expiry(options: argparse.Namespace, figures: load.Figures) -> None:
@@ -65,25 +83,21 @@ def expiry(options: argparse.Namespace, figures: load.Figures) -> None:
           run.cluster("--test-cluster", user=None) as cluster):
         bucket = Bucket(cluster.gateway("n1"), BUCKET)
         bucket.set_versioning()
-        in_parallel(lambda number: bucket.put(f"z/{number}", b""), range(PAGE_NAMES), 8)
-        time_page(bucket, "a page in a small bucket", figures)
-        load.run(run.synod, cluster.addresses(S3_PORT), *S3, f"--objects={options.objects}", "--object-size=0",
-                 "--workload=reads", "--rate=100", "--seconds=0.02", "--keep-keys")
+        fill(cluster, options.objects)
         for _ in range(3):
             put_latencies(cluster, "before the expiry", options.seconds, figures)
         bucket.set("lifecycle", rule(f"<Prefix>{PREFIX}</Prefix>", "<Expiration><Days>1</Days></Expiration>"))
         cluster.run("cluster", "clock", "step", "48h")
         began = time.monotonic()
-        while cluster.read("files", "bucket", BUCKET)[0]["objects"] > PAGE_NAMES:
+        while cluster.read("files", "bucket", BUCKET)[0]["objects"]:
             put_latencies(cluster, "during the expiry", options.seconds, figures)
         figures.add("plain", "the expiry", {"objects per second": options.objects / (time.monotonic() - began)})
-        time_page(bucket, f"a page behind {options.objects:,} old versions", figures)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("parts", nargs="*", default=["speed", "expiry"], metavar="PART", help="by default both")
+    add("parts", nargs="*", default=PARTS, metavar="PART", help="by default all")
     add("--directory", default=".", help="for the data; it must be on a real disk")
     add("--synod", metavar="PROGRAM", help="by default, it is built")
     add("--before", metavar="PROGRAM", help="compare with this binary")
@@ -91,15 +105,16 @@ def main() -> None:
     add("--seconds", type=float, default=5, help="of each load; default: %(default)s")
     add("--objects", type=int, default=1_000_000, help="default: %(default)s")
     options, figures = parser.parse_args(), load.Figures()
-    if not set(options.parts) <= {"speed", "expiry"}:
-        parser.error("the parts are speed and expiry")
+    if not set(options.parts) <= set(PARTS):
+        parser.error(f"the parts are {', '.join(PARTS)}")
     options.synod = options.synod or cargo.synod(is_release=True)
     systems = ["plain", "encrypted", *["before"] * bool(options.before)]
     for number in range(options.rounds if "speed" in options.parts else 0):
         for system in reversed(systems) if number % 2 else systems:
             speed(system, options, figures)
-    if "expiry" in options.parts:
-        expiry(options, figures)
+    for part in (listing, expiry):
+        if part.__name__ in options.parts:
+            part(options, figures)
     print(f"\n{figures.table(systems)}")
 
 

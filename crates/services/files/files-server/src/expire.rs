@@ -2,8 +2,8 @@
 
 use crate::Error;
 use crate::limits::{
-    COLLECT_PAUSE, DAY_MS, EXPIRY_REST_FACTOR, SWEEP_INTERVAL_MAX, SWEEP_INTERVAL_MIN,
-    SWEEP_REST_FACTOR,
+    COLLECT_PAUSE, DAY_MS, EXPIRED_PER_ENTRY_MAX, EXPIRY_REST_FACTOR, SWEEP_INTERVAL_MAX,
+    SWEEP_INTERVAL_MIN, SWEEP_REST_FACTOR,
 };
 use crate::shared::{Shared, blocking};
 use std::collections::BTreeSet;
@@ -73,11 +73,13 @@ impl Sweeper {
                 self.fruitless += began.elapsed();
                 continue;
             }
-            let effects = Entry::effects(&node.propose(&Entry::command(&entries)).await?)?;
-            shared
-                .expired
-                .fetch_add(effects.iter().filter(|it| **it).count() as u64, Ordering::Relaxed);
-            sleep((began.elapsed() * EXPIRY_REST_FACTOR).max(COLLECT_PAUSE)).await;
+            for entries in entries.chunks(EXPIRED_PER_ENTRY_MAX) {
+                let began = Instant::now();
+                let effects = Entry::effects(&node.propose(&Entry::command(entries)).await?)?;
+                let expired = effects.iter().filter(|it| **it).count();
+                shared.expired.fetch_add(expired as u64, Ordering::Relaxed);
+                sleep((began.elapsed() * EXPIRY_REST_FACTOR).max(COLLECT_PAUSE)).await;
+            }
         }
         Ok(())
     }

@@ -102,6 +102,9 @@ pub(crate) const SWEEP_REST_FACTOR: u32 = 1000;
 /// The longest time between two sweeps. Rules count in days.
 pub(crate) const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3600);
 
+/// The number of versions or uploads that one entry expires. Puts wait for it, about 0.1 ms for each.
+pub(crate) const EXPIRED_PER_ENTRY_MAX: usize = 16;
+
 /// An entry that expires objects is followed by a pause this many times as long as it took. Clients keep the rest of the time.
 pub(crate) const EXPIRY_REST_FACTOR: u32 = 4;
 
