@@ -154,7 +154,7 @@ impl State {
         if self.first(versions.clone())?.is_some() {
             return Err(Refusal::BucketHasVersions.into());
         }
-        // Whoever could create it again would be rid of its settings.
+        // Deleting and recreating a bucket removes its settings, so it needs the right to change them.
         let action = match bucket.bucket.settings {
             Settings { quota_bytes: Some(_), .. } => Some(Action::ROOT),
             settings => {

@@ -37,7 +37,7 @@ pub const POLICY_BYTES_MAX: usize = 20 << 10;
 /// The size of a bucket's lifecycle rules as they are stored, in bytes: 1,000 rules with long prefixes. One entry carries them.
 pub const LIFECYCLE_BYTES_MAX: usize = 1 << 20;
 
-/// The number of versions or uploads that one entry expires. Each changes up to four keys.
+/// The number of versions or uploads that one step of a sweep expires. Each changes up to four keys.
 pub(crate) const EXPIRED_PER_STEP_MAX: usize = ENTRY_KEYS_MAX / 4;
 
 /// The number of objects in a directory with versions that is renamed. Its entry names each of them.

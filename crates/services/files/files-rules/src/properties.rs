@@ -28,7 +28,7 @@ pub struct Properties {
 pub enum Mode {
     /// A user with the right to bypass it, on request.
     Governance = 1,
-    /// Nobody.
+    /// No user can, not even `root`.
     Compliance = 2,
 }
 

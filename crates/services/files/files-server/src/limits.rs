@@ -13,8 +13,8 @@ pub const KEEP_DELETED_DEFAULT: Duration = Duration::from_secs(3600);
 /// The same at most while a member is short of space.
 pub const KEEP_DELETED_WHEN_FULL: Duration = Duration::from_secs(60);
 
-/// The longest retention of object lock by default: ten years, which covers the laws on business records. Nobody can free the
-/// space of a lock that was set by mistake.
+/// The longest retention of object lock by default: ten years, a common period for business records. A lock that was set by
+/// mistake keeps its space until it ends.
 pub const RETENTION_MAX_DEFAULT: Duration = Duration::from_secs(3660 * 24 * 3600);
 
 /// The least space that a store leaves free by default, in bytes, for the log and the engines. All disks fill alike, so without
@@ -102,7 +102,7 @@ pub(crate) const SWEEP_REST_FACTOR: u32 = 1000;
 /// The longest time between two sweeps. Rules count in days.
 pub(crate) const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// The number of versions or uploads that one entry expires. Puts wait for it, about 0.1 ms for each.
+/// The number of versions or uploads that one entry expires. Puts wait while it is applied.
 pub(crate) const EXPIRED_PER_ENTRY_MAX: usize = 16;
 
 /// An entry that expires objects is followed by a pause this many times as long as it took. Clients keep the rest of the time.
