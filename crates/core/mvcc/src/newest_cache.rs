@@ -1,4 +1,4 @@
-//! What the engine has for recently written keys. It saves lookups in the engine: of the previous value
+//! What the engine has for recently written keys, and for those that readers add. It saves lookups in the engine: of the previous value
 //! when a key is written again, and of the newest value when it is read.
 //!
 //! # Invariants
@@ -9,14 +9,21 @@ use bytes::Bytes;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use synod_consensus::LogIndex;
 
-/// The cache. One thread writes it, any may read. `None` is the value of a key that does not exist.
+/// The cache. `None` is the value of a key that does not exist.
 #[derive(Debug)]
-pub(crate) struct NewestCache<V>(RwLock<Cache<Newest<V>>>);
+pub(crate) struct NewestCache<V>(RwLock<Content<V>>);
+
+#[derive(Debug)]
+struct Content<V> {
+    cache: Cache<Newest<V>>,
+    /// The last entry that has written a key.
+    last_written: LogIndex,
+}
 
 /// The newest value of a key.
 #[derive(Debug)]
 struct Newest<V> {
-    /// The entry that wrote it.
+    /// The entry that wrote it, or a later one.
     written: LogIndex,
     value: Option<V>,
 }
@@ -29,7 +36,7 @@ impl<V: Cached> Cached for Newest<V> {
 
 impl<V: Cached + Clone> NewestCache<V> {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self(RwLock::new(Cache::new(bytes_max)))
+        Self(RwLock::new(Content { cache: Cache::new(bytes_max), last_written: LogIndex(0) }))
     }
 
     /// The cached value of `key`, if any. `Some(None)` means that the key does not exist.
@@ -40,8 +47,8 @@ impl<V: Cached + Clone> NewestCache<V> {
     /// The same for a reader of the state after an entry, to which a key that was written since is not known.
     /// Everything written up to that entry must have been cached before.
     pub(crate) fn get_at(&self, key: &[u8], applied: LogIndex) -> Option<Option<V>> {
-        let cache = self.lock();
-        let known = cache.get(key)?;
+        let content = self.lock();
+        let known = content.cache.get(key)?;
         (known.written <= applied).then(|| known.value.clone())
     }
 
@@ -56,11 +63,20 @@ impl<V: Cached + Clone> NewestCache<V> {
             return;
         }
         // A panic during an earlier write may have lost entries, but has left no wrong ones.
-        let mut cache = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        keys.for_each(|(key, value)| cache.set(key, Newest { written, value }));
+        let mut content = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        content.last_written = written;
+        keys.for_each(|(key, value)| content.cache.set(key, Newest { written, value }));
     }
 
-    fn lock(&self) -> RwLockReadGuard<'_, Cache<Newest<V>>> {
+    /// Caches the value that a reader has found in the state after an entry, unless a later entry may have changed it.
+    pub(crate) fn add_read(&self, applied: LogIndex, key: Bytes, value: V) {
+        let mut content = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if content.last_written <= applied {
+            content.cache.set(key, Newest { written: applied, value: Some(value) });
+        }
+    }
+
+    fn lock(&self) -> RwLockReadGuard<'_, Content<V>> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -69,6 +85,17 @@ impl<V: Cached + Clone> NewestCache<V> {
 mod tests {
     use super::*;
     use crate::KeyValue;
+
+    #[test]
+    fn a_reader_of_an_older_state_adds_nothing() {
+        let (key, cache) = (Bytes::from("key"), NewestCache::new(1 << 20));
+        cache.add_read(LogIndex(6), key.clone(), KeyValue::default());
+        assert_eq!(cache.get(&key), Some(Some(KeyValue::default())));
+        assert_eq!(cache.get_at(&key, LogIndex(5)), None);
+        cache.set_all(LogIndex(7), [(key.clone(), None)]);
+        cache.add_read(LogIndex(6), key.clone(), KeyValue::default());
+        assert_eq!(cache.get(&key), Some(None));
+    }
 
     #[test]
     fn a_reader_of_an_older_state_is_told_nothing_newer() {

@@ -218,6 +218,23 @@ impl Reader {
         Ok(self.selection(range)?)
     }
 
+    /// Reads one key as [`Reader::range_stale`] does, and caches it. For small values that are read often and seldom written: the
+    /// cache otherwise has only what was written recently.
+    pub fn get_and_cache(&self, key: Bytes) -> Result<Option<KeyValue>, ReadError> {
+        self.check_shown(&KeyRange::single(key.clone()))?;
+        if let Some(known) = self.cached(&key)? {
+            return Ok(known);
+        }
+        let found = newest_at(self.view(), self.layout(), &key, self.revision())?;
+        if let Some(found) = &found {
+            // A slice would keep the engine's whole block in memory.
+            let value = Bytes::copy_from_slice(&found.value);
+            let copy = CurrentValue::Whole(KeyValue { key: key.clone(), value, ..*found });
+            self.inner.remembered.value_cache.add_read(self.applied(), key, copy);
+        }
+        Ok(found)
+    }
+
     /// Reads the first keys of a range, in key order, for callers that read a long range in pages.
     /// A page ends at the range's limit, or once its keys and values reach `bytes_max`; it has at
     /// least one key if there is one. Orders and filters are ignored, and `count` is that of the

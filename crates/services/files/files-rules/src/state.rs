@@ -177,7 +177,8 @@ impl State {
         let stored = |found: KeyValue| {
             Ok(StoredBucket { bucket: bucket_of(&found)?, revision: found.mod_revision })
         };
-        self.find(keys::bucket(name))?.map(stored).transpose()
+        // Every request reads it, and so does every entry when it is applied.
+        self.0.get_and_cache(keys::bucket(name))?.map(stored).transpose()
     }
 
     pub(crate) fn first(&self, range: KeyRange) -> Result<Option<KeyValue>, Error> {
