@@ -54,6 +54,11 @@ impl ClientPort {
         Self { tls: self.tls.map(ServerTls::without_http2), ..self }
     }
 
+    /// Leaves the TLS handshake to a protocol whose connections begin in plain text.
+    pub fn take_tls(&mut self) -> Option<ServerTls> {
+        self.tls.take()
+    }
+
     /// The address that it listens on.
     ///
     /// # Errors

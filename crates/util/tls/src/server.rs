@@ -104,6 +104,8 @@ pub struct ServerTls {
     watched: Arc<WatchedConfig<ServerSide>>,
     /// Whether the port cannot speak HTTP/2, although the shared configuration offers it.
     lacks_http2: bool,
+    /// The only protocol that the port offers by ALPN, if it speaks no HTTP.
+    protocol: Option<&'static str>,
 }
 
 impl ServerTls {
@@ -117,13 +119,19 @@ impl ServerTls {
 
     pub(crate) fn load(files: ServerFiles, port: Port) -> Result<Self, TlsError> {
         let watched = Arc::new(WatchedConfig::load(ServerSide { files, port })?);
-        Ok(Self { watched, lacks_http2: false })
+        Ok(Self { watched, lacks_http2: false, protocol: None })
     }
 
     /// The same files for a port that speaks only HTTP/1.1. Clients such as curl choose HTTP/2 wherever it is offered.
     #[must_use]
     pub fn without_http2(self) -> Self {
         Self { lacks_http2: true, ..self }
+    }
+
+    /// The same files for a port that offers only this protocol by ALPN.
+    #[must_use]
+    pub fn for_protocol(self, protocol: &'static str) -> Self {
+        Self { protocol: Some(protocol), ..self }
     }
 
     /// Reloads the files when they change. Never returns. `port` names the port in log messages.
@@ -160,6 +168,9 @@ impl ServerTls {
         let mut config = self.watched.config().as_ref().clone();
         if self.lacks_http2 {
             Arc::make_mut(&mut config).alpn_protocols.retain(|name| name != HTTP2);
+        }
+        if let Some(protocol) = self.protocol {
+            Arc::make_mut(&mut config).alpn_protocols = vec![protocol.into()];
         }
         let acceptor = TlsAcceptor::from(config);
         let stream = acceptor.accept(socket).await.map_err(HandshakeError::of)?;

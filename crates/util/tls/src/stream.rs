@@ -94,6 +94,12 @@ impl Stream {
         }
     }
 
+    /// Returns the socket, unless the stream is encrypted.
+    #[must_use]
+    pub fn into_plain(self) -> Option<TcpStream> {
+        if let Inner::Plain(socket) = self.0 { Some(socket) } else { None }
+    }
+
     /// Lets the current runtime wait for the socket, instead of the one that created it. Bulk data then does not wake
     /// that runtime's thread.
     ///

@@ -96,6 +96,14 @@ impl ClientFirst {
     /// # Errors
     /// See [`BadMessage`].
     pub fn read(message: &[u8]) -> Result<Self, BadMessage> {
+        Self::read_for(None, message)
+    }
+
+    /// Reads the message. If the client has named its user before, as with PostgreSQL, the name in the message is ignored.
+    ///
+    /// # Errors
+    /// See [`BadMessage`].
+    pub fn read_for(user: Option<&str>, message: &[u8]) -> Result<Self, BadMessage> {
         let text = text_of(message)?;
         let parts: Vec<_> = text.splitn(3, ',').collect();
         let [binding, identity, bare] = parts[..] else { return Err(BadMessage::Malformed) };
@@ -105,7 +113,8 @@ impl ClientFirst {
             _ => return Err(BadMessage::Malformed),
         }
         let mut attributes = bare.split(',');
-        let user = unescaped(value_of(attributes.next(), "n=")?)?;
+        let named = value_of(attributes.next(), "n=").and_then(unescaped);
+        let user = user.map_or(named, |it| Ok(it.to_owned()))?;
         let nonce = value_of(attributes.next(), "r=")?.to_owned();
         if !identity.is_empty() {
             check_identity(&unescaped(value_of(Some(identity), "a=")?)?, &user)?;
