@@ -44,6 +44,9 @@ pub struct Sql {
     /// Start a COPY, print the id of its job, and do not wait for it
     #[arg(long)]
     detach: bool,
+    /// Print CSV in which text stays text when a spreadsheet opens it
+    #[arg(long)]
+    spreadsheet: bool,
     #[command(flatten)]
     users: KeySpaceUserFlags,
 }
@@ -52,7 +55,12 @@ impl Sql {
     #[cfg(feature = "compute")]
     pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         let script = self.script()?;
-        let mut session = session::Session::new(cluster, global.output, self.users.load(|_| true)?);
+        let mut session = session::Session::new(
+            cluster,
+            global.output,
+            self.spreadsheet,
+            self.users.load(|_| true)?,
+        )?;
         match script {
             script if self.detach => session.detach(&script.unwrap_or_default()).await,
             Some(script) => session.run_script(&script).await.map(|()| Report::default()),

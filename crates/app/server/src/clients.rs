@@ -107,7 +107,7 @@ pub(crate) async fn serve_clients(
     let origins = Origins::of(&plan.cors);
     let mut frontend =
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
-    compute.add_metrics(&frontend.metrics);
+    compute.install(&mut frontend);
     if let Some(tls) = ports.sagas.tls.clone() {
         tasks.spawn(tls.watch_files("sagas"));
     }

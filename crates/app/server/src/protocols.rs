@@ -76,6 +76,15 @@ pub(crate) struct ProtocolFlags {
     /// Create a topic on first use, if the client allows that
     #[arg(long, default_value_t = true, action = ArgAction::Set, value_name = "BOOL")]
     kafka_auto_create_topics: bool,
+
+    /// URLs to serve SQL on, read-only, with PostgreSQL's protocol; needs the compute engine
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
+    listen_postgres_urls: Vec<String>,
+
+    /// Ask PostgreSQL's clients for no certificate, despite --trusted-ca-file: they send passwords instead.
+    /// Enable authentication first, or anyone who can connect can read all data
+    #[arg(long)]
+    postgres_without_client_certs: bool,
 }
 
 /// The settings of the node that those of a protocol may depend on.
@@ -113,6 +122,9 @@ impl ProtocolFlags {
     /// Returns a message that names the invalid flag.
     pub(crate) fn offers(&self, node: &NodeSettings<'_>) -> Result<Vec<Offer>, String> {
         let zookeeper = self.zookeeper.protocol(node)?;
+        if !cfg!(feature = "compute") && !self.listen_postgres_urls.is_empty() {
+            return Err("--listen-postgres-urls needs the compute engine: install the package synod-compute, or build with `--features compute`".to_owned());
+        }
         Ok(vec![
             Offer::new("listen-zookeeper-urls", &self.listen_zookeeper_urls, zookeeper),
             Offer {
@@ -130,6 +142,15 @@ impl ProtocolFlags {
             Offer {
                 waives_certificates: self.kafka_without_client_certs,
                 ..Offer::new("listen-kafka-urls", &self.listen_kafka_urls, KafkaOnOwnThreads)
+            },
+            #[cfg(feature = "compute")]
+            Offer {
+                waives_certificates: self.postgres_without_client_certs,
+                ..Offer::new(
+                    "listen-postgres-urls",
+                    &self.listen_postgres_urls,
+                    synod_postgres_server::Postgres,
+                )
             },
         ])
     }

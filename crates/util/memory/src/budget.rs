@@ -105,6 +105,8 @@ pub struct Memory {
     pub uploads: Pool,
     /// Responses of S3 and WebHDFS other than downloads.
     pub listings: Pool,
+    /// The statements of PostgreSQL's clients, and the rows on their way to them.
+    pub postgres: Pool,
 }
 
 impl Default for Memory {
@@ -134,6 +136,7 @@ impl Memory {
             zookeeper_responses: one_in(16),
             uploads: for_writers(),
             listings: one_in(32),
+            postgres: one_in(16),
         }
     }
 
@@ -146,7 +149,7 @@ impl Memory {
 
     /// All pools, with their names in metrics.
     #[must_use]
-    pub fn pools(&self) -> [(&'static str, &Pool); 9] {
+    pub fn pools(&self) -> [(&'static str, &Pool); 10] {
         [
             ("etcd_requests", &self.etcd_requests),
             ("etcd_responses", &self.etcd_responses),
@@ -157,6 +160,7 @@ impl Memory {
             ("zookeeper_responses", &self.zookeeper_responses),
             ("uploads", &self.uploads),
             ("listings", &self.listings),
+            ("postgres", &self.postgres),
         ]
     }
 }

@@ -9,8 +9,35 @@ use datafusion::arrow::json::writer::{JsonArray, Writer, WriterBuilder};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use std::io::{self, Write};
 use std::sync::Arc;
-use synod_cli::output::Format;
+use synod_cli::output::Format as Output;
 use synod_cli::problem::Problem;
+use synod_compute::spreadsheet;
+use synod_compute::time::instants_as_text;
+
+const FORMULA_NOTICE: &str =
+    "a spreadsheet would run some of this text as a formula; --spreadsheet keeps it text";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Table,
+    Csv,
+    Spreadsheet,
+    Json,
+}
+
+impl Format {
+    pub(super) fn of(output: Output, is_for_spreadsheet: bool) -> Result<Self, Problem> {
+        match output {
+            Output::Plain | Output::Csv if is_for_spreadsheet => Ok(Self::Spreadsheet),
+            _ if is_for_spreadsheet => {
+                Err(Problem::Usage("--spreadsheet prints CSV: remove --output".into()))
+            }
+            Output::Plain | Output::Table => Ok(Self::Table),
+            Output::Csv => Ok(Self::Csv),
+            Output::Json => Ok(Self::Json),
+        }
+    }
+}
 
 /// Prints rows as they arrive. Tables are printed at the end, when the widths of the columns are
 /// known.
@@ -21,7 +48,7 @@ pub(super) struct Printer {
 
 enum Sink {
     Table(Table),
-    Csv { has_heading: bool },
+    Csv(Csv),
     Json(Writer<io::Stdout, JsonArray>),
 }
 
@@ -29,8 +56,11 @@ impl Printer {
     pub(super) fn new(format: Format) -> Self {
         let json = || WriterBuilder::new().with_explicit_nulls(true).build(io::stdout());
         let sink = match format {
-            Format::Plain | Format::Table => Sink::Table(Table::default()),
-            Format::Csv => Sink::Csv { has_heading: false },
+            Format::Table => Sink::Table(Table::default()),
+            Format::Csv | Format::Spreadsheet => Sink::Csv(Csv {
+                is_for_spreadsheet: format == Format::Spreadsheet,
+                ..Csv::default()
+            }),
             Format::Json => Sink::Json(json()),
         };
         Self { sink, has_printed: false }
@@ -42,12 +72,10 @@ impl Printer {
     }
 
     pub(super) fn take(&mut self, batch: &RecordBatch) -> Result<(), Problem> {
+        let batch = &with_columns(batch, |it| Ok(instants_as_text(it)?)).map_err(unprintable)?;
         match &mut self.sink {
             Sink::Table(table) => return table.take(batch).map_err(unprintable),
-            Sink::Csv { has_heading } => {
-                write_csv(batch, !*has_heading).map_err(unprintable)?;
-                *has_heading = true;
-            }
+            Sink::Csv(csv) => csv.write(batch).map_err(unprintable)?,
             Sink::Json(writer) => writer.write(batch).map_err(unprintable)?,
         }
         self.has_printed = true;
@@ -61,8 +89,7 @@ impl Printer {
                 let text = table.render(&schema);
                 io::stdout().write_all(text.as_bytes()).map_err(ArrowError::from)
             }
-            Sink::Csv { has_heading: true } => Ok(()),
-            Sink::Csv { has_heading: false } => write_csv(&RecordBatch::new_empty(schema), true),
+            Sink::Csv(csv) => csv.write(&RecordBatch::new_empty(schema)),
             Sink::Json(writer) => {
                 writer.finish().and_then(|()| Ok(writer.get_mut().write_all(b"\n")?))
             }
@@ -73,13 +100,37 @@ impl Printer {
     }
 }
 
-fn write_csv(batch: &RecordBatch, has_heading: bool) -> Result<(), ArrowError> {
-    let mut writer = csv::WriterBuilder::new().with_header(has_heading).build(io::stdout().lock());
+#[derive(Default)]
+struct Csv {
+    is_for_spreadsheet: bool,
+    has_heading: bool,
+    has_warned: bool,
+}
+
+impl Csv {
+    fn write(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
+        let (mut batch, mut out) = (with_columns(batch, flat)?, io::stdout().lock());
+        let is_first = !std::mem::replace(&mut self.has_heading, true);
+        if self.is_for_spreadsheet {
+            batch = spreadsheet::as_text(&batch)?;
+            out.write_all(if is_first { spreadsheet::BYTE_ORDER_MARK.as_bytes() } else { b"" })?;
+        } else if !self.has_warned && spreadsheet::has_formula(&batch) {
+            self.has_warned = true;
+            eprintln!("{FORMULA_NOTICE}");
+        }
+        csv::WriterBuilder::new().with_header(is_first).build(out).write(&batch)
+    }
+}
+
+fn with_columns(
+    batch: &RecordBatch,
+    change: fn(&ArrayRef) -> Result<ArrayRef, ArrowError>,
+) -> Result<RecordBatch, ArrowError> {
     let named = batch.schema_ref().fields().iter().zip(batch.columns());
-    let columns = named.map(|(field, column)| Ok((field.name(), flat(column)?)));
+    let columns = named.map(|(field, column)| Ok((field.name(), change(column)?, true)));
     match columns.collect::<Result<Vec<_>, ArrowError>>()? {
-        columns if columns.is_empty() => writer.write(batch),
-        columns => writer.write(&RecordBatch::try_from_iter(columns)?),
+        columns if columns.is_empty() => Ok(batch.clone()),
+        columns => RecordBatch::try_from_iter_with_nullable(columns),
     }
 }
 

@@ -4,14 +4,13 @@
 //! No row is printed twice. A request with an id takes effect once, so it is sent to the next member if one fails, but only as
 //! long as nothing was printed.
 
-use super::print::Printer;
+use super::print::{Format, Printer};
 use crate::job::{Waiting, random_id};
 use bytes::Bytes;
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc::reader::StreamDecoder;
 use synod_cli::connection::Cluster;
-use synod_cli::output::Format;
 use synod_cli::problem::Problem;
 use synod_client::Kind;
 use synod_compute::sql::Effect;

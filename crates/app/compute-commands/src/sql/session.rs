@@ -1,12 +1,13 @@
 //! Sends the statements of a script or a shell as requests, each of which continues the session of the last.
 
+use super::print::Format;
 use super::query;
 use crate::job;
 use synod_api::synod::transactions::v1::AuthenticateRequest;
 use synod_api::synod::transactions::v1::transactions_client::TransactionsClient;
 use synod_cli::connection::Cluster;
 use synod_cli::key_space_users::KeySpaceUser;
-use synod_cli::output::{Format, Report};
+use synod_cli::output::{Format as Output, Report};
 use synod_cli::problem::Problem;
 use synod_client::Kind;
 use synod_compute::sql::{requests, split_last, writes};
@@ -14,15 +15,22 @@ use synod_compute::wire::{KeySpaceToken, SqlRequest, SqlSession};
 
 pub(super) struct Session<'a> {
     cluster: &'a Cluster,
-    pub(super) format: Format,
+    pub(super) output: Output,
+    format: Format,
     users: Vec<KeySpaceUser>,
     /// The settings and temporary definitions so far.
     state: SqlSession,
 }
 
 impl<'a> Session<'a> {
-    pub(super) fn new(cluster: &'a Cluster, format: Format, users: Vec<KeySpaceUser>) -> Self {
-        Self { cluster, format, users, state: SqlSession::default() }
+    pub(super) fn new(
+        cluster: &'a Cluster,
+        output: Output,
+        is_for_spreadsheet: bool,
+        users: Vec<KeySpaceUser>,
+    ) -> Result<Self, Problem> {
+        let format = Format::of(output, is_for_spreadsheet)?;
+        Ok(Self { cluster, output, format, users, state: SqlSession::default() })
     }
 
     /// Runs statements and prints their rows, until one fails.

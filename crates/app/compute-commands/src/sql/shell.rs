@@ -57,7 +57,7 @@ async fn run_all(session: &mut Session<'_>, statements: &[String]) {
             _ = tokio::signal::ctrl_c(), if !writes(text) => return eprintln!("\nsynod: cancelled"),
         };
         if let Err(problem) = outcome {
-            problem.print(session.format);
+            problem.print(session.output);
             return;
         }
     }

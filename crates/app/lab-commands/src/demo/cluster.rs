@@ -136,6 +136,7 @@ fn plans(directory: &Path) -> std::io::Result<Vec<NodePlan>> {
             s3_port: None,
             webhdfs_port: None,
             kafka_port: None,
+            postgres_port: None,
             data,
         }
     };

@@ -34,6 +34,8 @@ pub(crate) struct NodePlan {
     pub(crate) webhdfs_port: Option<u16>,
     /// `None` if the node has no port for Kafka's clients.
     pub(crate) kafka_port: Option<u16>,
+    /// `None` if the node has no port for PostgreSQL's clients.
+    pub(crate) postgres_port: Option<u16>,
     pub(crate) data: PathBuf,
 }
 
@@ -51,6 +53,9 @@ const WEBHDFS_PORT_AFTER: u16 = 7491;
 
 /// The distance from a client port to the port for Kafka's clients: from 2379 to 9092, which they expect.
 const KAFKA_PORT_AFTER: u16 = 6713;
+
+/// The distance from a client port to the port for PostgreSQL's clients: from 2379 to 5433, which leaves 5432 to a PostgreSQL.
+const POSTGRES_PORT_AFTER: u16 = 3054;
 
 /// The disk space that files and messages leave free: less than a node's default, so that small disks can store them.
 const RESERVE_BYTES: u64 = 512 << 20;
@@ -89,6 +94,9 @@ pub(crate) fn plan(
             s3_port,
             webhdfs_port,
             kafka_port: client_port.checked_add(KAFKA_PORT_AFTER),
+            postgres_port: client_port
+                .checked_add(POSTGRES_PORT_AFTER)
+                .filter(|_| cfg!(feature = "compute")),
             data,
         })
     };
@@ -120,7 +128,11 @@ pub(crate) fn avoid_taken_ports<'a>(plans: impl IntoIterator<Item = &'a mut Node
     let mut listeners = Vec::new();
     for plan in plans {
         plan.zookeeper_port = plan.zookeeper_port.filter(|port| bind(*port).is_some());
-        for port in [&mut plan.s3_port, &mut plan.webhdfs_port, &mut plan.kafka_port] {
+        let postgres = Some(&mut plan.postgres_port).filter(|it| it.is_some());
+        for port in [&mut plan.s3_port, &mut plan.webhdfs_port, &mut plan.kafka_port]
+            .into_iter()
+            .chain(postgres)
+        {
             let listener = port.and_then(bind).or_else(|| bind(0));
             *port = listener.as_ref().and_then(|it| Some(it.local_addr().ok()?.port()));
             listeners.push(listener);
@@ -171,6 +183,7 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         ("webhdfs", plan.webhdfs_port),
         ("zookeeper", plan.zookeeper_port),
         ("kafka", plan.kafka_port),
+        ("postgres", plan.postgres_port),
     ];
     for (protocol, port) in ports {
         arguments.extend(port.map(|it| format!("--listen-{protocol}-urls=http://127.0.0.1:{it}")));
@@ -353,6 +366,7 @@ mod tests {
             s3_port: None,
             webhdfs_port: None,
             kafka_port: None,
+            postgres_port: None,
             data: PathBuf::new(),
         };
         let text = check_ports([&plan]).unwrap_err().text;

@@ -46,6 +46,11 @@ pub(super) fn welcome(
     out.push_str(&s3(plans, identity, program));
     out.push_str(&webhdfs(plans, identity));
     out.push_str(&kafka(plans));
+    if let Some(port) = plans.iter().find_map(|plan| plan.postgres_port) {
+        out.push_str(&format!(
+            "\nPostgreSQL's clients run SQL at postgresql://root@127.0.0.1:{port}/synod\n"
+        ));
+    }
     out.push_str(&commands(plans, identity, program));
     out
 }

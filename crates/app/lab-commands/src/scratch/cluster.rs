@@ -250,6 +250,7 @@ fn plan_node(directory: &Path, node: usize, ports: &mut ReservedPorts) -> io::Re
         s3_port: Some(ports.reserve()?),
         webhdfs_port: None,
         kafka_port: None,
+        postgres_port: None,
         data: directory.join(&name),
         name,
     })

@@ -4,7 +4,7 @@ use super::ComputeFlags;
 use crate::Plan;
 use synod_access::AccessControl;
 use synod_files_server::Files;
-use synod_frontend::Metrics;
+use synod_frontend::Frontend;
 use synod_node::NodeHandle;
 use tonic::service::Routes;
 
@@ -36,7 +36,7 @@ impl ComputeEngine {
     }
 
     /// Does nothing.
-    pub(crate) fn add_metrics(&self, _metrics: &Metrics) {}
+    pub(crate) fn install(&self, _frontend: &mut Frontend) {}
 
     /// Does nothing.
     pub(crate) async fn stop(self) {}

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use synod_access::AccessControl;
 use synod_compute::{Engine, EngineConfig, NodeServices};
 use synod_files_server::Files;
-use synod_frontend::Metrics;
+use synod_frontend::Frontend;
 use synod_node::NodeHandle;
 use tonic::service::Routes;
 use tracing::{info, warn};
@@ -49,10 +49,11 @@ impl ComputeEngine {
         routes.add_service(self.engine.service()).add_service(self.engine.jobs_service())
     }
 
-    /// Adds `synod_compute_*` to the page `/metrics`.
-    pub(crate) fn add_metrics(&self, metrics: &Metrics) {
+    /// Adds `synod_compute_*` to the page `/metrics`, and lets other protocols send queries.
+    pub(crate) fn install(&self, frontend: &mut Frontend) {
+        frontend.extensions.insert(self.engine.gateway());
         let read = self.engine.metrics();
-        metrics.add_families(move |text| super::metrics::write(text, &read()));
+        frontend.metrics.add_families(move |text| super::metrics::write(text, &read()));
     }
 
     /// Stops the engine and its jobs.

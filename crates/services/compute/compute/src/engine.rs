@@ -26,6 +26,7 @@ use crate::scheduler::leadership::LeadershipWatcher;
 use crate::server::serve;
 use crate::session::Sessions;
 use crate::storage::Storage;
+use crate::topics::TopicReader;
 use crate::wire::compute_server::ComputeServer;
 use crate::wire::jobs_server::JobsServer;
 
@@ -69,10 +70,17 @@ impl Engine {
         let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
         let storage =
             Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
+        let topics = Arc::new(TopicReader::new(&access_control, dialer.clone()));
         let codec = Arc::new(SynodCodec::default());
-        let sessions =
-            Sessions::new(&directories.spill, &config, sockets.overrides(), codec, storage)
-                .map_err(io::Error::other)?;
+        let sessions = Sessions::new(
+            &directories.spill,
+            &config,
+            sockets.overrides(),
+            codec,
+            storage,
+            topics.clone(),
+        )
+        .map_err(io::Error::other)?;
         let (leader_term_sender, leader_term) = watch::channel(None);
         let gateway = Gateway {
             inner: Arc::new(Inner {
@@ -105,7 +113,8 @@ impl Engine {
         let cleanup = worker.cleanup.clone();
         let incoming = peers.take_streams(Service::COMPUTE);
         let for_nodes = Gateway { serves: Serves::Nodes, ..gateway.clone() };
-        let served = serve(incoming, local_streams, executor, leader_term.clone(), for_nodes);
+        let served =
+            serve(incoming, local_streams, executor, leader_term.clone(), for_nodes, topics);
         runtime.spawn(served);
         runtime.spawn(worker.run());
         runtime.spawn(jobs::runner::run(gateway.inner.clone()));
@@ -120,6 +129,11 @@ impl Engine {
     /// open answers.
     pub fn service(&self) -> ComputeServer<Gateway> {
         ComputeServer::new(self.gateway.clone())
+    }
+
+    /// Returns what other protocols send their requests to.
+    pub fn gateway(&self) -> Gateway {
+        self.gateway.clone()
     }
 
     /// Returns the service for the client port that lists and cancels jobs.

@@ -3,12 +3,16 @@
 //! Both libraries wrap errors in their own and turn them into text, and Ballista sends the `Debug` form of a task's error to
 //! the scheduler. So an error travels in a marker that no formatting changes, and is extracted from whatever text arrives.
 
+mod wording;
+
 use std::fmt;
 
 use datafusion::error::DataFusionError;
 use synod_access::{Failure, Refused};
 use tonic::{Code, Status};
 use url::form_urlencoded;
+
+use self::wording::reworded;
 
 const MARKER_START: &str = "<synod-error:";
 const MARKER_END: char = '>';
@@ -91,7 +95,12 @@ impl Error {
     #[must_use]
     pub fn of_planning(error: DataFusionError) -> Self {
         let text = error.strip_backtrace();
-        Self::within(&text).unwrap_or_else(|| Self::invalid(text))
+        Self::within(&text).unwrap_or_else(|| Self::invalid(reworded(&text)))
+    }
+
+    /// Converts the text of an error of execution.
+    pub(crate) fn of_execution(text: &str) -> Self {
+        Self::within(text).unwrap_or_else(|| Self::failed(reworded(text)))
     }
 }
 
@@ -129,8 +138,7 @@ impl From<Error> for DataFusionError {
 impl From<DataFusionError> for Error {
     /// For an error of execution: see [`Error::of_planning`] for others.
     fn from(error: DataFusionError) -> Self {
-        let text = error.strip_backtrace();
-        Self::within(&text).unwrap_or_else(|| Self::failed(text))
+        Self::of_execution(&error.strip_backtrace())
     }
 }
 

@@ -15,7 +15,8 @@
 //! | modules | job |
 //! |---|---|
 //! | [`wire`], [`limits`], [`error`], `config`, `caller` | messages and settings |
-//! | `network`, [`storage`] | other engines, and files |
+//! | [`time`], [`spreadsheet`] | values |
+//! | `network`, [`storage`], `topics` | other engines, files and messages |
 //! | `session` | how DataFusion plans and runs |
 //! | `scheduler`, `scope` | Ballista's scheduler on the leader, and what one attempt of a request has of it |
 //! | `tables`, `executor` | reading files as tables, and running tasks on each node |
@@ -27,7 +28,7 @@
 //!
 //! - Every buffer, pool, queue and wait has a limit in [`limits`].
 //! - A stopped engine leaves no thread, task or child process behind.
-//! - No other crate uses Ballista, or any part of DataFusion except its re-export of Arrow.
+//! - No other crate uses Ballista, or any part of DataFusion except its re-exports of Arrow and of the tokenizer.
 //!
 //! # Boundaries
 //! - An answer is complete or an error. A job that lost a node is restarted, never recovered; `scheduler/job.rs` gives the reason.
@@ -58,9 +59,12 @@ mod scheduler;
 mod scope;
 mod server;
 mod session;
+pub mod spreadsheet;
 pub mod sql;
 pub mod storage;
 mod tables;
+pub mod time;
+mod topics;
 pub mod wire;
 
 pub use config::EngineConfig;

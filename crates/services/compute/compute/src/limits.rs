@@ -93,6 +93,9 @@ pub const GRAPH_RETRY_DELAY: Duration = Duration::from_millis(2);
 /// The maximum number of files that one name stands for. Every task of a scan gets the whole list, about 150 bytes for each.
 pub const INPUT_FILES_MAX: usize = 100_000;
 
+/// The names that are examined of a directory that may be a table's log. At least every third file of a log shows what it is.
+pub const LOG_PROBE_FILES_MAX: usize = 32;
+
 /// The maximum number of globs that the braces of a pattern expand to: more than the days of a year.
 pub const PATTERN_ALTERNATIVES_MAX: usize = 1024;
 

@@ -23,8 +23,10 @@ use crate::scheduler::assign::Assigner;
 use crate::scheduler::leader_term::LeaderTerm;
 use crate::scheduler::poll_only::PollOnly;
 use crate::scheduler::wake::WakeService;
+use crate::topics::TopicReader;
 use crate::wire::compute_server::ComputeServer;
 use crate::wire::jobs_server::JobsServer;
+use crate::wire::partitions_server::PartitionsServer;
 use crate::wire::wake_server::WakeServer;
 
 /// Serves until no more streams can arrive.
@@ -34,6 +36,7 @@ pub(crate) async fn serve(
     executor: Arc<Executor>,
     leader_term: watch::Receiver<Option<Arc<LeaderTerm>>>,
     gateway: Gateway,
+    topics: Arc<TopicReader>,
 ) {
     let flight = BallistaFlightService::new(executor.work_dir().to_owned());
     let bytes = limits::MESSAGE_BYTES_MAX;
@@ -52,6 +55,7 @@ pub(crate) async fn serve(
         )
         .add_service(ExecutorGrpcServer::new(Canceller(executor)))
         .add_service(WakeServer::new(WakeService::new(leader_term)))
+        .add_service(PartitionsServer::from_arc(topics))
         .add_service(JobsServer::new(gateway.clone()))
         .add_service(ComputeServer::new(gateway))
         .serve_with_incoming(streams(incoming, local))

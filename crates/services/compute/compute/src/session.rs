@@ -2,6 +2,7 @@
 
 mod bounded;
 mod corrections;
+mod functions;
 mod memory_pool;
 
 use std::path::Path;
@@ -26,10 +27,12 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 
+pub(crate) use self::corrections::{common_type, with_final_types};
 use self::memory_pool::SharedPool;
 use crate::config::EngineConfig;
 use crate::limits;
 use crate::storage::{Storage, VersionStore, store_url};
+use crate::topics::TopicReader;
 
 /// Creates sessions, which share the engine's memory and disk limits. Cheap to clone.
 #[derive(Clone)]
@@ -50,6 +53,7 @@ impl Sessions {
         overrides: EndpointOverrideFn,
         codec: Arc<dyn PhysicalExtensionCodec>,
         storage: Storage,
+        topics: Arc<TopicReader>,
     ) -> Result<Self> {
         let disk = DiskManagerBuilder::default()
             .with_mode(DiskManagerMode::Directories(vec![spill.to_owned()]))
@@ -60,11 +64,14 @@ impl Sessions {
             .build_arc()?;
         // Files are read through `storage` alone, which checks rights.
         runtime.deregister_object_store(ObjectStoreUrl::local_filesystem().as_ref())?;
-        runtime
-            .register_object_store(store_url().as_ref(), Arc::new(VersionStore(storage.clone())));
+        runtime.register_object_store(
+            store_url().as_ref(),
+            Arc::new(VersionStore { storage: storage.clone(), named: None }),
+        );
         let config = configure(overrides.clone())
             .with_ballista_physical_extension_codec(codec.clone())
             .with_extension(Arc::new(storage))
+            .with_extension(topics)
             .with_extension(Arc::new(engine.clone()));
         let recovers_jobs = engine.injected_fault_recover_jobs;
         Ok(Self { config, overrides, codec, runtime, recovers_jobs })
@@ -155,6 +162,8 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         // The pool keeps a share for each merge, in place of this fixed amount.
         .with_sort_spill_reservation_bytes(0)
         .with_ballista_override_create_grpc_client_endpoint(overrides)
+        // Spark's timestamps. As nanoseconds, those after 2262 would wrap around.
+        .set_str("datafusion.execution.parquet.coerce_int96", "us")
         .set_str(BALLISTA_CLIENT_GRPC_MAX_MESSAGE_SIZE, &bytes)
 }
 
@@ -168,8 +177,7 @@ fn state(config: SessionConfig, runtime: &Arc<RuntimeEnv>) -> Result<SessionStat
         .with_scalar_functions(ballista_scalar_functions())
         .with_aggregate_functions(ballista_aggregate_functions())
         .with_window_functions(ballista_window_functions());
-    let mut state = corrections::add_rules(builder).build();
-    corrections::register_window_functions(&mut state)?;
+    let mut state = corrections::build(builder)?;
     // DataFusion's own factories open any path.
     state.table_factories_mut().clear();
     datafusion_functions_json::register_all(&mut state)?;

@@ -1,6 +1,7 @@
 //! Runs one SQL text on the leader: first its definitions, then the statement whose rows are the answer.
 //!
-//! `session.rs` plans statements, `define.rs` stores definitions, `copy.rs` writes results, and `keys.rs` reads key spaces.
+//! `session.rs` plans statements, `define.rs` stores definitions, `copy.rs` writes results, `keys.rs` reads key spaces, and
+//! `topic.rs` topics. `postgres.rs` adapts the statements of PostgreSQL's clients.
 //! Clients use `script.rs` to split their texts.
 //!
 //! # Invariants
@@ -15,14 +16,19 @@ mod key_scan;
 mod keys;
 mod limits;
 pub(crate) mod operator;
+pub mod postgres;
 mod query;
 mod script;
+mod series;
 mod session;
 mod settings;
 mod show;
 mod single_task;
 mod strategy;
+mod syntax;
 mod table_functions;
+mod topic;
+mod topic_scan;
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -40,14 +46,16 @@ use tonic::Status;
 use self::answer_writer::{AnswerWriter, Replies};
 pub use self::copy::{copied_rows, copy_answer, settle};
 use self::define::Place;
-pub use self::script::{Effect, complete_statements, copy_target, requests, split_last, writes};
+pub use self::script::{
+    Effect, Offsets, complete_statements, copy_target, requests, split_last, writes,
+};
 use self::script::{Parsed, parse};
 use self::session::Session;
 pub(crate) use self::single_task::SingleTaskExec;
 use crate::error::Error;
 use crate::limits::{CLUSTER_VERSION, SQL_BYTES_MAX};
 use crate::scope::Scope;
-use crate::wire::{SqlReply, SqlRequest, SqlSession, sql_reply};
+use crate::wire::{PostgresStatement, SqlReply, SqlRequest, SqlSession, sql_reply};
 
 /// Runs the statements of a request, which must have an id, and sends the rows of the last one.
 ///
@@ -61,13 +69,15 @@ pub(crate) async fn run(
     replies: Replies,
 ) -> Result<(), Status> {
     check_size(&request)?;
-    let SqlRequest { text, id, key_space_tokens, session: state, .. } = request;
+    let SqlRequest { text, id, key_space_tokens, session: state, postgres, .. } = request;
     let mut session = Session::new(scope, key_space_tokens).await?;
     if let Some(state) = state.as_ref().filter(|it| **it != SqlSession::default()) {
-        require_version(scope, "a session across requests")?;
+        scope.require_version(CLUSTER_VERSION, "a session across requests")?;
         off_engine_threads(session.resume(state)).await?;
     }
-    if let Err(status) = Box::pin(run_in(&mut session, &text, &id, &replies)).await {
+    if let Err(status) =
+        Box::pin(run_in(&mut session, &text, &id, postgres.as_ref(), &replies)).await
+    {
         let kept = if session.has_stored {
             " (but the earlier CREATE and DROP statements have taken effect)"
         } else {
@@ -89,22 +99,33 @@ async fn run_in(
     session: &mut Session,
     text: &str,
     id: &str,
+    client: Option<&PostgresStatement>,
     replies: &Replies,
 ) -> Result<(), Status> {
-    let rows = match off_engine_threads(define_all(session, text, id)).await? {
+    let last = match client {
+        Some(client) => off_engine_threads(postgres::prepare(session, text, client)).await?,
+        None => off_engine_threads(define_all(session, text, id)).await?,
+    };
+    let rows = match last {
         None => RecordBatch::new_empty(Arc::new(Schema::empty())),
         Some(Statement::CopyTo(copy)) => {
             off_engine_threads(copy::run(session, copy, id, replies)).await?
         }
         Some(last) => match session.show(&last).await? {
             Some(rows) => rows,
+            None if client.is_some_and(|it| it.describes) => {
+                let described = off_engine_threads(async {
+                    session.plan(last).await.and_then(|it| postgres::describe(session, it))
+                });
+                RecordBatch::new_empty(described.await?.into())
+            }
             None => {
                 let plan = off_engine_threads(session.plan(last)).await?;
                 return query::run(session, plan, replies).await;
             }
         },
     };
-    let mut writer = AnswerWriter::begin(&rows.schema(), replies.clone()).await?;
+    let mut writer = AnswerWriter::begin(&rows.schema(), &session.zone()?, replies.clone()).await?;
     if rows.num_rows() > 0 {
         writer.send(&rows).await?;
     }
@@ -129,7 +150,7 @@ async fn define_all(
         ));
     }
     if last.is_none() {
-        require_version(&session.scope, "a text that does not end with a query")?;
+        session.scope.require_version(CLUSTER_VERSION, "a text that does not end with a query")?;
     }
     for (position, parsed) in statements.into_iter().enumerate() {
         let place = Place {
@@ -154,15 +175,6 @@ fn check_size(request: &SqlRequest) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-fn require_version(scope: &Scope, what: &str) -> Result<(), Error> {
-    if scope.cluster_version() >= CLUSTER_VERSION {
-        return Ok(());
-    }
-    Err(Error::invalid(format!(
-        "{what} needs cluster version {CLUSTER_VERSION}: run `synod cluster upgrade` once all members run this release"
-    )))
 }
 
 /// Runs work that may compute for long between its waits, such as planning. Meanwhile another thread takes over the engine's

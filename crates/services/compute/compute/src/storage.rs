@@ -8,6 +8,7 @@
 mod compression;
 mod input;
 mod local;
+mod logs;
 mod object_store;
 mod output;
 mod pattern;
@@ -30,6 +31,8 @@ pub use self::object_store::store_url;
 use crate::error::Error;
 pub use compression::Compression;
 pub use input::InputFile;
+pub(crate) use local::blocking;
+pub(crate) use logs::{Listing, Log, LogKind};
 pub use output::{Begun, Output, OutputKind, PARTS_MAX};
 pub use stored::is_stored;
 pub use writer::FileWriter;
@@ -69,22 +72,36 @@ impl Storage {
     /// # Errors
     /// Nothing has this name, or the caller may not read it.
     pub async fn resolve(&self, name: &str) -> Result<Vec<InputFile>, Error> {
+        Some(self.list(name).await?.files).filter(|it| !it.is_empty()).ok_or_else(|| no_files(name))
+    }
+
+    /// Like [`Storage::resolve`], but there may be no files. It may miss logs above a stored name.
+    pub(crate) async fn list(&self, name: &str) -> Result<Listing, Error> {
         let found = if is_stored(name) {
             stored::resolve(self, name).await
         } else {
             self.resolve_local(name).await
         };
-        let mut files = found.map_err(|error| error.about(name))?;
-        files.sort_by(|one, other| one.url.cmp(&other.url));
-        files.dedup_by(|one, other| one.url == other.url);
-        Ok(files)
+        let mut listing = found.map_err(|error| error.about(name))?;
+        listing.files.sort_by(|one, other| one.url.cmp(&other.url));
+        listing.files.dedup_by(|one, other| one.url == other.url);
+        Ok(listing)
     }
 
-    async fn resolve_local(&self, name: &str) -> Result<Vec<InputFile>, Error> {
+    /// Like [`Storage::list`], with all logs.
+    pub(crate) async fn list_with_logs(&self, name: &str) -> Result<Listing, Error> {
+        let mut listing = self.list(name).await?;
+        if is_stored(name) {
+            listing.logs.extend(stored::logs_above(self, name, &listing).await?);
+        }
+        Ok(listing)
+    }
+
+    async fn resolve_local(&self, name: &str) -> Result<Listing, Error> {
         let path = local::path_of(name)?.to_owned();
         let advice = "only administrators may use the nodes' disks: store the file, and name it as s3://BUCKET/KEY";
         self.require(Need::Root, name, advice).await?;
-        local::blocking(move || local::resolve(&path)).await
+        blocking(move || local::resolve(&path)).await
     }
 
     /// Reads a range of a file, which is cut at the file's end.
@@ -119,7 +136,7 @@ impl Storage {
     }
 
     /// Refuses a caller who lacks a right, and ends the request if it is withdrawn later.
-    async fn require(&self, need: Need, name: &str, advice: &str) -> Result<(), Error> {
+    pub(crate) async fn require(&self, need: Need, name: &str, advice: &str) -> Result<(), Error> {
         let access = self.access.about(name.to_owned());
         let checked = match &need {
             Need::Root => access.require_root().await,
@@ -136,4 +153,13 @@ impl Storage {
             Err(failure) => Err(failure.into()),
         }
     }
+}
+
+/// The error for a name that stands for no file.
+pub(crate) fn no_files(name: &str) -> Error {
+    let text = match stored::path_of(name) {
+        Ok(path) => format!("no such file, and no files below it: `synod files ls s3://{}/` shows the bucket", path.bucket()),
+        Err(_) => "the leader's disk has no such file, and no files below it: store it, and name it as s3://BUCKET/KEY".to_owned(),
+    };
+    Error::not_found(text).about(name)
 }

@@ -15,17 +15,20 @@
 mod call;
 mod catalog;
 mod columnar;
+mod delta;
 mod format;
 mod limits;
+mod logs;
 mod notices;
+mod open;
 mod options;
 mod partitions;
 mod request;
 mod table;
 mod text;
 
-pub(crate) use call::call;
+pub(crate) use call::{call, named};
 pub(crate) use catalog::register;
-pub(crate) use columnar::name_files_in_errors;
+pub(crate) use columnar::adapt_readers;
 pub(crate) use table::{InputSize, input_size};
 pub(crate) use text::TextScanExec;

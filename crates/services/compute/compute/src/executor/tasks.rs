@@ -145,7 +145,7 @@ impl ExecutionEngine for Watched {
         config: &SessionConfig,
     ) -> Result<Arc<dyn QueryStageExecutor>> {
         let name = (job_id.as_str().to_owned(), stage_id, task_id);
-        let (plan, permit) = guard(crate::tables::name_files_in_errors(plan)?)?;
+        let (plan, permit) = guard(crate::tables::adapt_readers(plan)?)?;
         let inner = self.inner.create_query_stage_exec(
             job_id,
             stage_id,

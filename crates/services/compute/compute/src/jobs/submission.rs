@@ -132,7 +132,7 @@ impl JobRequest for MapReduceRequest {
 
 impl JobRequest for SqlRequest {
     fn describe(&self) -> Job {
-        let writes = sql::writes(&self.text);
+        let writes = self.postgres.is_none() && sql::writes(&self.text);
         let kind = if writes { Kind::Copy } else { Kind::Query };
         described(&self.id, kind, &self.text, self.durable && writes)
     }

@@ -194,7 +194,7 @@ fn failure(error: String) -> Status {
     if is_connection_error(&error) {
         return Status::unavailable(format!("a connection between nodes broke: {error}"));
     }
-    Status::internal(error)
+    Error::of_execution(&error).into()
 }
 
 /// Whether shuffle data could not be read from another node. The scheduler treats a connection that breaks while rows are read

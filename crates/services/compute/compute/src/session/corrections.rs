@@ -1,10 +1,19 @@
 //! Rewrites the plans for which DataFusion 55 or Ballista 55 would return wrong rows without an error.
 //!
-//! Each module names the defect that it avoids. `tests/compute/test_answers.py` has queries that show them.
+//! Each module names the defect that it avoids. `tests/compute/test_answers.py` has queries that show them, and `test_random.py`
+//! looks for more.
 
+mod aggregates;
+mod common_type;
+mod constant_keys;
 mod in_subquery;
 mod nested_loop;
+mod rewriter;
 mod set_operation;
+mod similar_to;
+mod subqueries;
+mod times;
+mod values;
 mod window;
 
 use std::sync::Arc;
@@ -12,33 +21,76 @@ use std::sync::Arc;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::error::Result;
-use datafusion::execution::SessionStateBuilder;
+use datafusion::execution::{FunctionRegistry, SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::AnalyzerRule;
+use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 
-pub(crate) use window::register as register_window_functions;
+pub(crate) use self::common_type::common_type;
+use self::rewriter::Rewriter;
+use crate::time::Zone;
 
-/// Adds the corrections behind DataFusion's own rules.
-pub(crate) fn add_rules(builder: SessionStateBuilder) -> SessionStateBuilder {
-    builder
-        .with_analyzer_rule(Arc::new(Corrections))
+/// Builds a session with the corrections.
+pub(super) fn build(builder: SessionStateBuilder) -> Result<SessionState> {
+    let mut state = builder
+        .with_type_planner(Arc::new(times::Planner))
+        .with_analyzer_rules(vec![Arc::new(Corrections)])
         .with_physical_optimizer_rule(Arc::new(nested_loop::OneProbeTask))
+        .with_physical_optimizer_rule(Arc::new(constant_keys::SortByConstantKeys))
+        .build();
+    state.register_expr_planner(Arc::new(times::Planner))?;
+    state.register_udf(Arc::new(times::AtZone::new().into()))?;
+    window::register(&mut state)?;
+    super::functions::register(&mut state)?;
+    Ok(state)
+}
+
+/// Gives every expression and column of a plan its final type.
+pub(crate) fn with_final_types(plan: LogicalPlan, options: &ConfigOptions) -> Result<LogicalPlan> {
+    let zone = Zone::of_session(options)?;
+    let plan = ResolveGroupingFunction::new().analyze(plan, options)?.transform_up_with_subqueries(
+        |node| {
+            let rewriter = Rewriter::of(&node, &zone);
+            let node = rewriter.rewrite(node, |it, expression| {
+                it.unify_operands(
+                    it.correct_time(it.widen_operands(similar_to::correct(expression)?)?)?,
+                )
+            })?;
+            rewriter.unify_inputs(node)?.recompute_schema().map(Transformed::yes)
+        },
+    );
+    TypeCoercion::new().analyze(plan?.data, options)
 }
 
 #[derive(Debug)]
 struct Corrections;
 
 impl AnalyzerRule for Corrections {
-    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        let correct = |node| match node {
-            LogicalPlan::Filter(_) => in_subquery::correct(node),
-            LogicalPlan::Window(_) => window::correct(node),
-            LogicalPlan::Join(join) if set_operation::keeps_duplicates(&join) => {
-                set_operation::correct(join).map(Transformed::yes)
+    fn analyze(&self, plan: LogicalPlan, options: &ConfigOptions) -> Result<LogicalPlan> {
+        let zone = Zone::of_session(options)?;
+        let correct = |node| {
+            let rewriter = Rewriter::of(&node, &zone);
+            match rewriter.rewrite(node, |it, expression| {
+                it.correct_value(it.correct_subquery(expression)?)
+            })? {
+                node @ LogicalPlan::Filter(_) => in_subquery::correct(node).data(),
+                node @ LogicalPlan::Window(_) => {
+                    rewriter.correct_aggregates(window::correct(node)?.data)
+                }
+                node @ LogicalPlan::Aggregate(_) => rewriter.correct_aggregates(node),
+                node @ LogicalPlan::TableScan(_) => rewriter.correct_scan(node),
+                LogicalPlan::Join(join) if set_operation::keeps_duplicates(&join) => {
+                    set_operation::correct(join)
+                }
+                LogicalPlan::Subquery(it) => subqueries::check_correlated(&it.subquery, true)
+                    .map(|()| LogicalPlan::Subquery(it)),
+                node => node.recompute_schema(),
             }
-            _ => Ok(Transformed::no(node)),
         };
-        plan.transform_up_with_subqueries(correct).data()
+        with_final_types(plan, options)?
+            .transform_up_with_subqueries(|node| correct(node).map(Transformed::yes))
+            .data()
     }
 
     fn name(&self) -> &'static str {

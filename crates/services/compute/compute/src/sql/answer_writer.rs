@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use crate::limits;
+use crate::time::Zone;
 use crate::wire::{SqlReply, sql_reply};
 
 /// Sends the replies to one request.
@@ -21,9 +22,15 @@ pub(crate) struct AnswerWriter {
 }
 
 impl AnswerWriter {
-    /// Begins an answer by sending its schema.
-    pub(crate) async fn begin(schema: &Schema, replies: Replies) -> Result<Self, Status> {
-        let writer = StreamWriter::try_new(Vec::new(), schema).map_err(internal)?;
+    /// Begins an answer by sending its schema, in which instants have the session's zone.
+    pub(crate) async fn begin(
+        schema: &Schema,
+        zone: &Zone,
+        replies: Replies,
+    ) -> Result<Self, Status> {
+        let schema =
+            Schema::new_with_metadata(zone.label(schema.fields()), schema.metadata().clone());
+        let writer = StreamWriter::try_new(Vec::new(), &schema).map_err(internal)?;
         let mut answer_writer = Self { writer, replies };
         answer_writer.flush().await?;
         Ok(answer_writer)

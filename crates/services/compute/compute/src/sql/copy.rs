@@ -63,6 +63,9 @@ pub(super) async fn run(
             let parts =
                 write(session, input, Sink { staging_url: output.staging_url(), ..sink }, replies)
                     .await?;
+            if parts.iter().any(|it| it.has_formula) {
+                session.scope.notice(format!("{url}: a spreadsheet would run some of this text as a formula; OPTIONS (spreadsheet true) keeps it text"));
+            }
             let summary = summarize(job, &parts);
             output.publish(name(parts, &target.format.extension()), &summary).await?
         }

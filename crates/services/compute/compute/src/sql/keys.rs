@@ -14,7 +14,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::sqlparser::ast::{self, BinaryOperator, FunctionArg, FunctionArgExpr, Value};
+use datafusion::sql::sqlparser::ast::{self, FunctionArg, FunctionArgExpr, Value};
 use synod_access::{Access, Failure, Refused};
 use synod_auth::{Denied, Need};
 use synod_consensus::GroupId;
@@ -35,11 +35,11 @@ pub(super) struct KeySpaces {
 }
 
 #[derive(Default, PartialEq, Eq, Debug)]
-struct Arguments {
-    prefix: String,
+pub(super) struct Arguments {
+    pub(super) prefix: String,
     /// Empty for the default one.
-    key_space: String,
-    is_binary: bool,
+    pub(super) key_space: String,
+    pub(super) is_binary: bool,
 }
 
 impl KeySpaces {
@@ -107,7 +107,7 @@ fn explain(failure: Failure, prefix: &str, key_space: &str) -> Error {
 }
 
 impl Arguments {
-    fn of(arguments: &[FunctionArg]) -> Option<Self> {
+    pub(super) fn of(arguments: &[FunctionArg]) -> Option<Self> {
         let (mut found, mut has_prefix) = (Self::default(), false);
         for (position, argument) in arguments.iter().enumerate() {
             let (name, ast::Expr::Value(value)) = name_and_value(argument)? else { return None };
@@ -127,16 +127,9 @@ impl Arguments {
 }
 
 fn name_and_value(argument: &FunctionArg) -> Option<(Option<String>, &ast::Expr)> {
-    match argument {
-        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
-            Some((Some(name.value.clone()), value))
-        }
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::BinaryOp {
-            left,
-            op: BinaryOperator::Eq,
-            right,
-        })) => Some((Some(left.to_string()), right)),
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Some((None, value)),
+    match (crate::tables::named(argument), argument) {
+        (Some((name, value)), _) => Some((Some(name.value.clone()), value)),
+        (None, FunctionArg::Unnamed(FunctionArgExpr::Expr(value))) => Some((None, value)),
         _ => None,
     }
 }

@@ -1,9 +1,10 @@
-//! The physical operator that reads keys or writes the parts of a `COPY`, and its encoding.
+//! The physical operator that reads keys or messages, or writes the parts of a `COPY`, and its encoding.
 
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch};
+use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, UInt64Array};
+use datafusion::arrow::datatypes::UInt64Type;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -21,11 +22,13 @@ use serde::{Deserialize, Serialize};
 
 use super::copy::Sink;
 use super::key_scan::KeyScan;
+use super::topic_scan::TopicScan;
 use crate::storage::Storage;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Work {
     Keys(KeyScan),
+    Topic(TopicScan),
     Copy(Sink),
 }
 
@@ -38,14 +41,27 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    /// Reads keys in one task. Ballista would run a leaf in every task, so the input has one batch, which starts the scan.
     pub(super) fn keys(scan: KeyScan) -> Result<Arc<dyn ExecutionPlan>> {
-        let start = RecordBatch::try_from_iter([(
-            "start",
-            Arc::new(BooleanArray::from(vec![true])) as ArrayRef,
-        )])?;
-        let input = MemorySourceConfig::try_new_exec(&[vec![start.clone()]], start.schema(), None)?;
-        Ok(Self::above(input, Work::Keys(scan)))
+        Self::scan(1, Work::Keys(scan))
+    }
+
+    pub(super) fn topic(scan: TopicScan) -> Result<Arc<dyn ExecutionPlan>> {
+        Self::scan(scan.tasks as u64, Work::Topic(scan))
+    }
+
+    /// Ballista would run a leaf in every task. So the input has a batch with the number of each task, which starts its scan.
+    fn scan(tasks: u64, work: Work) -> Result<Arc<dyn ExecutionPlan>> {
+        let start = |task| {
+            Ok(vec![RecordBatch::try_from_iter([(
+                "task",
+                Arc::new(UInt64Array::from(vec![task])) as ArrayRef,
+            )])?])
+        };
+        let starts: Vec<_> = (0..tasks).map(start).collect::<Result<_>>()?;
+        Ok(Self::above(
+            MemorySourceConfig::try_new_exec(&starts, starts[0][0].schema(), None)?,
+            work,
+        ))
     }
 
     /// Writes each partition of `input`, and returns a row for each file.
@@ -56,6 +72,7 @@ impl Operator {
     fn above(input: Arc<dyn ExecutionPlan>, work: Work) -> Arc<dyn ExecutionPlan> {
         let (schema, emission) = match &work {
             Work::Keys(scan) => (scan.schema(), EmissionType::Incremental),
+            Work::Topic(scan) => (scan.schema(), EmissionType::Incremental),
             Work::Copy(_) => (Sink::schema(), EmissionType::Final),
         };
         let partitions =
@@ -98,6 +115,10 @@ impl DisplayAs for Operator {
             Work::Keys(scan) => {
                 write!(f, "KeysExec: prefix={:?}, revision={}", scan.prefix, scan.revision)
             }
+            Work::Topic(TopicScan { name, parts, .. }) => {
+                let offsets: i64 = parts.iter().map(|it| it.offsets.end - it.offsets.start).sum();
+                write!(f, "TopicExec: topic={name}, partitions={}, offsets={offsets}", parts.len())
+            }
             Work::Copy(_) => f.write_str(self.name()),
         }
     }
@@ -107,6 +128,7 @@ impl ExecutionPlan for Operator {
     fn name(&self) -> &'static str {
         match self.work {
             Work::Keys(_) => "KeysExec",
+            Work::Topic(_) => "TopicExec",
             Work::Copy(_) => "CopyExec",
         }
     }
@@ -149,6 +171,23 @@ impl ExecutionPlan for Operator {
                 .map_ok(move |_| scan.clone().read(storage.clone()).map_err(DataFusionError::from))
                 .try_flatten()
                 .boxed(),
+            Work::Topic(scan) => {
+                let (scan, reader) = (
+                    Arc::new(scan),
+                    context.session_config().get_extension().expect("every session has it"),
+                );
+                let task = |start: RecordBatch| {
+                    start.column(0).as_primitive::<UInt64Type>().value(0) as usize
+                };
+                input
+                    .map_ok(move |start| {
+                        scan.clone()
+                            .read(Arc::clone(&reader), task(start))
+                            .map_err(DataFusionError::from)
+                    })
+                    .try_flatten()
+                    .boxed()
+            }
             Work::Copy(sink) => stream::once(async move {
                 sink.write(&storage, context.session_config().options(), input).await
             })

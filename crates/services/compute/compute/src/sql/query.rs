@@ -35,7 +35,10 @@ fn is_local(plan: &LogicalPlan) -> bool {
     let walked = plan.apply_with_subqueries(|node| {
         match node {
             LogicalPlan::TableScan(scan)
-                if scan.table_name.schema() == Some("information_schema") =>
+                if matches!(
+                    scan.table_name.schema(),
+                    Some("information_schema" | "pg_catalog")
+                ) =>
             {
                 reads_session = true
             }
@@ -61,7 +64,7 @@ async fn answer_locally(
     let physical = state.create_physical_plan(&plan).await.map_err(Error::of_planning)?;
     let mut rows = datafusion::physical_plan::execute_stream(physical, state.task_ctx())
         .map_err(Error::from)?;
-    let mut writer = AnswerWriter::begin(&rows.schema(), replies.clone()).await?;
+    let mut writer = AnswerWriter::begin(&rows.schema(), &session.zone()?, replies.clone()).await?;
     send_all(&mut rows, &mut writer).await?;
     writer.end().await
 }
@@ -71,8 +74,8 @@ async fn answer_from_executors(
     plan: LogicalPlan,
     replies: &Replies,
 ) -> Result<(), Status> {
-    let (scope, schema) = (&session.scope, plan.schema().as_arrow().clone());
-    let (_job, parts) = strategy::run(session, plan, replies).await?;
+    let scope = &session.scope;
+    let (_job, parts) = strategy::run(session, plan.clone(), replies).await?;
     let mut writer: Option<AnswerWriter> = None;
     for part in parts {
         let mut rows = results::fetch(&scope.leader_term, &scope.connections, part).await?;
@@ -80,13 +83,21 @@ async fn answer_from_executors(
         // have changed which columns are nullable.
         let writer = match &mut writer {
             Some(writer) => writer,
-            None => writer.insert(AnswerWriter::begin(&rows.schema(), replies.clone()).await?),
+            None => writer.insert(
+                AnswerWriter::begin(&rows.schema(), &session.zone()?, replies.clone()).await?,
+            ),
         };
         send_all(&mut rows, writer).await?;
     }
     match writer {
         Some(writer) => writer.end().await,
-        None => AnswerWriter::begin(&schema, replies.clone()).await?.end().await,
+        None => {
+            let typed = super::off_engine_threads(async { session.with_final_types(plan) }).await?;
+            AnswerWriter::begin(typed.schema().as_arrow(), &session.zone()?, replies.clone())
+                .await?
+                .end()
+                .await
+        }
     }
 }
 

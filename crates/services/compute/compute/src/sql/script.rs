@@ -6,13 +6,14 @@ use std::str::CharIndices;
 
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as Standard;
-use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use super::chains::longest_chain;
 use super::limits::CHAINED_OPERATORS_MAX;
 use crate::error::Error;
+use crate::limits::SQL_BYTES_MAX;
 
 /// A statement, and its text without the semicolon and the comments around it.
 pub(super) struct Parsed<'a> {
@@ -78,7 +79,7 @@ pub fn requests(script: &str) -> Vec<&str> {
     let (mut requests, mut start) = (Vec::new(), 0);
     let count = statements.len();
     for (index, (place, tokens)) in statements.into_iter().enumerate() {
-        let Ok(statement) = parse_tokens(tokens) else { return vec![script] };
+        let Ok(statement) = parse_tokens(tokens, &GenericDialect) else { return vec![script] };
         if Effect::of(&statement) != Effect::Definition && index + 1 < count {
             requests.push(&script[start..place.end]);
             start = place.end;
@@ -112,19 +113,53 @@ pub fn complete_statements(text: &str) -> Option<Vec<&str>> {
 
 pub(super) fn parse(text: &str) -> Result<Vec<Parsed<'_>>, Error> {
     let parsed = |(place, tokens): (Range<usize>, _)| {
-        Ok(Parsed { text: &text[place], statement: parse_tokens(tokens)? })
+        Ok(Parsed { text: &text[place], statement: parse_tokens(tokens, &GenericDialect)? })
     };
     split(text)?.into_iter().map(parsed).collect()
+}
+
+/// Parses one statement in PostgreSQL's syntax. Each parameter that is not empty is an expression, and replaces its `$1`.
+pub(super) fn parse_postgres(text: &str, parameters: &[String]) -> Result<Statement, Error> {
+    let (dialect, mut tokens, mut bytes) = (&PostgreSqlDialect {}, Vec::new(), text.len());
+    for token in tokenize(text, dialect)? {
+        let number = if let Token::Placeholder(name) = &token.token {
+            name[1..].parse::<usize>().ok()
+        } else {
+            None
+        };
+        let Some(parameter) =
+            number.and_then(|it| parameters.get(it.checked_sub(1)?)).filter(|it| !it.is_empty())
+        else {
+            tokens.push(token);
+            continue;
+        };
+        bytes += parameter.len();
+        if bytes > SQL_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the statement with its parameters has more than {SQL_BYTES_MAX} bytes, which is the limit"
+            )));
+        }
+        tokens.extend(
+            tokenize(parameter, dialect)?
+                .into_iter()
+                .map(|it| TokenWithSpan { span: token.span, ..it }),
+        );
+    }
+    parse_tokens(tokens, dialect)
 }
 
 /// The place and the tokens of a statement.
 type Tokenized = (Range<usize>, Vec<TokenWithSpan>);
 
-fn split(text: &str) -> Result<Vec<Tokenized>, Error> {
-    let tokens = Tokenizer::new(&GenericDialect, text).tokenize_with_location();
+fn tokenize(text: &str, dialect: &dyn Dialect) -> Result<Vec<TokenWithSpan>, Error> {
+    let tokens = Tokenizer::new(dialect, text).tokenize_with_location();
     let mut tokens = tokens.map_err(|error| Error::invalid(format!("SQL error: {error}")))?;
     tokens.retain(|it| !matches!(it.token, Token::Whitespace(_)));
-    let mut offsets = Offsets::of(text);
+    Ok(tokens)
+}
+
+fn split(text: &str) -> Result<Vec<Tokenized>, Error> {
+    let (tokens, mut offsets) = (tokenize(text, &GenericDialect)?, Offsets::of(text));
     let statements = tokens.split(|it| it.token == Token::SemiColon).filter_map(|tokens| {
         let (first, last) = (tokens.first()?, tokens.last()?);
         Some((offsets.at(first.span.start)..offsets.at(last.span.end), tokens.to_vec()))
@@ -132,7 +167,7 @@ fn split(text: &str) -> Result<Vec<Tokenized>, Error> {
     Ok(statements.collect())
 }
 
-fn parse_tokens(mut tokens: Vec<TokenWithSpan>) -> Result<Statement, Error> {
+fn parse_tokens(mut tokens: Vec<TokenWithSpan>, dialect: &dyn Dialect) -> Result<Statement, Error> {
     if longest_chain(&tokens) > CHAINED_OPERATORS_MAX {
         return Err(Error::invalid(format!(
             "the statement chains more than {CHAINED_OPERATORS_MAX} operators: use IN, VALUES or a table"
@@ -155,7 +190,22 @@ fn parse_tokens(mut tokens: Vec<TokenWithSpan>) -> Result<Statement, Error> {
     {
         tokens.swap(at, at + 1);
     }
-    let parsed = DFParserBuilder::new(tokens).build().and_then(|mut it| it.parse_statements());
+    // These are columns of topics. After a comma, the parser would take them for the start of a clause.
+    for at in 2..tokens.len() {
+        let begins_clause =
+            matches!(tokens[at].token, Token::Number(..)) || keyword(&tokens[at]) == Keyword::BY;
+        if tokens[at - 2].token == Token::Comma
+            && matches!(keyword(&tokens[at - 1]), Keyword::OFFSET | Keyword::PARTITION)
+            && !begins_clause
+        {
+            tokens[at - 1].token =
+                Token::make_word(&tokens[at - 1].to_string().to_lowercase(), Some('"'));
+        }
+    }
+    let parsed = DFParserBuilder::new(tokens)
+        .with_dialect(dialect)
+        .build()
+        .and_then(|mut it| it.parse_statements());
     let statement = parsed.map_err(Error::of_planning)?.pop_front();
     statement.ok_or_else(|| Error::invalid("the text contains no statement"))
 }
@@ -168,18 +218,21 @@ pub(super) fn keyword(token: &TokenWithSpan) -> Keyword {
 }
 
 /// Converts ascending lines and columns to offsets in bytes.
-struct Offsets<'a> {
+pub struct Offsets<'a> {
     rest: Peekable<CharIndices<'a>>,
     next: Location,
     length: usize,
 }
 
 impl<'a> Offsets<'a> {
-    fn of(text: &'a str) -> Self {
+    /// Begins at the start of a text.
+    #[must_use]
+    pub fn of(text: &'a str) -> Self {
         Self { rest: text.char_indices().peekable(), next: Location::new(1, 1), length: text.len() }
     }
 
-    fn at(&mut self, wanted: Location) -> usize {
+    /// The offset of a location that is not before the last one.
+    pub fn at(&mut self, wanted: Location) -> usize {
         while let Some((_, passed)) = self.rest.next_if(|_| self.next < wanted) {
             let Location { line, column } = self.next;
             self.next = if passed == '\n' {

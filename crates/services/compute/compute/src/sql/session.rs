@@ -22,11 +22,14 @@ use super::definition::{Create, noun};
 use super::limits::VIEW_DEPTH_MAX;
 use super::script::parse;
 use super::settings::is_harmless;
+use super::syntax;
 use super::table_functions::TableFunctions;
 use crate::error::Error;
 use crate::limits::CLUSTER_VERSION;
 use crate::scope::Scope;
+use crate::session::with_final_types;
 use crate::tables;
+use crate::time::Zone;
 use crate::wire::{KeySpaceToken, SqlSession, TemporaryDefinition};
 
 /// The names of tables and views.
@@ -95,9 +98,19 @@ impl Session {
     }
 
     /// Runs `SET` or `RESET`.
-    pub(super) async fn set(&mut self, text: &str, statement: Statement) -> Result<(), Error> {
-        let plan =
+    pub(super) async fn set(&mut self, text: &str, mut statement: Statement) -> Result<(), Error> {
+        syntax::correct(&mut statement);
+        let mut plan =
             self.context.state().statement_to_plan(statement).await.map_err(Error::of_planning)?;
+        if let LogicalPlan::Statement(Planned::SetVariable(set)) = &mut plan
+            && set.variable == "datafusion.execution.time_zone"
+        {
+            set.value = Zone::named(&set.value)?.name();
+        }
+        // Definitions are planned with the settings.
+        for name in Vec::from_iter(self.loaded.keys().cloned()) {
+            self.unload(&name)?;
+        }
         let (name, value) = match &plan {
             LogicalPlan::Statement(Planned::SetVariable(set)) => {
                 (&set.variable, Some(set.value.as_str()))
@@ -118,6 +131,15 @@ impl Session {
         self.context.execute_logical_plan(plan).await.map(drop).map_err(Error::of_planning)
     }
 
+    pub(super) fn zone(&self) -> Result<Zone, Error> {
+        Zone::of_session(self.context.state_ref().read().config_options())
+    }
+
+    pub(super) fn with_final_types(&self, plan: LogicalPlan) -> Result<LogicalPlan, Error> {
+        with_final_types(plan, self.context.state_ref().read().config_options())
+            .map_err(Error::of_planning)
+    }
+
     /// Plans a statement that only reads.
     pub(super) async fn plan(&mut self, statement: Statement) -> Result<LogicalPlan, Error> {
         let (plan, _) = self.plan_any(statement).await?;
@@ -134,10 +156,11 @@ impl Session {
 
     /// Also returns the definitions that the statement uses, directly or not.
     async fn plan_any(&mut self, mut statement: Statement) -> Result<(LogicalPlan, Names), Error> {
+        syntax::correct(&mut statement);
         self.functions.replace_calls(&self.scope, &self.context, &mut statement).await?;
         let mut used = Names::new();
         if !matches!(statement, Statement::CreateExternalTable(_)) {
-            let references = self.context.state().resolve_table_references(&statement);
+            let references = self.context.state_ref().read().resolve_table_references(&statement);
             for reference in references.map_err(Error::of_planning)? {
                 if let Some(name) = self.name_in(&reference) {
                     used.extend(self.load(name).await?);
@@ -149,7 +172,7 @@ impl Session {
     }
 
     /// Puts the definition with this name into the context, if there is one. Returns it, and those that it uses.
-    fn load(&mut self, name: String) -> BoxFuture<'_, Result<Names, Error>> {
+    pub(super) fn load(&mut self, name: String) -> BoxFuture<'_, Result<Names, Error>> {
         let loading = async move {
             if !self.loaded.contains_key(&name) {
                 let Some(create) = self.find(&name).await? else { return Ok(Names::new()) };
@@ -189,9 +212,10 @@ impl Session {
 
     /// Plans a definition and puts it into the context, in place of another. Returns the definitions that it uses.
     pub(super) async fn build(&mut self, name: &str, create: &Create) -> Result<Names, Error> {
-        let (plan, used) = self.plan_any(create.statement(name)).await?;
-        if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &plan {
+        let (mut plan, used) = self.plan_any(create.statement(name)).await?;
+        if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &mut plan {
             only_reads(&view.input)?;
+            view.input = self.with_final_types(view.input.as_ref().clone())?.into();
         }
         self.unload(name)?;
         self.context.execute_logical_plan(plan).await.map_err(Error::of_planning)?;

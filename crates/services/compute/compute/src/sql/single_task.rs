@@ -22,7 +22,7 @@ use datafusion_proto::physical_plan::{AsExecutionPlan, PhysicalExtensionCodec};
 use datafusion_proto::protobuf::PhysicalPlanNode;
 use prost::Message;
 
-use crate::tables::name_files_in_errors;
+use crate::tables::adapt_readers;
 
 /// A leaf with one partition, so Ballista makes one task of it.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl SingleTaskExec {
         let node =
             PhysicalPlanNode::decode(bytes).map_err(|error| internal_datafusion_err!("{error}"))?;
         let plan = node.try_into_physical_plan(context, codec)?;
-        Ok(Self::leaf(name_files_in_errors(plan)?, Bytes::copy_from_slice(bytes)))
+        Ok(Self::leaf(adapt_readers(plan)?, Bytes::copy_from_slice(bytes)))
     }
 
     fn leaf(plan: Arc<dyn ExecutionPlan>, encoded: Bytes) -> Arc<dyn ExecutionPlan> {

@@ -12,6 +12,9 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::definition::quoted;
 use super::keys::KeySpaces;
+use super::series;
+use super::syntax::standard;
+use super::topic::Topics;
 use crate::error::Error;
 use crate::scope::Scope;
 use crate::tables;
@@ -20,6 +23,7 @@ use crate::wire::KeySpaceToken;
 /// The calls of one request.
 pub(super) struct TableFunctions {
     key_spaces: KeySpaces,
+    topics: Topics,
     count: usize,
 }
 
@@ -31,14 +35,13 @@ struct Call {
 }
 
 struct Replacer<'a> {
-    context: &'a SessionContext,
     count: &'a mut usize,
     calls: Vec<Call>,
 }
 
 impl TableFunctions {
     pub(super) fn new(tokens: Vec<KeySpaceToken>) -> Self {
-        Self { key_spaces: KeySpaces::new(tokens), count: 0 }
+        Self { key_spaces: KeySpaces::new(tokens), topics: Topics::default(), count: 0 }
     }
 
     pub(super) async fn replace_calls(
@@ -47,8 +50,8 @@ impl TableFunctions {
         context: &SessionContext,
         statement: &mut Statement,
     ) -> Result<(), Error> {
-        let mut replacer = Replacer { context, count: &mut self.count, calls: Vec::new() };
-        replacer.replace_in(statement);
+        let mut replacer = Replacer { count: &mut self.count, calls: Vec::new() };
+        _ = standard(statement).map(|it| it.visit(&mut replacer));
         for Call { function, arguments, table } in replacer.calls {
             let provider = match function.as_str() {
                 "keys" => Some(
@@ -56,6 +59,20 @@ impl TableFunctions {
                         .table(scope, &arguments)
                         .await
                         .map_err(|it| it.about("keys()"))?,
+                ),
+                "topic" => {
+                    let reader =
+                        context.copied_config().get_extension().expect("every session has it");
+                    Some(
+                        self.topics
+                            .table(scope, reader, &arguments)
+                            .await
+                            .map_err(|it| it.about("topic()"))?,
+                    )
+                }
+                name if series::FUNCTIONS.contains(&name) => Some(
+                    series::table(&context.state(), name, &arguments)
+                        .map_err(|it| Error::of_planning(it).about(format!("{name}()")))?,
                 ),
                 _ => tables::call(scope, context, &function, &arguments).await?,
             };
@@ -67,25 +84,13 @@ impl TableFunctions {
     }
 }
 
-impl Replacer<'_> {
-    fn replace_in(&mut self, statement: &mut Statement) {
-        match statement {
-            Statement::Statement(standard) => _ = standard.visit(self),
-            Statement::Explain(explain) => self.replace_in(&mut explain.statement),
-            // The query of a COPY is planned by itself.
-            Statement::CopyTo(_) | Statement::CreateExternalTable(_) | Statement::Reset(_) => {}
-        }
-    }
-}
-
 impl VisitorMut for Replacer<'_> {
     type Break = ();
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
         if let TableFactor::Table { name, alias, args, .. } = factor
             && let function = name.to_string().to_lowercase()
-            && let Some(arguments) =
-                args.take_if(|_| self.context.table_function(&function).is_err())
+            && let Some(arguments) = args.take()
         {
             *self.count += 1;
             // The dot keeps stored definitions from having this name.

@@ -3,6 +3,7 @@
 //! Each node may have its own copy of a file, with its own modification time. So the version of such a file is the time at which
 //! it was resolved, and a file counts as replaced if it has another size, or has changed since.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::ops::Range;
@@ -15,6 +16,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryFutureExt, stream};
 
 use super::input::{self, InputFile};
+use super::logs::{self, Listing, Log};
 use super::{ByteStream, pattern};
 use crate::error::Error;
 use crate::limits::READ_BYTES_MAX;
@@ -33,7 +35,7 @@ pub(super) fn path_of(name: &str) -> Result<&str, Error> {
     }
 }
 
-pub(super) async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     tokio::task::spawn_blocking(work)
@@ -41,7 +43,7 @@ pub(super) async fn blocking<T: Send + 'static>(
         .map_err(|_| Error::unavailable("this node is stopping"))?
 }
 
-pub(super) fn resolve(name: &str) -> Result<Vec<InputFile>, Error> {
+pub(super) fn resolve(name: &str) -> Result<Listing, Error> {
     let path = std::path::absolute(name).map_err(unreadable)?;
     let mut found =
         Found { files: Vec::new(), version: synod_clock::machine_time_ms().to_string() };
@@ -58,12 +60,21 @@ pub(super) fn resolve(name: &str) -> Result<Vec<InputFile>, Error> {
             }
         }
     }
-    if found.files.is_empty() {
-        return Err(Error::not_found(
-            "the leader's disk has no such file, and no files below it: store it, and name it as s3://BUCKET/KEY",
-        ));
-    }
-    Ok(found.files)
+    let directory = path.is_dir().then(|| format!("{}/", name.trim_end_matches('/')));
+    let names = found.files.iter().map(|it| &it.url).chain(&directory).filter(|_| !path.is_file());
+    let logs = BTreeSet::from_iter(names.flat_map(|it| logs::directories(it)))
+        .into_iter()
+        .flat_map(logs_in)
+        .collect();
+    Ok(Listing { files: found.files, directory, logs })
+}
+
+fn logs_in(directory: &str) -> impl Iterator<Item = Log> {
+    logs::MARKERS.iter().filter_map(|marker| {
+        let found =
+            glob::glob(&format!("{}{}*", glob::Pattern::escape(directory), marker.prefix)).ok()?;
+        found.flatten().find_map(|it| Log::with_file(it.to_str()?))
+    })
 }
 
 struct Found {

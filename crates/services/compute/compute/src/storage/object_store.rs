@@ -1,8 +1,9 @@
 //! Presents resolved files to DataFusion's own readers.
 //!
 //! DataFusion reads a file in several requests without a condition, and its plans have no ETag. So a file's location names its
-//! version: `SIZE-MODIFIED-VERSION/URL`, with the URL percent-encoded. The store can neither list nor write.
+//! version: `SIZE-MODIFIED-VERSION/URL`, with the URL percent-encoded. The store cannot write.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
@@ -59,7 +60,11 @@ impl InputFile {
 
 /// See the module's documentation.
 #[derive(Debug)]
-pub(crate) struct VersionStore(pub(crate) Storage);
+pub(crate) struct VersionStore {
+    pub(crate) storage: Storage,
+    /// For a reader that finds files by their names: the store has only these, and can list them.
+    pub(crate) named: Option<BTreeMap<Path, InputFile>>,
+}
 
 impl fmt::Display for VersionStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -78,14 +83,22 @@ fn unsupported<T>() -> Result<T> {
 #[async_trait]
 impl ObjectStore for VersionStore {
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
-        let Some(file) = InputFile::at(location) else { return unsupported() };
+        let file = match &self.named {
+            Some(named) => {
+                named.get(location).cloned().ok_or_else(|| object_store::Error::NotFound {
+                    path: location.to_string(),
+                    source: "no such file".into(),
+                })?
+            }
+            None => InputFile::at(location).map_or_else(unsupported, Ok)?,
+        };
         let range = match options.range {
             Some(range) => range.as_range(file.size).map_err(|error| {
                 wrap(Error::invalid(format!("{}: the file is damaged: {error}", file.url)))
             })?,
             None => 0..file.size,
         };
-        let bytes = self.0.read(&file, range.clone()).map_err(wrap).boxed();
+        let bytes = self.storage.read(&file, range.clone()).map_err(wrap).boxed();
         Ok(GetResult {
             payload: GetResultPayload::Stream(bytes),
             meta: file.object_meta(),
@@ -113,8 +126,16 @@ impl ObjectStore for VersionStore {
         stream::iter([unsupported()]).boxed()
     }
 
-    fn list(&self, _: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        stream::iter([unsupported()]).boxed()
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        let Some(named) = &self.named else { return stream::iter([unsupported()]).boxed() };
+        let below =
+            named.iter().filter(|(name, _)| prefix.is_none_or(|it| name.prefix_matches(it)));
+        stream::iter(Vec::from_iter(
+            below.map(|(name, file)| {
+                Ok(ObjectMeta { location: name.clone(), ..file.object_meta() })
+            }),
+        ))
+        .boxed()
     }
 
     async fn list_with_delimiter(&self, _: Option<&Path>) -> Result<ListResult> {

@@ -2,15 +2,17 @@
 
 use std::ops::Range;
 
-use futures::{StreamExt, TryFutureExt, stream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use synod_auth::{FileNeed, Need};
 use synod_files_server::limits::PAGE_RESULTS_MAX;
 use synod_files_server::{Blob, Download, ListRequest, Listed, Name, Object, Path, Refusal};
 
 use super::input::{self, InputFile};
-use super::pattern::Selection;
+use super::logs::{self, Listing, Log};
+use super::pattern::{Selection, fixed_prefix};
 use super::{ByteStream, Storage};
 use crate::error::Error;
+use crate::limits::LOG_PROBE_FILES_MAX;
 
 /// Hadoop and Spark write `s3a`.
 const SCHEMES: [&str; 2] = ["s3://", "s3a://"];
@@ -46,25 +48,56 @@ fn input_file(bucket: &str, key: &str, object: &Object) -> InputFile {
     InputFile { url: url_of(bucket, key), size, version: blob.to_string(), modified_ms }
 }
 
-pub(super) async fn resolve(storage: &Storage, url: &str) -> Result<Vec<InputFile>, Error> {
+pub(super) async fn resolve(storage: &Storage, url: &str) -> Result<Listing, Error> {
     let path = path_of(url)?;
     if let Some(file) = find_file(storage, &path).await? {
-        return Ok(vec![file]);
+        return Ok(Listing { files: vec![file], ..Listing::default() });
     }
     let directory = Selection::directory(path.key());
-    let mut files = select(storage, url, path.bucket(), &directory).await?;
-    if files.is_empty()
+    let listing = select(storage, url, path.bucket(), &directory).await?;
+    if listing.files.is_empty()
         && let Some(glob) = Selection::glob(path.key())?
     {
-        files = select(storage, url, path.bucket(), &glob).await?;
+        return select(storage, url, path.bucket(), &glob).await;
     }
-    if files.is_empty() {
-        return Err(Error::not_found(format!(
-            "no such file, and no files below it: `synod files ls s3://{}/` shows the bucket",
-            path.bucket()
-        )));
+    Ok(Listing { directory: Some(url_of(path.bucket(), &directory.prefix)), ..listing })
+}
+
+/// The logs in the directories that lead to a listing. The node looks for them, because the user may lack the right to.
+pub(super) async fn logs_above(
+    storage: &Storage,
+    url: &str,
+    listing: &Listing,
+) -> Result<Vec<Log>, Error> {
+    let (path, node) = (path_of(url)?, &storage.access.as_node());
+    let (bucket, key) = (path.bucket(), path.key());
+    if listing.files.iter().all(|it| it.url == url_of(bucket, key)) {
+        return Ok(Vec::new());
     }
-    Ok(files)
+    let listed = fixed_prefix(key)
+        .filter(|_| listing.directory.is_none())
+        .unwrap_or(key)
+        .trim_end_matches('/');
+    let mut probes = Vec::new();
+    for directory in logs::directories(listed).chain([""]) {
+        for marker in &logs::MARKERS {
+            let prefix = format!("{directory}{}", marker.prefix);
+            let request = ListRequest {
+                bucket: bucket.to_owned(),
+                prefix,
+                results_max: LOG_PROBE_FILES_MAX,
+                ..ListRequest::default()
+            };
+            probes.push(storage.files()?.list(node, request));
+        }
+    }
+    let pages: Vec<_> =
+        stream::iter(probes).buffered(2 * logs::MARKERS.len()).try_collect().await?;
+    Ok(pages
+        .iter()
+        .flat_map(|it| &it.results)
+        .filter_map(|it| Log::with_file(&url_of(bucket, it.name())))
+        .collect())
 }
 
 /// The file with exactly this name, if the caller may read it. A right to `a/` does not cover a file `a`.
@@ -94,15 +127,16 @@ async fn select(
     url: &str,
     bucket: &str,
     selection: &Selection,
-) -> Result<Vec<InputFile>, Error> {
+) -> Result<Listing, Error> {
     storage.files()?.ready()?;
     let advice =
         "the user has no right to read this; `synod role get ROLE` shows the rights of a role";
     storage.require(reading(bucket, &selection.prefix), url, advice).await?;
-    let mut files = Vec::new();
+    let mut listing = Listing::default();
     let take = |key: &str, object: &Object| {
+        listing.logs.extend(Log::with_file(&url_of(bucket, key)));
         if selection.contains(key) {
-            input::push(&mut files, input_file(bucket, key, object))
+            input::push(&mut listing.files, input_file(bucket, key, object))
         } else {
             Ok(())
         }
@@ -115,7 +149,7 @@ async fn select(
         results_max: PAGE_RESULTS_MAX,
     };
     list(storage, request, take).await?;
-    Ok(files)
+    Ok(listing)
 }
 
 async fn list(

@@ -1,4 +1,4 @@
-//! The table functions `read_csv`, `read_json` and `read_parquet`.
+//! The table functions `read_csv`, `read_json`, `read_parquet` and `delta_scan`.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::format::Format;
+use super::open::open;
 use super::request::Request;
-use super::table::FileTable;
 use crate::error::Error;
 use crate::scope::Scope;
 
@@ -24,11 +24,13 @@ pub(crate) async fn call(
     let format = match name {
         "read_csv" | "read_csv_auto" => Format::Csv,
         "read_json" | "read_json_auto" | "read_ndjson" => Format::Json,
-        "read_parquet" => Format::Parquet,
+        "read_parquet" | "delta_scan" => Format::Parquet,
         _ => return Ok(None),
     };
     let request = request(format, arguments).map_err(|error| error.about(name))?;
-    Ok(Some(Arc::new(FileTable::open(scope, &session.state(), request).await?)))
+    open(scope, &session.state(), Request { is_delta: name == "delta_scan", ..request }, None)
+        .await
+        .map(Some)
 }
 
 fn request(format: Format, arguments: &[FunctionArg]) -> Result<Request, Error> {
@@ -51,7 +53,7 @@ fn request(format: Format, arguments: &[FunctionArg]) -> Result<Request, Error> 
 }
 
 /// Accepts `name => value`, `name := value` and `name = value`.
-fn named(argument: &FunctionArg) -> Option<(&Ident, &Expr)> {
+pub(crate) fn named(argument: &FunctionArg) -> Option<(&Ident, &Expr)> {
     match argument {
         FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. }
         | FunctionArg::ExprNamed {

@@ -15,16 +15,17 @@ use datafusion::prelude::SessionContext;
 use tokio::sync::Mutex;
 
 use super::format::Format;
+use super::open::open;
 use super::request::Request;
-use super::table::FileTable;
 use crate::error::Error;
 use crate::scope::Scope;
 
-const STORED_AS: [(&str, Format); 5] = [
+const STORED_AS: [(&str, Format); 6] = [
     ("CSV", Format::Csv),
     ("JSON", Format::Json),
     ("NDJSON", Format::Json),
     ("PARQUET", Format::Parquet),
+    ("DELTA", Format::Parquet),
     ("ARROW", Format::Arrow),
 ];
 
@@ -69,8 +70,8 @@ impl UrlTableFactory for QuotedNames {
         if !opened.contains_key(name) {
             let state = (self.state)().ok_or_else(|| Error::failed("the session has ended"))?;
             let request = Request { locations: vec![name.to_owned()], ..Request::default() };
-            let table = FileTable::open(&self.scope, &state, request).await?;
-            opened.insert(name.to_owned(), Arc::new(table));
+            let table = open(&self.scope, &state, request, None).await?;
+            opened.insert(name.to_owned(), table);
         }
         Ok(opened.get(name).cloned())
     }
@@ -103,6 +104,7 @@ impl TableProviderFactory for ExternalTables {
             format: Some(self.format),
             columns: Some(statement.schema.fields().clone()).filter(|it| !it.is_empty()),
             partitioned_by: statement.table_partition_cols.clone(),
+            is_delta: statement.file_type.eq_ignore_ascii_case("DELTA"),
             has_text_partitions: true,
             ..Request::default()
         };
@@ -111,6 +113,6 @@ impl TableProviderFactory for ExternalTables {
         }
         let state = session.as_any().downcast_ref::<SessionState>();
         let state = state.ok_or_else(|| Error::failed("the session has no state"))?;
-        Ok(Arc::new(FileTable::open(&self.scope, state, request).await?.defined_by(statement)))
+        Ok(open(&self.scope, state, request, Some(statement)).await?)
     }
 }

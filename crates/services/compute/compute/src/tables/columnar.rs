@@ -1,7 +1,11 @@
 //! Parquet and Arrow files, which DataFusion reads itself.
 
+mod calendar;
+mod footer;
 mod named;
+mod spelling;
 
+use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -18,14 +22,16 @@ use datafusion::logical_expr::binary::type_union_coercion;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion_datasource::{TableSchemaBuilder, compute_all_files_statistics};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-pub(crate) use named::name_files_in_errors;
+pub(crate) use named::adapt_readers;
 
+use self::spelling::spelled_as;
 use super::format::Format;
 use super::limits::OPEN_FILES_MAX;
 use super::notices::{Notices, missing_columns, unsampled_columns};
 use super::request::Request;
 use super::table::Scan;
 use crate::error::Error;
+use crate::session::common_type;
 use crate::storage::{InputFile, store_url};
 
 pub(super) struct ColumnarFiles {
@@ -62,9 +68,11 @@ impl ColumnarFiles {
         let sampled = self.request.sampled(files.len());
         let reads = sampled.iter().map(|&index| self.schema_of(session, &files[index]));
         let reads = stream::iter(reads.collect::<Vec<_>>()).buffered(OPEN_FILES_MAX);
-        let schemas: Vec<_> = reads.try_collect().await?;
+        let mut schemas: Vec<_> = reads.try_collect().await?;
         let mut columns: Vec<(Field, &str)> = Vec::new();
-        for (&index, schema) in sampled.iter().zip(&schemas) {
+        for (&index, schema) in sampled.iter().zip(&mut schemas) {
+            let known = columns.iter().map(|(field, _)| field.clone()).collect();
+            *schema = Arc::new(Schema::new(spelled_as(schema.fields(), &known)));
             for field in schema.fields() {
                 let declared = self.request.declared_type(field.name());
                 let data_type = declared.unwrap_or(field.data_type()).clone();
@@ -133,10 +141,11 @@ impl ColumnarFiles {
     ) -> Result<(&'a InputFile, SchemaRef, PartitionedFile)> {
         let (input, session) = (&scan.files[index], scan.session);
         let (store, meta) = (session.runtime_env().object_store(store_url())?, input.object_meta());
-        let schema = self.schema_of(session, input).await?;
+        let stored = self.schema_of(session, input).await?;
+        let schema = Arc::new(Schema::new(spelled_as(stored.fields(), self.schema.fields())));
         let statistics = self.format.infer_stats(session, &store, self.schema.clone(), &meta);
         let mut statistics = naming(input, statistics).await?;
-        self.forget_converted(&mut statistics, &schema);
+        self.distrust(&mut statistics, &stored);
         let values = scan.constants.columns().iter();
         let values: Vec<_> =
             values.map(|it| ScalarValue::try_from_array(it, index)).collect::<Result<_>>()?;
@@ -147,13 +156,18 @@ impl ColumnarFiles {
         Ok((input, schema, file.with_partition_values(values)))
     }
 
-    /// The minimum and maximum of a column do not hold after a conversion, as from numbers to text.
-    fn forget_converted(&self, statistics: &mut Statistics, of_file: &Schema) {
+    /// Leaves estimates only. From exact statistics, DataFusion would take the values of columns and aggregates without reading them.
+    fn distrust(&self, statistics: &mut Statistics, of_file: &Schema) {
         for (field, column) in self.schema.fields().iter().zip(&mut statistics.column_statistics) {
-            let stored = of_file.fields().find(field.name());
-            if stored.is_some_and(|(_, stored)| stored.data_type() != field.data_type()) {
-                *column = ColumnStatistics::new_unknown();
-            }
+            let is_as_stored = of_file
+                .fields()
+                .find(field.name())
+                .is_some_and(|(_, it)| it.data_type() == field.data_type());
+            *column = if is_as_stored {
+                column.clone().to_inexact()
+            } else {
+                ColumnStatistics::new_unknown()
+            };
         }
     }
 
@@ -164,7 +178,7 @@ impl ColumnarFiles {
             names.filter(|name| other.fields().find(name).is_none()).cloned().collect()
         };
         let (missing, more) = (only_in(&self.schema, schema), only_in(schema, &self.schema));
-        if !missing.is_empty() {
+        if !missing.is_empty() && !self.request.is_delta {
             notices.add(&file.url, missing_columns(&missing));
         }
         if !more.is_empty() && self.request.columns.is_none() {
@@ -187,7 +201,8 @@ impl ColumnarFiles {
 fn widened(one: &Field, other: &Field) -> Option<Field> {
     let mut merged = one.clone();
     if merged.try_merge(other).is_ok() {
-        return Some(merged);
+        return (respelled_fields(&merged) <= respelled_fields(one).max(respelled_fields(other)))
+            .then_some(merged);
     }
     let families: [fn(&DataType) -> bool; 4] =
         [DataType::is_numeric, DataType::is_string, DataType::is_temporal, DataType::is_nested];
@@ -196,8 +211,16 @@ fn widened(one: &Field, other: &Field) -> Option<Field> {
         plain => family(plain),
     };
     families.into_iter().find(|&family| is_of(family, one) && is_of(family, other))?;
-    let data_type = type_union_coercion(one.data_type(), other.data_type())?;
+    let types = [one.data_type().clone(), other.data_type().clone()];
+    let data_type = common_type(&types).or_else(|| type_union_coercion(&types[0], &types[1]))?;
     Some(Field::new(one.name(), data_type, one.is_nullable() || other.is_nullable()))
+}
+
+/// The number of nested fields whose names differ from another one's only in letter case.
+fn respelled_fields(column: &Field) -> usize {
+    let schema = Schema::new(vec![column.clone()]);
+    let names: BTreeSet<_> = schema.flattened_fields().into_iter().map(Field::name).collect();
+    names.len() - BTreeSet::from_iter(names.iter().map(|it| it.to_ascii_lowercase())).len()
 }
 
 fn conflict(file: &InputFile, field: &Field, known: &Field, known_from: &str) -> Error {

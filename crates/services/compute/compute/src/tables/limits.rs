@@ -38,3 +38,6 @@ pub(super) const QUOTED_CHARS_MAX: usize = 40;
 
 /// The columns that a message lists.
 pub(super) const LISTED_COLUMNS_MAX: usize = 8;
+
+/// One file of the log of a Spark stream. It has about 300 bytes for each of the files that a query can read.
+pub(super) const STREAM_LOG_BYTES_MAX: u64 = 64 << 20;

@@ -8,12 +8,15 @@ use super::format::Format;
 use super::limits::SAMPLE_FILES_MAX;
 use super::options::{Options, Sample};
 use crate::error::Error;
+use crate::time::Zone;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Request {
     /// Files, directories and patterns.
     pub(super) locations: Vec<String>,
     pub(super) format: Option<Format>,
+    /// Whether the files are, or must be, those of a Delta table.
+    pub(super) is_delta: bool,
     pub(super) options: Options,
     /// All columns, if they are declared.
     pub(super) columns: Option<Fields>,
@@ -33,6 +36,10 @@ impl Request {
         if let Some(list) = &self.options.types {
             self.types = parse_columns(state, list).await?;
         }
+        // A text without an offset is in the session's zone.
+        let zone = Zone::of_session(state.config_options())?;
+        self.columns = self.columns.map(|it| zone.label(&it));
+        self.types = zone.label(&self.types);
         Ok(self)
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
+use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Field, Fields, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Constraints;
@@ -23,7 +23,7 @@ use super::request::{Request, find_name};
 use super::text::{self, TextFiles};
 use crate::error::Error;
 use crate::scope::Scope;
-use crate::storage::{InputFile, Storage};
+use crate::storage::{InputFile, Storage, no_files};
 
 pub(super) struct FileTable {
     scope: Scope,
@@ -72,14 +72,15 @@ pub(super) struct Scan<'a> {
 }
 
 impl FileTable {
+    /// `found` has the files of each location.
     pub(super) async fn open(
         scope: &Scope,
         state: &SessionState,
         request: Request,
+        found: Vec<Vec<InputFile>>,
     ) -> Result<Self, Error> {
-        let request = request.with_declarations(state).await?;
         let mut notices = Notices::default();
-        let (format, files) = resolve(&scope.storage, &request, &mut notices).await?;
+        let (format, files) = resolve(&scope.storage, &request, found, &mut notices).await?;
         let (reader, columns) = match format {
             Format::Parquet | Format::Arrow => {
                 let reader = ColumnarFiles::open(state, format, &request, &files).await?;
@@ -97,10 +98,34 @@ impl FileTable {
             let text = "there is no data and no header: declare the columns to read an empty table";
             return Err(Error::invalid(text).about(request.locations.join(", ")));
         }
-        let constants = constants(&request, &files, &columns)?;
-        let fields: Fields = columns.iter().chain(constants.schema().fields()).cloned().collect();
-        check_types(&request, &fields)?;
+        let constants = partitions::columns(&request, &files, &columns)?;
+        let table = Self::new(scope, (reader, columns), files, constants)?;
+        check_types(&request, table.schema.fields())?;
         notices.send(scope);
+        Ok(table)
+    }
+
+    /// A table of exactly these files. `constants` are further columns, with a value for each file.
+    pub(super) async fn of_parquet(
+        scope: &Scope,
+        state: &SessionState,
+        request: &Request,
+        files: Vec<InputFile>,
+        constants: Vec<(String, ArrayRef)>,
+    ) -> Result<Self, Error> {
+        let reader = ColumnarFiles::open(state, Format::Parquet, request, &files).await?;
+        let columns = reader.columns();
+        Self::new(scope, (Reader::Columnar(reader), columns), files, constants)
+    }
+
+    fn new(
+        scope: &Scope,
+        (reader, columns): (Reader, Fields),
+        files: Vec<InputFile>,
+        constants: Vec<(String, ArrayRef)>,
+    ) -> Result<Self, Error> {
+        let constants = batch_of(constants, &files)?;
+        let fields: Fields = columns.iter().chain(constants.schema().fields()).cloned().collect();
         Ok(Self {
             scope: scope.clone(),
             schema: Arc::new(Schema::new(fields)),
@@ -131,20 +156,19 @@ impl FileTable {
 async fn resolve(
     storage: &Storage,
     request: &Request,
+    found: Vec<Vec<InputFile>>,
     notices: &mut Notices,
 ) -> Result<(Format, Vec<InputFile>), Error> {
     let mut files = Vec::new();
     let mut known = request.format;
-    for location in &request.locations {
+    for (location, mut of_location) in request.locations.iter().zip(found) {
         // A table may be defined before its first file is written.
         let may_be_empty = request.columns.is_some() && location.ends_with('/');
-        let mut of_location = match storage.resolve(location).await {
-            Err(error) if error.is_not_found() && may_be_empty => {
-                notices.add(location, "there are no files yet");
-                continue;
-            }
-            found => found?,
-        };
+        match of_location[..] {
+            [] if may_be_empty => notices.add(location, "there are no files yet"),
+            [] => return Err(no_files(location)),
+            _ => {}
+        }
         known = known.map_or_else(|| format::of_names(&of_location), |it| Ok(Some(it)))?;
         let is_chosen = request.format.is_some() && location.contains(['*', '?', '[', '{']);
         if let Some(format) = known.filter(|_| !is_chosen) {
@@ -168,12 +192,8 @@ async fn resolve(
     Ok((format, files))
 }
 
-fn constants(
-    request: &Request,
-    files: &[InputFile],
-    in_files: &Fields,
-) -> Result<RecordBatch, Error> {
-    let (fields, columns): (Vec<_>, Vec<_>) = partitions::columns(request, files, in_files)?
+fn batch_of(constants: Vec<(String, ArrayRef)>, files: &[InputFile]) -> Result<RecordBatch, Error> {
+    let (fields, columns): (Vec<_>, Vec<_>) = constants
         .into_iter()
         .map(|(name, values)| (Field::new(name, values.data_type().clone(), true), values))
         .unzip();

@@ -18,12 +18,17 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use super::format::{Format, Kind};
 use crate::error::Error;
+use crate::spreadsheet;
 use crate::sql::limits::ROW_GROUP_BYTES_MAX;
 use crate::storage::Compression;
 
 /// Each call returns the next bytes of the file.
 pub(super) struct Encoder {
     rows: Rows,
+    is_for_spreadsheet: bool,
+    is_at_start: bool,
+    /// Whether a spreadsheet would run a value of the file.
+    pub(super) has_formula: bool,
     compressor: Option<Box<dyn Compressor>>,
 }
 
@@ -67,11 +72,24 @@ impl Encoder {
             }
             Kind::Json => Rows::Json,
         };
-        Ok(Self { rows, compressor: format.compression().map(|it| compressor(it, format.level())) })
+        Ok(Self {
+            rows,
+            is_for_spreadsheet: format.is_for_spreadsheet,
+            is_at_start: true,
+            has_formula: false,
+            compressor: format.compression().map(|it| compressor(it, format.level())),
+        })
     }
 
     pub(super) async fn write(&mut self, batch: &RecordBatch) -> Result<Vec<u8>> {
-        let bytes = self.rows.encode(batch)?;
+        let bytes = if self.is_for_spreadsheet {
+            let mark = if take(&mut self.is_at_start) { spreadsheet::BYTE_ORDER_MARK } else { "" };
+            [mark.as_bytes(), &self.rows.encode(&spreadsheet::as_text(batch)?)?].concat()
+        } else {
+            self.has_formula = self.has_formula
+                || matches!(self.rows, Rows::Csv(_)) && spreadsheet::has_formula(batch);
+            self.rows.encode(batch)?
+        };
         let Some(compressor) = &mut self.compressor else { return Ok(bytes) };
         compressor.write_all(&bytes).await?;
         Ok(take(compressor.output()))

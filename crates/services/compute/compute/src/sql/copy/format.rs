@@ -34,6 +34,8 @@ impl Kind {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::sql) struct Format {
     kind: Kind,
+    /// Whether text must stay text in a spreadsheet.
+    pub(super) is_for_spreadsheet: bool,
     options: BTreeMap<String, String>,
 }
 
@@ -51,7 +53,7 @@ impl Format {
             Some(codec) if codec.eq_ignore_ascii_case("gzip") => codec.push_str("(6)"),
             _ => {}
         }
-        let format = Self { kind, options };
+        let format = Self { kind, is_for_spreadsheet: false, options };
         format.table_options(&ConfigOptions::new())?;
         let level_max = if format.compression() == Some(Compression::Xz) {
             XZ_LEVEL_MAX

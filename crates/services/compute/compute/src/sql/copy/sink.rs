@@ -38,6 +38,7 @@ pub(super) struct Part {
     pub(super) directory: String,
     pub(super) rows: u64,
     pub(super) bytes: u64,
+    pub(super) has_formula: bool,
 }
 
 /// A part that is being written.
@@ -51,8 +52,9 @@ impl Sink {
     /// The schema of the rows that describe parts.
     pub(in crate::sql) fn schema() -> SchemaRef {
         let texts = ["url", "directory"].map(|name| Field::new(name, DataType::Utf8, false));
-        let numbers = ["rows", "bytes"].map(|name| Field::new(name, DataType::UInt64, false));
-        Arc::new(Schema::new([texts, numbers].concat()))
+        let numbers =
+            ["rows", "bytes", "has_formula"].map(|name| Field::new(name, DataType::UInt64, false));
+        Arc::new(Schema::new([&texts[..], &numbers].concat()))
     }
 
     /// Refuses columns and options that the format cannot take, before any task runs.
@@ -115,8 +117,11 @@ impl Sink {
             Arc::new(schema.project(&self.file_columns).expect("the columns are the schema's"));
         let (encoder, writer) =
             (Encoder::new(&self.format, &schema, settings)?, storage.create(&url).await?);
-        let mut open =
-            OpenPart { part: Part { url, directory, rows: 0, bytes: 0 }, encoder, writer };
+        let mut open = OpenPart {
+            part: Part { url, directory, rows: 0, bytes: 0, has_formula: false },
+            encoder,
+            writer,
+        };
         // A CSV file without rows has a header, too.
         open.write(&RecordBatch::new_empty(schema)).await?;
         Ok(open)
@@ -146,6 +151,7 @@ impl OpenPart {
     }
 
     pub(super) async fn commit(mut self) -> Result<Part, Error> {
+        self.part.has_formula = self.encoder.has_formula;
         let bytes = self.encoder.finish().await?;
         self.part.bytes += bytes.len() as u64;
         self.writer.write(bytes.into()).await?;
@@ -166,6 +172,7 @@ impl Part {
             texts(|it| &it.directory),
             numbers(|it| it.rows),
             numbers(|it| it.bytes),
+            numbers(|it| it.has_formula.into()),
         ];
         Ok(RecordBatch::try_new(Sink::schema(), columns)?)
     }
@@ -176,7 +183,13 @@ impl Part {
                 |column: usize| batch.column(column).as_string::<i32>().value(row).to_owned();
             let number =
                 |column: usize| batch.column(column).as_primitive::<UInt64Type>().value(row);
-            Self { url: text(0), directory: text(1), rows: number(2), bytes: number(3) }
+            Self {
+                url: text(0),
+                directory: text(1),
+                rows: number(2),
+                bytes: number(3),
+                has_formula: number(4) != 0,
+            }
         })
     }
 }

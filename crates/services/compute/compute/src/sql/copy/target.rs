@@ -48,7 +48,10 @@ impl Target {
                 .entry("format.compression".to_owned())
                 .or_insert_with(|| compression_name(compression).to_owned());
         }
-        let format = Format::new(kind, options)?;
+        let is_for_spreadsheet =
+            kind == Kind::Csv && take_flag(&mut options, "format.spreadsheet")? == Some(true);
+        let mut format = Format::new(kind, options)?;
+        format.is_for_spreadsheet = is_for_spreadsheet;
         if (is_file || compression.is_some()) && format.compression() != compression {
             let extension = format.extension();
             return Err(Error::invalid(format!(

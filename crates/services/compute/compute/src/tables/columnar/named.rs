@@ -23,11 +23,13 @@ use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use object_store::ObjectStore;
 
+use super::footer::with_corrected_footers;
+use super::spelling::AnyCase;
 use crate::error::Error;
 use crate::storage::InputFile;
 
-/// Wraps the file readers in the plan of a task.
-pub(crate) fn name_files_in_errors(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+/// Wraps the file readers in the plan of a task. An encoded plan cannot carry the wrappers.
+pub(crate) fn adapt_readers(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let wrapped = plan.transform_up(|node| {
         let Some(scan) = node.downcast_ref::<DataSourceExec>() else {
             return Ok(Transformed::no(node));
@@ -35,7 +37,8 @@ pub(crate) fn name_files_in_errors(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<d
         let Some(mut config) = scan.data_source().downcast_ref::<FileScanConfig>().cloned() else {
             return Ok(Transformed::no(node));
         };
-        config.file_source = Arc::new(NamingSource(config.file_source));
+        config.file_source = Arc::new(NamingSource(with_corrected_footers(config.file_source)));
+        config.expr_adapter_factory = Some(Arc::new(AnyCase));
         Ok(Transformed::yes(Arc::new(scan.clone().with_data_source(Arc::new(config)))))
     });
     wrapped.data()
@@ -63,10 +66,20 @@ pub(super) fn outcome<T>(url: &str, caught: thread::Result<Result<T>>) -> Result
 }
 
 /// The reader also evaluates expressions of the query, which can fail on an intact file.
-fn expression_error(error: &DataFusionError) -> Option<&ArrowError> {
-    use ArrowError::{ArithmeticOverflow, CastError, DivideByZero};
-    let DataFusionError::ArrowError(cause, _) = error.find_root() else { return None };
-    matches!(**cause, ArithmeticOverflow(_) | CastError(_) | DivideByZero).then_some(cause)
+fn expression_error(error: &DataFusionError) -> Option<&dyn fmt::Display> {
+    use ArrowError::{ArithmeticOverflow, CastError, ComputeError, DivideByZero};
+    match error.find_root() {
+        DataFusionError::ArrowError(cause, _)
+            if matches!(
+                **cause,
+                ArithmeticOverflow(_) | CastError(_) | ComputeError(_) | DivideByZero
+            ) =>
+        {
+            Some(cause)
+        }
+        DataFusionError::Execution(cause) => Some(cause),
+        _ => None,
+    }
 }
 
 struct NamingSource(Arc<dyn FileSource>);

@@ -1,0 +1,54 @@
+//! Rewords the errors in which DataFusion shows its own structures, so that they name the construct of the query.
+
+/// How DataFusion begins its error for an expression that its optimizer could not replace.
+const UNPLANNED: &str = "does not support logical expression ";
+
+/// Such expressions, and what users call them.
+const CONSTRUCTS: [(&str, &str); 8] = [
+    (
+        "InSubquery",
+        "IN (SELECT ...) outside of WHERE, or with this use of the outer query's columns,",
+    ),
+    (
+        "Exists",
+        "EXISTS, ANY or ALL outside of WHERE, or with this use of the outer query's columns,",
+    ),
+    ("SetComparison", "ANY or ALL with a subquery in this place"),
+    (
+        "ScalarSubquery",
+        "a subquery for a value in this place, or one that is tied to the outer query by more than = or has a LIMIT,",
+    ),
+    ("OuterReferenceColumn", "this use of the outer query's columns in a subquery or LATERAL join"),
+    ("WindowFunction", "a window function in this place"),
+    ("AggregateFunction", "an aggregate in this place"),
+    ("Unnest", "unnest() in this place"),
+];
+
+pub(super) fn reworded(text: &str) -> String {
+    let text = text.rsplit("\ncaused by\n").next().unwrap_or(text);
+    let word_after = |start: &str| {
+        text.split_once(start)?.1.split(|it: char| !it.is_alphanumeric() && it != '_').next()
+    };
+    if let Some(name) = word_after(UNPLANNED) {
+        let construct = CONSTRUCTS.iter().find(|it| it.0 == name).map_or(name, |it| it.1);
+        format!("{construct} is not supported: compute it in a subquery in FROM, and join that")
+    } else if let Some(name) = word_after("Unsupported ast node in sqltorel: ")
+        .or_else(|| word_after("Unsupported ast node "))
+    {
+        format!("{} is not supported", name.to_uppercase())
+    } else if let Some(name) = word_after("`retract_batch` is not implemented: ") {
+        format!(
+            "{name}() over a moving frame is not supported: begin the frame with UNBOUNDED PRECEDING"
+        )
+    } else if text.contains("Unsupported LIMIT expression")
+        || text.contains("Unsupported OFFSET expression")
+    {
+        "LIMIT and OFFSET are not supported with anything but constants".to_owned()
+    } else if let Some(at) = text.find("No function matches") {
+        text[at..].to_owned()
+    } else if let Some((_, quoted)) = text.split_once("SQL error: ParserError(\"") {
+        format!("SQL error: {}", quoted.strip_suffix("\")").unwrap_or(quoted).replace("\\\"", "\""))
+    } else {
+        text.to_owned()
+    }
+}

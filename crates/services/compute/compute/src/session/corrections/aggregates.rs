@@ -1,0 +1,88 @@
+//! DataFusion's sums wrap around, and its minimum and maximum of groups miss NaN and infinity. This aggregates encoded values, for
+//! which it is right, and decodes the result.
+
+use std::mem::take;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::error::Result;
+use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition};
+
+use super::rewriter::Rewriter;
+use crate::error::Error;
+use crate::session::functions::{Function, sliding};
+
+/// The most digits of a decimal of 128 and of 256 bits with which a sum of 10^13 rows fits into these bits.
+const SUMMED_DIGITS_MAX: (u8, u8) = (25, 63);
+
+impl Rewriter<'_> {
+    pub(super) fn correct_aggregates(&self, mut node: LogicalPlan) -> Result<LogicalPlan> {
+        let expressions = match &mut node {
+            LogicalPlan::Aggregate(aggregate) => &mut aggregate.aggr_expr,
+            LogicalPlan::Window(window) => &mut window.window_expr,
+            _ => return Ok(node),
+        };
+        let mut calls = Vec::new();
+        for expression in expressions {
+            let (name, result) = (expression.schema_name().to_string(), self.type_of(expression));
+            let mut call = take(expression).unalias();
+            calls.push(match self.encode_argument(&mut call)? {
+                true => Some((Function::Decode, result)),
+                false if result.is_decimal() => Some((Function::CheckPrecision, result)),
+                false => result.is_floating().then_some((Function::UnifyNans, result)),
+            });
+            *expression = call.alias_if_changed(name)?;
+        }
+        self.calls_above(calls, node.recompute_schema()?)
+    }
+
+    /// Returns whether the result must be decoded.
+    fn encode_argument(&self, call: &mut Expr) -> Result<bool> {
+        let (name, arguments) = match call {
+            Expr::Alias(alias) => return self.encode_argument(&mut alias.expr),
+            Expr::AggregateFunction(call) => (call.func.name(), &mut call.params.args),
+            Expr::WindowFunction(call) => {
+                let is_of_floats =
+                    matches!(&call.params.args[..], [it] if self.type_of(it) == DataType::Float64);
+                if is_of_floats
+                    && !call.params.distinct
+                    && !call.params.window_frame.is_ever_expanding()
+                    && let Some(own) = sliding(call.fun.name())
+                {
+                    call.fun = WindowFunctionDefinition::AggregateUDF(own);
+                }
+                (call.fun.name(), &mut call.params.args)
+            }
+            _ => return Ok(false),
+        };
+        let [argument] = &mut arguments[..] else { return Ok(false) };
+        let refuse = |what: &str, advice: &str| {
+            Err(Error::invalid(format!("{name}() of {what} is not supported: {advice}")).into())
+        };
+        let encoded = match (name, self.type_of(argument)) {
+            _ if Function::of(argument) == Some(Function::Encode) => return Ok(false),
+            ("sum", DataType::Int64 | DataType::UInt64)
+            | ("sum" | "avg", DataType::Duration(_)) => {
+                DataType::Decimal128(SUMMED_DIGITS_MAX.0, 0)
+            }
+            ("sum", DataType::Decimal32(_, scale) | DataType::Decimal64(_, scale)) => {
+                DataType::Decimal128(SUMMED_DIGITS_MAX.0, scale)
+            }
+            ("sum", DataType::Decimal128(digits, scale)) if digits > SUMMED_DIGITS_MAX.0 => {
+                DataType::Decimal256(SUMMED_DIGITS_MAX.1, scale)
+            }
+            ("sum" | "avg", DataType::Decimal256(digits, scale))
+                if digits > SUMMED_DIGITS_MAX.1 =>
+            {
+                DataType::Decimal256(SUMMED_DIGITS_MAX.1, scale)
+            }
+            ("sum", DataType::Interval(_)) => DataType::Decimal256(76, 0),
+            ("min" | "max", float) if float.is_floating() => DataType::Int64,
+            ("min" | "max", DataType::Interval(_)) => {
+                return refuse("intervals", "use extract(epoch FROM ...)");
+            }
+            _ => return Ok(false),
+        };
+        *argument = self.call(Function::Encode, [take(argument)], &encoded)?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,264 @@
+//! Chooses the type in which values are compared or combined, where DataFusion's choice changes them.
+//!
+//! DataFusion takes nanoseconds for a date and a timestamp, which end in 2262, and drops the zone. It rounds floats to decimals,
+//! and integers to `REAL`. It compares intervals field by field, so 25 hours are less than a day.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
+use datafusion::common::ScalarValue;
+use datafusion::common::tree_node::TreeNode;
+use datafusion::error::Result;
+use datafusion::logical_expr::binary::type_union_coercion;
+use datafusion::logical_expr::expr::{InSubquery, SetComparison, Sort};
+use datafusion::logical_expr::{
+    BinaryExpr, Expr, LogicalPlan, LogicalPlanBuilder, Operator, Projection, Union, cast, lit,
+};
+
+use super::rewriter::Rewriter;
+use crate::session::functions::Function;
+use crate::time::{is_instant, is_point, is_span, unit_of};
+
+/// The length of an interval in nanoseconds.
+const LENGTH: DataType = DataType::Decimal128(38, 0);
+
+/// `None` if DataFusion's choice is right.
+pub(crate) fn common_type(types: &[DataType]) -> Option<DataType> {
+    let typed = || types.iter().filter(|it| !it.is_null() && !it.is_string());
+    if types.iter().all(|it| *it == types[0]) {
+        None
+    } else if typed().all(is_point) && typed().any(|it| matches!(it, DataType::Timestamp(..))) {
+        Some(timestamp_for(types))
+    } else {
+        let is_mixed = typed().any(DataType::is_floating) && !typed().all(DataType::is_floating);
+        (is_mixed && typed().all(DataType::is_numeric)).then_some(DataType::Float64)
+    }
+}
+
+/// The timestamp that holds the values of all these types.
+pub(super) fn timestamp_for(types: &[DataType]) -> DataType {
+    let unit = if types.iter().any(has_nanoseconds) {
+        TimeUnit::Nanosecond
+    } else {
+        TimeUnit::Microsecond
+    };
+    match types.iter().find(|it| is_instant(it)) {
+        Some(DataType::Timestamp(_, label)) => DataType::Timestamp(unit, label.clone()),
+        _ => DataType::Timestamp(unit, None),
+    }
+}
+
+fn has_nanoseconds(data_type: &DataType) -> bool {
+    is_point(data_type) && unit_of(data_type) == 1
+}
+
+pub(super) fn is_comparison(operator: Operator) -> bool {
+    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
+    matches!(operator, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
+}
+
+impl Rewriter<'_> {
+    pub(super) fn unify_operands(&self, mut expression: Expr) -> Result<Expr> {
+        match &mut expression {
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_comparison(*op) => {
+                self.compare(vec![left, right])?
+            }
+            Expr::Between(between) => {
+                self.compare(vec![&mut between.expr, &mut between.low, &mut between.high])?
+            }
+            Expr::InList(list) => {
+                self.compare([&mut *list.expr].into_iter().chain(&mut list.list).collect())?;
+                [&mut *list.expr]
+                    .into_iter()
+                    .chain(&mut list.list)
+                    .try_for_each(|it| self.as_key(it))?;
+            }
+            Expr::Case(case) => {
+                let (conditions, results): (Vec<_>, Vec<_>) = case
+                    .when_then_expr
+                    .iter_mut()
+                    .map(|(when, then)| (&mut **when, &mut **then))
+                    .unzip();
+                if let Some(subject) = &mut case.expr {
+                    self.compare([&mut **subject].into_iter().chain(conditions).collect())?;
+                }
+                self.combine(results.into_iter().chain(case.else_expr.as_deref_mut()).collect())?;
+            }
+            Expr::ScalarFunction(call)
+                if ["coalesce", "greatest", "least", "make_array", "nullif", "nvl"]
+                    .contains(&call.name()) =>
+            {
+                self.combine(call.args.iter_mut().collect())?;
+            }
+            Expr::InSubquery(InSubquery { expr, subquery, .. })
+            | Expr::SetComparison(SetComparison { expr, subquery, .. }) => {
+                let types: Vec<_> =
+                    types_of(&subquery.subquery).chain([self.type_of(expr)]).collect();
+                if let (Some(common), 2) = (common_type(&types), types.len()) {
+                    **expr = self.cast(take(expr), &common)?;
+                    subquery.subquery = with_types(subquery.subquery.clone(), &[common])?;
+                }
+            }
+            Expr::WindowFunction(call) => {
+                call.params.partition_by.iter_mut().try_for_each(|it| self.as_key(it))?;
+                self.order(&mut call.params.order_by)?;
+            }
+            Expr::AggregateFunction(call)
+                if call.params.distinct && call.func.name() == "count" =>
+            {
+                call.params.args.iter_mut().try_for_each(|it| self.as_key(it))?;
+            }
+            _ => {}
+        }
+        Ok(expression)
+    }
+
+    pub(super) fn unify_inputs(&self, mut node: LogicalPlan) -> Result<LogicalPlan> {
+        match &mut node {
+            LogicalPlan::Join(join) => {
+                for (left, right) in &mut join.on {
+                    // Both sides of a set operation may have the same names.
+                    let type_in = |side: &LogicalPlan, key: &Expr| {
+                        datafusion::logical_expr::ExprSchemable::get_type(key, side.schema())
+                    };
+                    if let Some(common) =
+                        common_type(&[type_in(&join.left, left)?, type_in(&join.right, right)?])
+                    {
+                        (*left, *right) =
+                            (cast(take(left), common.clone()), cast(take(right), common));
+                    }
+                }
+            }
+            LogicalPlan::Sort(sort) => self.order(&mut sort.expr)?,
+            LogicalPlan::Values(values) => {
+                let is_stale = |row: &Vec<Expr>| {
+                    row.iter()
+                        .zip(values.schema.fields())
+                        .any(|(it, field)| self.type_of(it) != *field.data_type())
+                };
+                if values.values.iter().any(is_stale) {
+                    return LogicalPlanBuilder::values(take(&mut values.values))?.build();
+                }
+            }
+            LogicalPlan::Union(union) => {
+                let wider = |pair: (DataType, DataType)| {
+                    common_type(&[pair.0.clone(), pair.1.clone()])
+                        .or_else(|| type_union_coercion(&pair.0, &pair.1))
+                };
+                let first = types_of(&union.inputs[0]).collect();
+                let types = union.inputs.iter().try_fold(first, |types: Vec<_>, it| {
+                    types.into_iter().zip(types_of(it)).map(wider).collect()
+                });
+                if let Some(types) = types {
+                    let inputs =
+                        take(&mut union.inputs).into_iter().map(|it| with_types(it, &types));
+                    *union = Union::try_new_with_loose_types(inputs.collect::<Result<_>>()?)?;
+                }
+            }
+            _ => {}
+        }
+        Ok(node)
+    }
+
+    fn order(&self, keys: &mut [Sort]) -> Result<()> {
+        keys.iter_mut().try_for_each(|it| self.as_key(&mut it.expr))
+    }
+
+    /// Gives equal values the same bytes.
+    fn as_key(&self, key: &mut Expr) -> Result<()> {
+        match self.type_of(key) {
+            DataType::Interval(_) => *key = self.call(Function::Convert, [take(key)], &LENGTH)?,
+            float if float.is_floating() => {
+                *key = self.call(Function::UnifyZeros, [take(key)], &float)?
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Prepares the comparison of the first operand with each of the others.
+    fn compare(&self, operands: Vec<&mut Expr>) -> Result<()> {
+        let types: Vec<_> = operands.iter().map(|it| self.type_of(it)).collect();
+        // Two values that are both clamped would be equal.
+        let may_clamp = types.len() == 2 || has_nanoseconds(&types[0]);
+        let (function, common) = match common_type(&types) {
+            Some(common) if has_nanoseconds(&common) && may_clamp => (Function::Clamp, common),
+            _ if types.iter().any(is_span)
+                && types.iter().all(|it| is_span(it) || it.is_string() || it.is_null()) =>
+            {
+                (Function::Convert, LENGTH)
+            }
+            _ => return self.combine(operands),
+        };
+        for (operand, found) in operands.into_iter().zip(&types).filter(|it| *it.1 != common) {
+            if common == LENGTH && !is_span(found) {
+                *operand = cast(take(operand), DataType::Interval(IntervalUnit::MonthDayNano));
+            }
+            *operand = self.call(function, [take(operand)], &common)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn combine(&self, mut operands: Vec<&mut Expr>) -> Result<()> {
+        if operands.iter().any(|it| self.type_of(it).is_decimal()) {
+            for operand in &mut operands {
+                if let Some(exact) = as_decimal(operand) {
+                    **operand = exact;
+                }
+            }
+            // DataFusion rounds 0.06 - 0.01 to 15 places, which gives the 0.05 that the user means.
+            if operands
+                .iter()
+                .all(|it| !self.type_of(it).is_floating() || is_arithmetic_of_literals(it))
+            {
+                return Ok(());
+            }
+        }
+        if let Some(common) =
+            common_type(&Vec::from_iter(operands.iter().map(|it| self.type_of(it))))
+        {
+            for operand in operands {
+                *operand = self.cast(take(operand), &common)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A literal such as `19.99` or `'19.99'` with exactly its digits.
+fn as_decimal(literal: &Expr) -> Option<Expr> {
+    let text = match literal.as_literal()? {
+        ScalarValue::Float64(value) => (*value)?.to_string(),
+        other => other.try_as_str()??.to_owned(),
+    };
+    let scale = text.split_once('.').map_or(0, |it| it.1.len());
+    let digits = Some(text.matches(|it: char| it.is_ascii_digit()).count())
+        .filter(|it| *it <= 38 && scale <= 18)?;
+    Some(lit(ScalarValue::Decimal128(
+        Some(text.replacen('.', "", 1).parse().ok()?),
+        digits as u8,
+        scale as i8,
+    )))
+}
+
+fn is_arithmetic_of_literals(expression: &Expr) -> bool {
+    let has_other =
+        expression.exists(|it| Ok(!matches!(it, Expr::Literal(..) | Expr::BinaryExpr(_))));
+    matches!((expression, has_other), (Expr::BinaryExpr(_), Ok(false)))
+}
+
+fn types_of(plan: &LogicalPlan) -> impl Iterator<Item = DataType> {
+    plan.schema().fields().iter().map(|it| it.data_type().clone())
+}
+
+fn with_types(plan: Arc<LogicalPlan>, types: &[DataType]) -> Result<Arc<LogicalPlan>> {
+    if types_of(&plan).eq(types.iter().cloned()) {
+        return Ok(plan);
+    }
+    let columns = plan.schema().columns().into_iter().zip(types);
+    let columns = columns.map(|(column, to)| {
+        cast(Expr::Column(column.clone()), to.clone()).alias_qualified(column.relation, column.name)
+    });
+    Ok(Arc::new(LogicalPlan::Projection(Projection::try_new(columns.collect(), plan)?)))
+}

@@ -1,0 +1,54 @@
+//! DataFusion does not sort the input of a window by keys that it knows to be constant. That knowledge ends with the stage, and
+//! the window then refuses its input. This sorts by those keys too, which changes no order.
+
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::error::Result;
+use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+
+#[derive(Debug)]
+pub(super) struct SortByConstantKeys;
+
+impl PhysicalOptimizerRule for SortByConstantKeys {
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        _: &ConfigOptions,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let corrected = plan.transform_up(|node| match sorted_input(&*node) {
+            Some(input) => node.map_children(|_| Ok(Transformed::yes(input.clone()))),
+            None => Ok(Transformed::no(node)),
+        });
+        corrected.data()
+    }
+
+    fn name(&self) -> &'static str {
+        "sort_by_constant_keys"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+fn sorted_input(node: &dyn ExecutionPlan) -> Option<Arc<dyn ExecutionPlan>> {
+    let bounded =
+        node.downcast_ref::<BoundedWindowAggExec>().map(|it| (it.window_expr(), it.input()));
+    let (calls, input) = bounded.or_else(|| {
+        node.downcast_ref::<WindowAggExec>().map(|it| (it.window_expr(), it.input()))
+    })?;
+    let constant = calls
+        .first()?
+        .partition_by()
+        .iter()
+        .filter(|it| input.equivalence_properties().is_expr_constant(it).is_some());
+    let mut order = LexOrdering::new(constant.cloned().map(PhysicalSortExpr::new_default))?;
+    order.extend(input.output_ordering().into_iter().flatten().cloned());
+    Some(Arc::new(SortExec::new(order, input.clone()).with_preserve_partitioning(true)))
+}

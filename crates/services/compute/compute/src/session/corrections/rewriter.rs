@@ -1,0 +1,77 @@
+//! Rewrites the expressions of one node of a plan, and keeps the names of its columns.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::DFSchema;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
+
+use crate::session::functions::Function;
+use crate::time::Zone;
+
+pub(super) struct Rewriter<'a> {
+    /// The columns of the node's inputs.
+    schema: DFSchema,
+    zone: &'a Zone,
+}
+
+impl<'a> Rewriter<'a> {
+    pub(super) fn of(node: &LogicalPlan, zone: &'a Zone) -> Self {
+        Self { schema: merge_schema(&node.inputs()), zone }
+    }
+
+    /// Applies `change` to each expression, the innermost first.
+    pub(super) fn rewrite(
+        &self,
+        node: LogicalPlan,
+        change: fn(&Self, Expr) -> Result<Expr>,
+    ) -> Result<LogicalPlan> {
+        let names = NamePreserver::new(&node);
+        let changed =
+            |expression: Expr| expression.transform_up(|it| change(self, it).map(Transformed::yes));
+        let named = |expression: Expr| {
+            let name = names.save(&expression);
+            Ok(changed(expression)?.update_data(|it| name.restore(it)))
+        };
+        let has_names = matches!(
+            node,
+            LogicalPlan::Projection(_)
+                | LogicalPlan::Aggregate(_)
+                | LogicalPlan::Window(_)
+                | LogicalPlan::Distinct(_)
+        );
+        let rewritten = node.map_expressions(|expression| match expression {
+            Expr::GroupingSet(_) => expression.map_children(named),
+            _ if has_names => named(expression),
+            _ => changed(expression),
+        });
+        Ok(rewritten?.data)
+    }
+
+    /// The type of an expression's values. It is `Null` for an invalid one, which DataFusion reports later.
+    pub(super) fn type_of(&self, expression: &Expr) -> DataType {
+        match expression.get_type(&self.schema) {
+            Ok(DataType::Dictionary(_, values)) => *values,
+            found => found.unwrap_or(DataType::Null),
+        }
+    }
+
+    pub(super) fn cast(&self, expression: Expr, to: &DataType) -> Result<Expr> {
+        expression.cast_to(to, &self.schema)
+    }
+
+    pub(super) fn call<const N: usize>(
+        &self,
+        function: Function,
+        arguments: [Expr; N],
+        result: &DataType,
+    ) -> Result<Expr> {
+        let plain = arguments.into_iter().map(|it| match it.get_type(&self.schema) {
+            Ok(DataType::Dictionary(_, values)) => datafusion::logical_expr::cast(it, *values),
+            _ => it,
+        });
+        function.call(plain, self.zone, result)
+    }
+}

@@ -1,0 +1,220 @@
+//! Replaces DataFusion's operators and functions of times, which ignore the session's zone and compute in nanoseconds.
+
+use std::mem::take;
+
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, TimeUnit};
+use datafusion::common::{DFSchema, ScalarValue, plan_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, TypePlanner};
+use datafusion::logical_expr::{
+    BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs,
+    ScalarUDFImpl, Signature, Volatility, cast, lit,
+};
+use datafusion::sql::sqlparser::ast::{self, BinaryOperator, TimezoneInfo};
+
+use super::common_type::timestamp_for;
+use super::rewriter::Rewriter;
+use crate::error::Error;
+use crate::session::functions::Function;
+use crate::time::{self, Zone, instant_type, is_instant, is_point, is_span};
+
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+
+/// The name of the field in a cast to a `TIMESTAMP` without a precision.
+const PLAIN_TIMESTAMP: &str = "timestamp";
+
+/// Gives `TIMESTAMP` microseconds, and plans the products of intervals and numbers.
+#[derive(Debug)]
+pub(super) struct Planner;
+
+impl TypePlanner for Planner {
+    fn plan_type_field(&self, written: &ast::DataType) -> Result<Option<FieldRef>> {
+        let ast::DataType::Timestamp(precision, zone) = written else { return Ok(None) };
+        let (name, unit) = match precision {
+            None => (PLAIN_TIMESTAMP, TimeUnit::Microsecond),
+            Some(0) => ("", TimeUnit::Second),
+            Some(3) => ("", TimeUnit::Millisecond),
+            Some(6) => ("", TimeUnit::Microsecond),
+            Some(9) => ("", TimeUnit::Nanosecond),
+            Some(_) => return Ok(None),
+        };
+        let has_zone = matches!(zone, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone);
+        Ok(Some(
+            Field::new(
+                name,
+                if has_zone { instant_type(unit) } else { DataType::Timestamp(unit, None) },
+                true,
+            )
+            .into(),
+        ))
+    }
+}
+
+impl ExprPlanner for Planner {
+    fn plan_binary_op(
+        &self,
+        raw: RawBinaryExpr,
+        schema: &DFSchema,
+    ) -> Result<PlannerResult<RawBinaryExpr>> {
+        let scales = |span: &Expr, by: &Expr| {
+            span.get_type(schema).is_ok_and(|it| is_span(&it))
+                && by.get_type(schema).is_ok_and(|it| it.is_numeric())
+        };
+        let arguments = match raw.op {
+            BinaryOperator::Multiply if scales(&raw.left, &raw.right) => {
+                [raw.left, raw.right, lit(1)]
+            }
+            BinaryOperator::Multiply if scales(&raw.right, &raw.left) => {
+                [raw.right, raw.left, lit(1)]
+            }
+            BinaryOperator::Divide if scales(&raw.left, &raw.right) => {
+                [raw.left, lit(1), raw.right]
+            }
+            _ => return Ok(PlannerResult::Original(raw)),
+        };
+        Function::ScaleInterval.call(arguments, &Zone::UTC, &INTERVAL).map(PlannerResult::Planned)
+    }
+}
+
+/// `timezone(zone, time)`, which stands for `time AT TIME ZONE zone` until the session's zone is known.
+#[derive(PartialEq, Eq, Hash, Debug)]
+pub(super) struct AtZone(Signature);
+
+impl AtZone {
+    pub(super) fn new() -> Self {
+        Self(Signature::any(2, Volatility::Immutable))
+    }
+}
+
+impl ScalarUDFImpl for AtZone {
+    fn name(&self) -> &'static str {
+        "timezone"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.0
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(with_zone(&types[1], matches!(types[1], DataType::Timestamp(_, None))))
+    }
+
+    fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        plan_err!("AT TIME ZONE takes a timestamp and the name of a zone")
+    }
+}
+
+/// The instant or the local time that holds the values of a type.
+fn with_zone(data_type: &DataType, has_zone: bool) -> DataType {
+    let unit =
+        if time::unit_of(data_type) == 1 { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
+    if has_zone { instant_type(unit) } else { DataType::Timestamp(unit, None) }
+}
+
+fn text_of(expression: &Expr) -> Option<&str> {
+    expression.as_literal()?.try_as_str()?
+}
+
+impl Rewriter<'_> {
+    pub(super) fn correct_time(&self, expression: Expr) -> Result<Expr> {
+        match expression {
+            Expr::BinaryExpr(sum @ BinaryExpr { op: Operator::Plus | Operator::Minus, .. }) => {
+                self.sum_of_times(sum)
+            }
+            Expr::ScalarFunction(mut call) => {
+                Ok(self.function_of_time(&mut call)?.unwrap_or(Expr::ScalarFunction(call)))
+            }
+            Expr::Cast(Cast { expr, field }) if field.name() == PLAIN_TIMESTAMP => {
+                match (text_of(&expr).map(time::parse), field.data_type()) {
+                    (Some(Ok((time, _))), DataType::Timestamp(_, label)) if time % 1000 != 0 => {
+                        Ok(cast(*expr, DataType::Timestamp(TimeUnit::Nanosecond, label.clone())))
+                    }
+                    (_, to) if self.type_of(&expr).is_numeric() => {
+                        self.call(Function::Convert, [*expr], to)
+                    }
+                    (_, to) => Ok(cast(*expr, to.clone())),
+                }
+            }
+            other => Ok(other),
+        }
+    }
+
+    fn sum_of_times(&self, BinaryExpr { mut left, op, mut right }: BinaryExpr) -> Result<Expr> {
+        if op == Operator::Plus && is_point(&self.type_of(&right)) {
+            std::mem::swap(&mut left, &mut right);
+        }
+        let (point, step) = (self.type_of(&left), self.type_of(&right));
+        let is_date = matches!(point, DataType::Date32 | DataType::Date64);
+        let is_whole_days = step.is_integer()
+            || matches!(right.as_literal(), Some(ScalarValue::IntervalMonthDayNano(Some(it))) if it.nanoseconds == 0);
+        let function =
+            if op == Operator::Plus { Function::AddTime } else { Function::SubtractTime };
+        if is_date && is_whole_days {
+            return self.call(function, [*left, *right], &point);
+        }
+        if is_point(&point) && step.is_temporal() && !is_point(&step) {
+            return self.call(function, [*left, *right], &timestamp_for(&[point]));
+        }
+        if is_point(&point) {
+            self.combine(vec![&mut left, &mut right])?;
+        }
+        Ok(Expr::BinaryExpr(BinaryExpr { left, op, right }))
+    }
+
+    /// Returns what replaces a call, or only changes its arguments.
+    fn function_of_time(&self, call: &mut ScalarFunction) -> Result<Option<Expr>> {
+        let is_time = |it: &Expr| is_point(&self.type_of(it)) || self.type_of(it).is_string();
+        let zoned = |it: &mut Expr, has_zone| {
+            let to = with_zone(&self.type_of(it), has_zone);
+            self.cast(take(it), &to)
+        };
+        let instant = instant_type(TimeUnit::Microsecond);
+        let replaced = match (call.func.name(), &mut call.args[..]) {
+            // Without a zone in the session, DataFusion's has no label, and is in UTC.
+            ("now", []) => self.call(Function::Convert, [Expr::ScalarFunction(call.clone())], &instant),
+            ("to_timestamp", [seconds]) if self.type_of(seconds).is_numeric() => self.call(Function::Convert, [take(seconds)], &instant),
+            ("timezone", [zone, time]) if is_time(time) => {
+                let is_local = matches!(self.type_of(time), DataType::Timestamp(_, None));
+                let result = with_zone(&self.type_of(time), is_local);
+                self.call(Function::AtZone, [take(zone), zoned(time, !is_local)?], &result)
+            }
+            ("date_trunc", [unit, time]) if is_time(time) => {
+                let result = timestamp_for(&[self.type_of(time)]);
+                self.call(Function::Truncate, [take(unit), self.cast(take(time), &result)?], &result)
+            }
+            ("date_bin", [stride, time, origin @ ..]) if is_time(time) => {
+                let result = timestamp_for(&[self.type_of(time)]);
+                let origin = origin.first_mut().map_or(Ok(lit(0)), |it| zoned(it, is_instant(&result)))?;
+                self.call(Function::Bin, [self.cast(take(stride), &INTERVAL)?, self.cast(take(time), &result)?, origin], &result)
+            }
+            ("date_part", [part, time]) => {
+                let is_epoch = text_of(part).is_some_and(|it| it.trim_matches(['\'', '"']).eq_ignore_ascii_case("epoch"));
+                match self.type_of(time) {
+                    found if is_epoch && found.is_temporal() => return self.call(Function::Epoch, [take(time)], &DataType::Float64).map(Some),
+                    DataType::Duration(_) => *time = cast(take(time), INTERVAL),
+                    DataType::Timestamp(_, Some(_)) => *time = zoned(time, false)?,
+                    _ => {}
+                }
+                return Ok(None);
+            }
+            ("to_char", [time, pattern]) if is_time(time) || matches!(self.type_of(time), DataType::Time32(_) | DataType::Time64(_)) => {
+                let time = if self.type_of(time).is_string() { zoned(time, false)? } else { take(time) };
+                self.call(Function::Format, [time, take(pattern)], &DataType::Utf8)
+            }
+            ("to_char", [_, pattern]) if !matches!(text_of(pattern), Some("pretty" | "ISO8601")) => {
+                Err(Error::invalid("to_char() of an interval or a number is not supported: use extract(), round() or a cast").into())
+            }
+            ("to_date", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Date32),
+            ("to_time", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Time64(TimeUnit::Nanosecond)),
+            ("to_local_time", [time]) if is_instant(&self.type_of(time)) => zoned(time, false),
+            (name @ ("to_date" | "to_timestamp"), [text, pattern]) => {
+                let Some(pattern) = text_of(pattern).filter(|it| !it.contains('%')) else { return Ok(None) };
+                let result = if name == "to_date" { DataType::Date32 } else { instant };
+                self.call(Function::Parse, [take(text), lit(time::to_strftime(pattern)?)], &result)
+            }
+            _ => return Ok(None),
+        };
+        replaced.map(Some)
+    }
+}

@@ -1,0 +1,151 @@
+//! Replaces the operators and casts that change values without an error.
+//!
+//! DataFusion's integers wrap around. Its optimizer turns `CAST(price AS INT) = 1` into `price = 1`. It orders a NaN with the sign
+//! bit, which is what processors compute, before all numbers.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::error::Result;
+use datafusion::logical_expr::{
+    BinaryExpr, Cast, Expr, LogicalPlan, Operator, Projection, TryCast,
+};
+
+use super::rewriter::Rewriter;
+use crate::session::functions::Function;
+use crate::time::{is_instant, is_point, is_span};
+
+impl Rewriter<'_> {
+    /// Before DataFusion chooses types: it would compute with an integer and a `REAL` in seven digits, and with short decimals in 9
+    /// or 18.
+    pub(super) fn widen_operands(&self, mut expression: Expr) -> Result<Expr> {
+        // Behind a cast, the digits would not decide the scale of the result.
+        if let Expr::ScalarFunction(call) = &mut expression
+            && let ("round", [_, Expr::Literal(digits, _)]) = (call.func.name(), &mut call.args[..])
+        {
+            *digits = digits.cast_to(&DataType::Int32)?;
+        }
+        if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expression
+            && op.is_numerical_operators()
+        {
+            let types = [self.type_of(left), self.type_of(right)];
+            for (operand, found) in [left, right].into_iter().zip(&types) {
+                let wider = match found {
+                    DataType::Float16 | DataType::Float32 if types[0] != types[1] => {
+                        DataType::Float64
+                    }
+                    DataType::Decimal32(digits, scale) | DataType::Decimal64(digits, scale) => {
+                        DataType::Decimal128(*digits, *scale)
+                    }
+                    _ => continue,
+                };
+                **operand = self.cast(std::mem::take(operand), &wider)?;
+            }
+        }
+        Ok(expression)
+    }
+
+    pub(super) fn correct_value(&self, expression: Expr) -> Result<Expr> {
+        let computes = match &expression {
+            Expr::BinaryExpr(binary) => binary.op.is_numerical_operators(),
+            Expr::Negative(_) | Expr::Cast(_) | Expr::TryCast(_) => true,
+            Expr::ScalarFunction(_) => Function::of(&expression).is_none(),
+            _ => false,
+        };
+        if !computes {
+            return Ok(expression);
+        }
+        let result = self.type_of(&expression);
+        let is_widest = matches!(result, DataType::Decimal128(38, _) | DataType::Decimal256(76, _));
+        let may_overflow = |operand: &Expr| {
+            (result.is_integer() || is_span(&result) || is_widest)
+                && !matches!(self.type_of(operand), DataType::Date32 | DataType::Date64)
+        };
+        match expression {
+            Expr::Cast(Cast { expr, field })
+                if needs_own_cast(&self.type_of(&expr), field.data_type()) =>
+            {
+                self.call(Function::Convert, [*expr], &result)
+            }
+            Expr::TryCast(TryCast { expr, .. })
+                if needs_own_cast(&self.type_of(&expr), &result) || result.is_numeric() =>
+            {
+                self.call(Function::TryConvert, [*expr], &result)
+            }
+            Expr::Cast(_) | Expr::TryCast(_) => Ok(expression),
+            Expr::Negative(operand) if may_overflow(&operand) => {
+                self.call(Function::Negate, [*operand], &result)
+            }
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Plus, right })
+                if may_overflow(&left) =>
+            {
+                self.call(Function::Add, [*left, *right], &result)
+            }
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Minus, right })
+                if may_overflow(&left) =>
+            {
+                self.call(Function::Subtract, [*left, *right], &result)
+            }
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Multiply, right })
+                if may_overflow(&left) =>
+            {
+                self.call(Function::Multiply, [*left, *right], &result)
+            }
+            _ if is_widest => self.call(Function::CheckPrecision, [expression], &result),
+            _ if result.is_floating() => self.call(Function::UnifyNans, [expression], &result),
+            _ => Ok(expression),
+        }
+    }
+
+    /// Gives the NaNs of a table the same bits.
+    pub(super) fn correct_scan(&self, scan: LogicalPlan) -> Result<LogicalPlan> {
+        let fields = scan.schema().fields().iter();
+        let calls = fields.map(|it| {
+            it.data_type().is_floating().then(|| (Function::UnifyNans, it.data_type().clone()))
+        });
+        self.calls_above(calls.collect(), scan)
+    }
+
+    /// Passes the last columns of a plan through these functions, with these types of results.
+    pub(super) fn calls_above(
+        &self,
+        calls: Vec<Option<(Function, DataType)>>,
+        plan: LogicalPlan,
+    ) -> Result<LogicalPlan> {
+        if calls.iter().all(Option::is_none) {
+            return Ok(plan);
+        }
+        let columns = plan.schema().columns();
+        let calls = std::iter::repeat_n(None, columns.len() - calls.len()).chain(calls);
+        let columns = columns.into_iter().zip(calls).map(|(column, call)| match call {
+            Some((function, result)) => Ok(self
+                .call(function, [column.clone().into()], &result)?
+                .alias_qualified(column.relation, column.name)),
+            None => Ok(column.into()),
+        });
+        Projection::try_new(columns.collect::<Result<_>>()?, Arc::new(plan))
+            .map(LogicalPlan::Projection)
+    }
+}
+
+/// Whether a cast depends on the session's zone, or maps several values to one.
+fn needs_own_cast(from: &DataType, to: &DataType) -> bool {
+    use DataType::{
+        Decimal32, Decimal64, Decimal128, Decimal256, Duration, Interval, Time32, Time64, Timestamp,
+    };
+    let scale = |data_type: &DataType| match data_type {
+        Decimal32(_, scale) | Decimal64(_, scale) | Decimal128(_, scale) | Decimal256(_, scale) => {
+            Some(*scale)
+        }
+        other => other.is_integer().then_some(0),
+    };
+    match (from, to) {
+        _ if from == to => false,
+        (Timestamp(unit, Some(_)), Timestamp(other, Some(_))) => unit != other,
+        (Timestamp(..), Time32(_) | Time64(_)) | (Duration(_), Interval(_)) => true,
+        _ if is_point(to) => is_point(from) || from.is_string(),
+        _ if to.is_string() => is_instant(from),
+        _ => scale(to)
+            .is_some_and(|to| from.is_floating() || scale(from).is_some_and(|from| from > to)),
+    }
+}

@@ -1,0 +1,92 @@
+//! The table functions `generate_series` and `range`.
+//!
+//! DataFusion computes their arguments without the corrections of plans. And their encoded scan lacks its projection, so a query
+//! that needs no column of them would fail.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::{DataType, SchemaRef, TimeUnit};
+use datafusion::catalog::{Session, TableFunctionArgs, TableProvider};
+use datafusion::common::{DFSchema, plan_err};
+use datafusion::error::Result;
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, TableType, lit};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use datafusion::sql::sqlparser::ast::{ExprWithAlias, FunctionArg, FunctionArgExpr};
+
+use crate::time::Zone;
+
+pub(super) const FUNCTIONS: [&str; 2] = ["generate_series", "range"];
+
+pub(super) fn table(
+    state: &SessionState,
+    function: &str,
+    arguments: &[FunctionArg],
+) -> Result<Arc<dyn TableProvider>> {
+    let arguments: Vec<_> =
+        arguments.iter().map(|it| constant(state, it)).collect::<Result<_>>()?;
+    Ok(Arc::new(Series(
+        state.table_functions()[function]
+            .create_table_provider_with_args(TableFunctionArgs::new(&arguments, state))?,
+    )))
+}
+
+fn constant(state: &SessionState, argument: &FunctionArg) -> Result<Expr> {
+    let unsupported = || {
+        plan_err!(
+            "the argument {argument} is not supported: it must be a constant that fits its type"
+        )
+    };
+    let FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) = argument else { return unsupported() };
+    let Ok(planned) = state.create_logical_expr_from_sql_expr(
+        ExprWithAlias { expr: expr.clone(), alias: None },
+        &DFSchema::empty(),
+    ) else {
+        return unsupported();
+    };
+    let folded = state
+        .optimize(&LogicalPlanBuilder::empty(true).project([planned])?.build()?)?
+        .expressions()
+        .remove(0)
+        .unalias_nested()
+        .data;
+    let Some(value) = folded.as_literal() else { return unsupported() };
+    let zone = Zone::of_session(state.config_options())?.name();
+    Ok(lit(match value.data_type() {
+        DataType::Timestamp(_, label) => {
+            value.cast_to(&DataType::Timestamp(TimeUnit::Nanosecond, label.map(|_| zone.into())))?
+        }
+        integer if integer.is_integer() => value.cast_to(&DataType::Int64)?,
+        _ => value.clone(),
+    }))
+}
+
+#[derive(Debug)]
+struct Series(Arc<dyn TableProvider>);
+
+#[async_trait]
+impl TableProvider for Series {
+    fn schema(&self) -> SchemaRef {
+        self.0.schema()
+    }
+
+    fn table_type(&self) -> TableType {
+        self.0.table_type()
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let whole = self.0.scan(session, None, &[], None).await?;
+        if projection.is_some_and(Vec::is_empty) {
+            return Ok(Arc::new(ProjectionExec::try_new(Vec::<ProjectionExpr>::new(), whole)?));
+        }
+        Ok(whole)
+    }
+}

@@ -1,0 +1,156 @@
+//! Rewrites the syntax that DataFusion would plan with another meaning, and builds syntax trees.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, Function,
+    FunctionArg, FunctionArgumentList, FunctionArguments, Ident, Interval, LimitClause, Query, Set,
+    Statement as Standard, Value, ValueWithSpan, VisitMut, VisitorMut,
+};
+
+/// The statement, or the one that it explains, unless it is one of DataFusion's own.
+pub(super) fn standard(statement: &mut Statement) -> Option<&mut Standard> {
+    match statement {
+        Statement::Statement(standard) => Some(standard),
+        Statement::Explain(explain) => standard(&mut explain.statement),
+        // The query of a COPY is planned by itself.
+        Statement::CopyTo(_) | Statement::CreateExternalTable(_) | Statement::Reset(_) => None,
+    }
+}
+
+pub(super) fn correct(statement: &mut Statement) {
+    let Some(statement) = standard(statement) else { return };
+    if let Standard::Set(Set::SetTimeZone { local: false, value }) = statement {
+        *statement = Standard::Set(Set::SingleAssignment {
+            scope: None,
+            hivevar: false,
+            variable: Ident::new("timezone").into(),
+            values: vec![take(value)],
+        });
+    }
+    _ = statement.visit(&mut Corrector);
+}
+
+struct Corrector;
+
+impl VisitorMut for Corrector {
+    type Break = ();
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+        let offset = match &query.limit_clause {
+            None => None,
+            Some(LimitClause::LimitOffset { limit: None, offset, .. }) => offset.clone(),
+            Some(_) => return ControlFlow::Continue(()),
+        };
+        if let Some(fetch) = query.fetch.take_if(|it| !it.with_ties && !it.percent) {
+            query.limit_clause = Some(LimitClause::LimitOffset {
+                limit: fetch.quantity.or(Some(number(1))),
+                offset,
+                limit_by: Vec::new(),
+            });
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<()> {
+        use CharacterLength::IntegerLength;
+        match expression {
+            Expr::AtTimeZone { timestamp, time_zone } => {
+                *expression = call("timezone", [take(time_zone), take(timestamp)])
+            }
+            Expr::BinaryOp { left, op: BinaryOperator::PGExp, right } => {
+                *expression = call("power", [take(left), take(right)])
+            }
+            &mut Expr::Cast {
+                data_type:
+                    DataType::Varchar(Some(IntegerLength { length, .. }))
+                    | DataType::Char(Some(IntegerLength { length, .. })),
+                ..
+            } => {
+                *expression = call("left", [take(expression), number(length)]);
+            }
+            Expr::Interval(Interval { value: text, leading_field: None, .. })
+            | Expr::Cast {
+                expr: text, data_type: DataType::Interval { fields: None, .. }, ..
+            } => {
+                if let Expr::Value(ValueWithSpan {
+                    value: Value::SingleQuotedString(text), ..
+                }) = &mut **text
+                {
+                    *text = Vec::from_iter(text.split(' ').map(with_units)).join(" ");
+                }
+            }
+            Expr::Value(literal) => {
+                if let Some(exact) = long_number(&literal.value) {
+                    *expression = exact;
+                }
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// Spells out a part of an interval such as `-1:30:00`, which Arrow cannot read.
+fn with_units(part: &str) -> String {
+    if !(1..=2).contains(&part.matches(':').count()) {
+        return part.to_owned();
+    }
+    let sign = if part.starts_with('-') { "-" } else { "" };
+    let numbers =
+        part.trim_start_matches(['-', '+']).split(':').zip(["hours", "minutes", "seconds"]);
+    Vec::from_iter(numbers.map(|(number, unit)| format!("{sign}{number} {unit}"))).join(" ")
+}
+
+/// A decimal for a number whose digits neither an integer nor a float keeps.
+fn long_number(literal: &Value) -> Option<Expr> {
+    let Value::Number(text, _) = literal else { return None };
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let (digits, is_plain) = (whole.len() + fraction.len(), !text.contains(['e', 'E', '_']));
+    let is_kept = text.parse::<u64>().is_ok()
+        || text.contains('.')
+            && text.parse::<f64>().ok()?.to_string()
+                == text.trim_end_matches('0').trim_end_matches('.');
+    let decimal =
+        DataType::Decimal(ExactNumberInfo::PrecisionAndScale(digits as u64, fraction.len() as i64));
+    // More places are those of a constant such as pi, and would leave products no digits.
+    (is_plain && !is_kept && (16..=38).contains(&digits) && fraction.len() <= 18)
+        .then(|| cast(Expr::value(Value::SingleQuotedString(text.clone())), decimal))
+}
+
+fn number(value: u64) -> Expr {
+    Expr::value(Value::Number(value.to_string(), false))
+}
+
+pub(super) fn cast(expression: Expr, data_type: DataType) -> Expr {
+    Expr::Cast {
+        kind: CastKind::Cast,
+        expr: Box::new(expression),
+        data_type,
+        array: false,
+        format: None,
+    }
+}
+
+pub(super) fn take(expression: &mut Expr) -> Expr {
+    std::mem::replace(expression, Expr::value(Value::Null))
+}
+
+pub(super) fn call<const N: usize>(name: &str, arguments: [Expr; N]) -> Expr {
+    let args = arguments.into_iter().map(|it| FunctionArg::Unnamed(it.into())).collect();
+    Expr::Function(Function {
+        name: Ident::new(name).into(),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args: FunctionArguments::List(FunctionArgumentList {
+            duplicate_treatment: None,
+            args,
+            clauses: Vec::new(),
+        }),
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    })
+}

@@ -1,0 +1,65 @@
+//! Matches the columns of a table and a file that differ only in letter case. DataFusion would read NULLs for them.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{FieldRef, Fields, Schema, SchemaRef};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::error::Result;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr_adapter::{
+    DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
+};
+
+/// Spells the columns of `own` as `other` does. Columns that one side has in several spellings stay apart.
+pub(super) fn spelled_as(own: &Fields, other: &Fields) -> Fields {
+    let spelled = |field: &FieldRef| {
+        let is_alike = |it: &&FieldRef| it.name().eq_ignore_ascii_case(field.name());
+        match &Vec::from_iter(other.iter().filter(is_alike))[..] {
+            [only] if only.name() != field.name() && own.iter().filter(is_alike).count() == 1 => {
+                Arc::new(field.as_ref().clone().with_name(only.name()))
+            }
+            _ => field.clone(),
+        }
+    };
+    if own == other { own.clone() } else { own.iter().map(spelled).collect() }
+}
+
+#[derive(Debug)]
+pub(super) struct AnyCase;
+
+impl PhysicalExprAdapterFactory for AnyCase {
+    fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
+        let spelled = Arc::new(Schema::new(spelled_as(table.fields(), file.fields())));
+        Ok(Arc::new(Respelling {
+            inner: DefaultPhysicalExprAdapterFactory.create(spelled.clone(), file.clone())?,
+            file,
+            table,
+            spelled,
+        }))
+    }
+}
+
+#[derive(Debug)]
+struct Respelling {
+    table: SchemaRef,
+    spelled: SchemaRef,
+    file: SchemaRef,
+    inner: Arc<dyn PhysicalExprAdapter>,
+}
+
+impl PhysicalExprAdapter for Respelling {
+    fn rewrite(&self, expression: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
+        let spelled = expression.transform_up(|node| {
+            let found =
+                node.downcast_ref::<Column>().and_then(|it| self.table.fields().find(it.name()));
+            Ok(match found.filter(|(at, field)| field.name() != self.spelled.field(*at).name()) {
+                Some((at, _)) => {
+                    Transformed::yes(Arc::new(Column::new(self.spelled.field(at).name(), at)) as _)
+                }
+                None => Transformed::no(node),
+            })
+        });
+        super::calendar::checked(self.inner.rewrite(spelled.data()?)?, &self.file)
+    }
+}
