@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures SQL on three nodes of this machine: TPC-H beside DataFusion alone, and etcd's puts during queries.
+"""Measures SQL on three nodes of this machine: TPC-H beside DuckDB and DataFusion, small queries, and etcd's puts.
 
-The nodes read stored files. DataFusion is its Python package of the same major version, and reads local copies. The CPU
+The nodes read stored files. The peers are Python packages, DataFusion of the same version, on local copies. The CPU
 time of Synod is that of all nodes and of the client. Synod runs queries of this size as one task; "in stages"
 spreads them over the nodes, as it does with larger ones. Systems take turns. Prints every run, then a table: the
 median of all rounds, and in brackets the lowest and the highest.
@@ -11,6 +11,8 @@ import argparse
 import json
 import os
 import pathlib
+import re
+import statistics
 import subprocess
 import sys
 import threading
@@ -21,7 +23,7 @@ sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
 from bench.s3 import load
 from tests.compute import tpch as compute_tpch
-from tests.compute.tools import IN_STAGES, SOURCES, programs, sql, store
+from tests.compute.tools import IN_STAGES, SOURCES, postgres_url, programs, sql, store
 from tests.harness import cargo
 from tests.harness.checks import expect, in_parallel
 from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
@@ -32,6 +34,8 @@ STORED = f"s3://{BUCKET}/tpch/"
 PUTS_PER_SECOND = 500
 # A join of six tables: it keeps all cores busy, and shuffles the most.
 HEAVY_QUERY = 9
+SMALL = {"SELECT 1": "SELECT 1", "a sum of VALUES": "SELECT sum(x) FROM (VALUES (1), (2)) v (x) WHERE x > 1",
+         "a file of 5 rows": f"SELECT max(r_name) FROM '{STORED}region.parquet'"}
 
 # CPU time and wall time, in seconds.
 Times = tuple[float, float]
@@ -63,9 +67,9 @@ def on_synod(cluster: Cluster, query: compute_tpch.Query, settings: str = "") ->
     return times
 
 
-def alone(queries: list[compute_tpch.Query], tables: pathlib.Path) -> list[Times]:
+def alone(engine: str, queries: list[compute_tpch.Query], tables: pathlib.Path) -> list[Times]:
     texts = json.dumps([query.over(f"{tables}/") for query in queries])
-    printed = subprocess.run([programs() / "python", SOURCES / "alone.py"], input=texts, text=True,
+    printed = subprocess.run([programs() / "python", SOURCES / "alone.py", engine], input=texts, text=True,
                              stdout=subprocess.PIPE, check=True).stdout
     return [(cpu, wall) for cpu, wall in json.loads(printed)]
 
@@ -75,6 +79,15 @@ def record(figures: load.Figures, system: str, times: list[Times], each: bool) -
     figures.add(system, "TPC-H", {"CPU time, s": cpu, "wall time, s": wall})
     if each:
         figures.add(system, "CPU time, s", {f"query {number}": it[0] for number, it in enumerate(times, 1)})
+
+
+def measure_small(cluster: Cluster, figures: load.Figures) -> None:
+    """On one connection to a node that does not lead."""
+    url = postgres_url(cluster, next(it for it in cluster.members if it != cluster.leader()))
+    for name, query in SMALL.items():
+        printed = subprocess.check_output(["psql", "-X", "--set=ON_ERROR_STOP=1", url], text=True,
+                                          input="\\timing\n" + f"{query};\n" * 200)
+        figures.add("Synod", name, {"p50, ms": statistics.median(map(float, re.findall(r"Time: (\S+)", printed)))})
 
 
 def measure_puts(cluster: Cluster, query: compute_tpch.Query, seconds: int, figures: load.Figures) -> None:
@@ -107,18 +120,20 @@ def measure_puts(cluster: Cluster, query: compute_tpch.Query, seconds: int, figu
 def compare(options: argparse.Namespace, run: Run) -> None:
     tables, queries = compute_tpch.tables(options.factor), compute_tpch.queries(options.factor)
     figures = load.Figures()
-    with run.cluster() as cluster:
+    with run.cluster(ports=("s3", "postgres")) as cluster:
         store(cluster, STORED, tables)
         cluster.await_copies()
         systems: dict[str, Callable[[], list[Times]]] = {
             "Synod": lambda: [on_synod(cluster, query) for query in queries],
-            "DataFusion": lambda: alone(queries, tables),
+            "DuckDB": lambda: alone("DuckDB", queries, tables),
+            "DataFusion": lambda: alone("DataFusion", queries, tables),
             "Synod in stages": lambda: [on_synod(cluster, query, IN_STAGES) for query in queries],
         }
         for number in range(options.rounds):
             # The order alternates, so that a machine that slows down favours no system.
             for system in sorted(systems, reverse=number % 2 == 0):
                 record(figures, system, systems[system](), options.each)
+            measure_small(cluster, figures)
             if options.seconds:
                 measure_puts(cluster, queries[HEAVY_QUERY - 1], options.seconds, figures)
     print(f"\n{figures.table(list(systems))}")

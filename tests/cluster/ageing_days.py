@@ -6,6 +6,7 @@ import subprocess
 from typing import Any
 
 from tests.cluster.lifecycle_data import client_tls
+from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, expiry, rule
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.checks import eventually, expect
@@ -273,5 +274,17 @@ class Transactions(Kind):
                                   "the topic has more than the last day"))
 
 
+class Queries(Kind):
+    """A view, and a client of PostgreSQL that leaves its cursor open. Only a binary with the engine has them."""
+
+    def live(self, day: Day) -> None:
+        if "postgres" in self.cluster.ports:
+            self.cluster.run("sql", f'CREATE VIEW "{day.name}" AS SELECT * FROM range(100000)', user=day.user)
+            printed = psql(postgres_url(self.cluster, day.node, day.user), "BEGIN",
+                           f'DECLARE rows CURSOR FOR SELECT * FROM "{day.name}"', "FETCH rows")
+            expect(printed.endswith("\n0\n"), f"psql: {printed}")
+            self.cluster.run("sql", f'DROP VIEW "{day.name}"', user=day.user)
+
+
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions)
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Queries)

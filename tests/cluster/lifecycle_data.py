@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, customer_key, expiry, locked, rule
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
@@ -743,6 +744,9 @@ class Definitions(Kind):
             expect(owners == {f"step_{it}": APP[0] for it in self.steps}, f"{node} has the views {owners}")
             rows = self.cluster.read("sql", f"SELECT * FROM step_{self.steps[0]}", at=node)
             expect(rows == [{"step": self.steps[0]}], f"the first view has {rows} at {node}")
+            printed = psql(postgres_url(self.cluster, node, APP), f"SELECT * FROM step_{self.steps[0]}")
+            is_served = self.cluster.read("cluster", "status")["version"] >= 4
+            expect(printed == f"{self.steps[0]}\n" if is_served else "cluster version 4" in printed, f"psql: {printed}")
 
     def check_refusals(self, node: str) -> None:
         if self.steps:

@@ -2,13 +2,14 @@
 
 import json
 import pathlib
+import subprocess
 from typing import Any
 
 import pytest
 
-from tests.compute.tools import IN_STAGES, SOURCES, duckdb, expect_refusal, rows_of, sql, store
+from tests.compute.tools import IN_STAGES, SOURCES, duckdb, expect_refusal, postgres_url, rows_of, sql, store
 from tests.harness.checks import expect, in_parallel
-from tests.harness.cluster import BUCKET
+from tests.harness.cluster import BUCKET, REFUSED
 from tests.harness.run import Run
 
 pytestmark = pytest.mark.engine
@@ -73,3 +74,49 @@ def test_answers(run: Run) -> None:
 def parsed(field: str) -> int | str | None:
     """The queries return integers and letters."""
     return None if field == "" else int(field) if field.lstrip("-").isdigit() else field
+
+
+def test_refusals(run: Run) -> None:
+    """What would overflow, or cannot be planned, is refused by its name and without the engine's structures."""
+    refused = {
+        "SELECT sum(x + 9223372036854775000) FROM t": "overflow",
+        "SELECT sum(x + 9223372036854775000) OVER (ORDER BY x ROWS 1 PRECEDING) FROM t": "overflow",
+        "SELECT sum(DISTINCT x + 6e37::decimal(38, 0)) FROM t": "overflow",
+        "SELECT 6e37::decimal(38, 0) * x FROM t WHERE x = 2": "overflow",
+        "SELECT - (x - 9223372036854775807 - 2) FROM t": "overflow",
+        "SELECT x::tinyint * 100::tinyint FROM t": "overflow",
+        "SELECT sum(TIMESTAMP '2200-01-01'::timestamp(9) - x::timestamp(9)) FROM t": "out of range",
+        "SELECT DATE '2025-01-01' + x * 2147483647 FROM t": "out of range",
+        "SELECT (SELECT x FROM t) FROM t": "more than one row",
+        "SELECT x IN (SELECT x FROM t) FROM t": "IN (SELECT",
+        "SELECT (SELECT max(x) FROM t WHERE x < o.x) FROM t o": "another condition than =",
+        "SELECT (SELECT max(x) FROM t WHERE x = o.x HAVING count(*) < 1) FROM t o": "a condition on an aggregate",
+        "SELECT x FROM t o WHERE EXISTS (SELECT 1 FROM t WHERE x = o.x OFFSET 1)": "OFFSET",
+        "SELECT * FROM t o, LATERAL (SELECT x AS y FROM t WHERE x > o.x LIMIT 1) i": "LATERAL",
+        "SELECT x FROM t WHERE row_number() OVER () = 1": "window function",
+        "SELECT 'a' COLLATE \"de\"": "COLLATE",
+        "SELECT sum('a')": "sum(",
+        "SELECT to_char(now(), 'RM')": "RM",
+    }
+    with run.cluster(size=1) as cluster:
+        sql(cluster, "CREATE VIEW t AS SELECT value AS x FROM generate_series(1, 3)")
+        for query, name in refused.items():
+            ended = cluster.attempt("sql", query)
+            assert ended.returncode == REFUSED and name in ended.stderr, (query, ended.stdout, ended.stderr)
+            assert "Internal" not in ended.stderr and " { " not in ended.stderr, ended.stderr
+
+
+def test_spreadsheet(run: Run) -> None:
+    """CSV keeps its bytes, with a notice about formulas. With the option, text is marked, and numbers are not."""
+    query = "SELECT '=1+1' AS \"@a\", '007' AS b, -1 AS c, 'é' AS d"
+    plain, marked = "@a,b,c,d\n=1+1,007,-1,é\n", "\ufeff'@a,b,c,d\n'=1+1,'007,-1,é\n"
+    with run.cluster(size=1, ports=("s3", "postgres")) as cluster:
+        for is_marked, expected in ((False, plain), (True, marked)):
+            url, option = f"s3://{BUCKET}/{is_marked}.csv", f"spreadsheet {is_marked}"
+            printed = cluster.attempt("sql", "--spreadsheet" if is_marked else "--output=csv", query)
+            stored = cluster.attempt("sql", f"COPY ({query}) TO '{url}' OPTIONS ({option})")
+            copy = f"COPY ({query}) TO STDOUT (FORMAT csv, HEADER, {option})"
+            copied = subprocess.run(["psql", "-X", postgres_url(cluster), "-c", copy], capture_output=True, text=True)
+            assert printed.stdout == cluster.run("files", "get", url, "-") == copied.stdout == expected
+            assert ["formula" in it.stderr for it in (printed, stored, copied)] == [not is_marked] * 3
+        assert cluster.attempt("--output=csv", "sql", "SELECT -1 AS a, '-2' AS b").stderr == ""

@@ -5,14 +5,16 @@ import io
 import json
 import pathlib
 import subprocess
+import urllib.parse
 from typing import Any
 
 from tests.files.clients import settings
-from tests.harness.checks import TIMEOUT_SECONDS, expect
-from tests.harness.cluster import REFUSED, ROOT_USER, Cluster, User
-from tests.harness.installs import python_packages
+from tests.harness.checks import TIMEOUT_SECONDS, expect, need
+from tests.harness.cluster import POSTGRES_PORT, REFUSED, ROOT_USER, Cluster, User
+from tests.harness.installs import maven_libraries, python_packages
 from tests.harness.paths import INSTALLS, TESTS
 from tests.harness.processes import clean_environment
+from tests.spark.jobs import installed
 
 BUILD, SOURCES = INSTALLS / "compute", TESTS / "compute" / "programs"
 # Queries on little data run as one task, unless they ask for partitions.
@@ -73,3 +75,42 @@ def add_user(cluster: Cluster, name: str, *rights: list[str]) -> User:
         cluster.run("role", "grant-permission", name, *right)
     cluster.run("user", "grant-role", name, name)
     return name, ROOT_USER[1]
+
+
+def client_python() -> pathlib.Path:
+    """A `python` with PostgreSQL's drivers, pandas, PyArrow, `deltalake`, DuckDB and Kafka's client."""
+    return python_packages(BUILD / "clients", SOURCES / "clients.txt") / "python"
+
+
+def run_program(name: str, *arguments: object) -> None:
+    """Runs a program of `SOURCES` with those clients. It must succeed."""
+    subprocess.run([client_python(), "-B", "-m", f"tests.compute.programs.{name}", *map(str, arguments)],
+                   cwd=TESTS.parent, check=True)
+
+
+def run_spark(directory: pathlib.Path, statements: list[str]) -> None:
+    """Runs SQL in a local Spark with Delta Lake."""
+    spark, jars = installed("3.5"), maven_libraries(BUILD / "delta", SOURCES / "delta" / "pom.xml")
+    ended = subprocess.run([spark.programs / "spark-submit", "--driver-class-path", jars, SOURCES / "spark_sql.py"],
+                           text=True, capture_output=True, cwd=directory,
+                           env={**spark.environment(directory), "SPARK_LOCAL_IP": "127.0.0.1",
+                                "STATEMENTS": json.dumps(statements)})
+    expect(ended.returncode == 0, f"Spark: {ended.stdout[-3000:]}{ended.stderr[-1000:]}")
+
+
+def postgres_url(cluster: Cluster, name: str = "n1", user: User = ROOT_USER) -> str:
+    login = ":".join(urllib.parse.quote(it) for it in user or ("nobody",))
+    tls = f"?sslmode=verify-full&sslrootcert={cluster.directory}/ca.pem" * cluster.has_tls
+    tls += f"&sslcert={cluster.directory}/me.pem&sslkey={cluster.directory}/me.key" * cluster.has_client_certs
+    return f"postgresql://{login}@{cluster.host(name)}:{POSTGRES_PORT}/synod{tls}"
+
+
+def psql_command(url: str, *commands: str) -> list[str]:
+    need("psql")
+    return ["psql", "-XAtw", "--set=VERBOSITY=verbose", url, *(f"--command={it}" for it in commands)]
+
+
+def psql(url: str, *commands: str) -> str:
+    """What it prints, errors included."""
+    return subprocess.run(psql_command(url, *commands), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_SECONDS).stdout

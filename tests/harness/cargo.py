@@ -18,7 +18,7 @@ from tests.harness.processes import output_of
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = "910b49d", "61394d7", "cedfb914"
 # The packages with code for the engine. `.ci/run` builds the same selection.
 WITH_ENGINE = ("--package=synod-compute", "--package=synod-compute-commands", "--package=synod-server",
-               "--package=synod", "--features=synod/compute")
+               "--package=synod-postgres-server", "--package=synod", "--features=synod/compute")
 
 
 class Release(str):

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from tests.harness.cargo import includes_engine
 from tests.harness.cluster import Cluster
 from tests.harness.processes import end_of, logs_below
 
@@ -59,9 +60,9 @@ class Run:
 
     def secure_nodes(self, *flags: str, size: int = 5, **options: Any) -> contextlib.AbstractContextManager[Cluster]:
         """Nodes with every service, users, and TLS with certificates on every port. They have yet to be started."""
+        ports = ["zookeeper", "s3", "webhdfs", "kafka", *["postgres"] * includes_engine(self.synod)]
         return self.nodes("--root-password-file=root-password", *flags, size=size, has_sagas=True, has_tls=True,
-                          ports=("zookeeper", "s3", "webhdfs", "kafka"), has_client_certs=True, has_peer_tls=True,
-                          has_master_key=True, **options)
+                          ports=ports, has_client_certs=True, has_peer_tls=True, has_master_key=True, **options)
 
 
 @contextlib.contextmanager

@@ -1,0 +1,140 @@
+"""PostgreSQL's protocol with real clients, TLS and users."""
+
+import contextlib
+import signal
+import subprocess
+import urllib.parse
+from collections.abc import Iterator
+
+import pytest
+
+from tests.compute.tools import BUILD, SOURCES, add_user, postgres_url, psql, psql_command, run_program, sql, store
+from tests.harness.checks import TIMEOUT_SECONDS, expect, wait_for
+from tests.harness.cluster import BUCKET, POSTGRES_PORT, Cluster
+from tests.harness.installs import java_programs, python_packages
+from tests.harness.processes import clean_environment, output_of
+from tests.harness.run import Run
+from tests.sagas.tools import postgresql
+
+pytestmark = pytest.mark.engine
+
+DEFINITIONS = f"""
+    CREATE EXTERNAL TABLE customers (id BIGINT, name VARCHAR, credit DECIMAL(9, 2))
+        STORED AS CSV LOCATION 's3://{BUCKET}/shop/customers.csv';
+    CREATE VIEW orders AS SELECT time, json_get_int(value, 'customer') AS customer,
+        json_get_int(value, 'total') AS total FROM topic('orders');
+    CREATE VIEW salaries AS SELECT * FROM 's3://{BUCKET}/private/salaries.csv'"""
+# A file, a topic and keys. Clients complete it with the number 10.
+JOIN = ("SELECT c.name, k.value AS tier, sum(o.total) AS total FROM customers c JOIN orders o ON o.customer = c.id "
+        "JOIN keys('tiers/') k ON k.key = 'tiers/' || c.id GROUP BY 1, 2 HAVING sum(o.total) >")
+ENDLESS = "SELECT max(value % 7) FROM generate_series(1, 1000000000000)"
+
+
+@contextlib.contextmanager
+def shop(run: Run, size: int = 3) -> Iterator[tuple[Cluster, str]]:
+    """Also yields the URL of an analyst who may read all but the salaries, at a node that does not lead."""
+    with run.cluster(size=size, ports=("s3", "kafka", "postgres"), has_tls=True) as cluster:
+        cluster.enable_authentication()
+        store(cluster, f"s3://{BUCKET}/shop/customers.csv", b"id,name,credit\n1,Ann,10.50\n2,Bob,\n")
+        store(cluster, f"s3://{BUCKET}/private/salaries.csv", b"name,salary\nAnn,1\n")
+        cluster.run("put", "tiers/1", "gold")
+        cluster.run("put", "tiers/2", "basic")
+        cluster.run("topic", "create", "orders", "--partitions=3")
+        orders = "".join(f'{{"customer": {who}, "total": {total}}}\n' for who, total in ((1, 40), (2, 5), (1, 2)))
+        subprocess.run(cluster.command("produce", "orders"), input=orders, text=True, cwd=cluster.directory, check=True)
+        sql(cluster, DEFINITIONS)
+        analyst = add_user(cluster, "analyst", ["read", "--files", f"{BUCKET}/shop/"], ["read", "--prefix", "tiers/"],
+                           ["read", "--topic", "orders"])
+        yield cluster, postgres_url(cluster, next(it for it in cluster.members if it != cluster.leader()), analyst)
+
+
+@pytest.mark.smoke
+def test_psql(run: Run) -> None:
+    """psql lists, joins and copies. Writes, missing rights and bad logins are refused, and no error ends a session."""
+    with shop(run) as (cluster, url):
+        assert psql(url, r"\d") == "public|customers|table|root\npublic|orders|view|root\npublic|salaries|view|root\n"
+        assert psql(url, r"\d customers") == "id|bigint|||\nname|text|||\ncredit|numeric(9,2)|||\n"
+        assert "ERROR" not in psql(url, r"\d+ orders", r"\dt+", r"\dv", r"\dn", r"\l", r"\du", r"\df", r"\di")
+        assert "salary" not in psql(url, r"\d salaries", "SELECT * FROM information_schema.columns")
+        assert psql(url, f"{JOIN} 10", "SELECT current_user") == "Ann|gold|42\nanalyst\n"
+        assert psql(url, rf"\copy customers TO '{run.directory}/copy.csv' CSV HEADER") == "COPY 2\n"
+        assert (run.directory / "copy.csv").read_text() == "id,name,credit\n1,Ann,10.50\n2,Bob,\n"
+        refused = {"25006": ["INSERT INTO customers VALUES (3)", "DROP VIEW orders", "COPY customers FROM STDIN",
+                             f"COPY customers TO 's3://{BUCKET}/x.csv'", "EXPLAIN ANALYZE DELETE FROM customers",
+                             "WITH d AS (DELETE FROM customers RETURNING id) SELECT * FROM d",
+                             "COPY (DROP VIEW orders) TO STDOUT", "DECLARE c CURSOR WITH HOLD FOR DROP VIEW orders"],
+                   "42501": ["SELECT * FROM salaries", "SELECT * FROM keys('')", "SELECT * FROM topic('other')"],
+                   "42601": ["SELECT 1 +* 2)"]}
+        for state, statements in refused.items():
+            for statement in statements:
+                printed = psql(url if state == "42501" else postgres_url(cluster), statement, "SELECT 'usable'")
+                assert f"ERROR:  {state}" in printed and printed.endswith("usable\n"), f"{statement}: {printed}"
+        for user in (("analyst", "wrong"), ("unknown", "wrong")):
+            assert "password authentication failed" in psql(postgres_url(cluster, user=user), "SELECT 1")
+        assert "needs TLS" in psql(url.replace("verify-full", "disable"), "SELECT 1")
+        wait_for("the refusals are audited", lambda: all(
+            any(it in log.read_text() for log in cluster.directory.glob("n*/audit.log"))
+            for it in ("postgres/Login", "topic=other")))
+
+
+def test_drivers(run: Run) -> None:
+    """psycopg, asyncpg, pandas through SQLAlchemy, and JDBC list tables, and join a file, a topic and keys."""
+    classes = java_programs(BUILD / "jdbc", SOURCES / "jdbc")
+    with shop(run, size=5) as (_, url):
+        run_program("drivers", "shop", url, JOIN)
+        run_program("drivers", "parameters", url)
+        parts = urllib.parse.urlsplit(url)
+        jdbc = (f"jdbc:postgresql://{parts.hostname}:{POSTGRES_PORT}/synod?{parts.query}&user={parts.username}"
+                f"&password={parts.password}")
+        assert output_of(["java", "-Duser.timezone=GMT+02:00", "-cp", classes, "Shop", jdbc, JOIN]).splitlines() == [
+            "information_schema pg_catalog public", "customers TABLE orders VIEW salaries VIEW",
+            "id int8 name text credit numeric", "", "", "", "Ann gold 42"]
+
+
+def test_superset(run: Run) -> None:
+    """Superset lists tables, runs the join in SQL Lab, and draws a chart of a topic over time."""
+    python = python_packages(BUILD / "superset", SOURCES / "superset.txt") / "python"
+    settings = run.directory / "settings.py"
+    settings.write_text("SECRET_KEY = 'x' * 40\nWTF_CSRF_ENABLED = TALISMAN_ENABLED = RATELIMIT_ENABLED = False\n")
+    with shop(run) as (_, url):
+        subprocess.run([python, SOURCES / "bi.py", url, f"{JOIN} 10"], check=True,
+                       env={**clean_environment(run.directory), "SUPERSET_CONFIG_PATH": str(settings)})
+
+
+def test_parity(run: Run) -> None:
+    """Values in both formats, transactions, cursors, COPY and errors are those of a real PostgreSQL."""
+    with run.cluster(size=1, ports=("s3", "postgres")) as cluster, postgresql(run.directory) as judge:
+        run_program("drivers", "parity", postgres_url(cluster), judge)
+
+
+def test_cancellation(run: Run) -> None:
+    """Ctrl-C, a client that dies, statement_timeout and a deleted user each end a query."""
+    with shop(run) as (cluster, url):
+        def is_running() -> bool:
+            return "running" in cluster.run("job", "list")
+
+        assert "57014" in psql(url, "SET statement_timeout = '200ms'", ENDLESS)
+        for end, expected in ((signal.SIGINT, "57014"), (signal.SIGKILL, ""), (None, "42501")):
+            wait_for("the query has ended", lambda: not is_running())
+            client = subprocess.Popen(psql_command(url, ENDLESS), stderr=subprocess.PIPE, text=True)
+            wait_for("the query runs", is_running)
+            if end:
+                client.send_signal(end)
+            else:
+                cluster.run("user", "delete", "analyst")
+            assert expected in client.communicate(timeout=TIMEOUT_SECONDS)[1]
+
+
+def test_large_result(run: Run) -> None:
+    """A result of 2 GB passes through nodes that never have half of that in memory."""
+    rows, width = 2_000_000, 1000
+    with run.cluster("--memory-bytes=512MiB", "--compute-memory-bytes=128MiB", ports=("s3", "postgres")) as cluster:
+        query = f"SELECT value, repeat('x', {width}) FROM generate_series(1, {rows})"
+        command = [*psql_command(postgres_url(cluster), query), "--set=FETCH_COUNT=10000"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
+            assert sum(len(line) > width for line in client.stdout or ()) == rows
+        for name, process in cluster.processes.items():
+            with open(f"/proc/{process.pid}/status") as status:
+                peak = 1024 * int(next(it for it in status if it.startswith("VmHWM")).split()[1])
+            run.say(f"{name} had {peak >> 20} MiB")
+            expect(peak < rows * width / 2, f"{name} has held the result")
