@@ -29,8 +29,8 @@ def parquet() -> None:
     volts = [12.5, 12.5, -math.nan, 12.5]
     write("nan.parquet", {"id": [1, 2, 3, 4], "volts": volts, "nested": [{"volts": it} for it in volts]},
           write_page_index=True)
-    write("case/1.parquet", {"total": [5]})
-    write("case/2.parquet", {"Total": [7]})
+    write("case/1.parquet", {"TOTAL": [5]})
+    write("case/2.parquet", {"total": [7]})
     write("both.parquet", {"total": [5], "Total": [7]})
     write("nested/1.parquet", {"sale": [{"total": 5}]})
     write("nested/2.parquet", {"sale": [{"Total": 7}]})

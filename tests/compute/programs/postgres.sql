@@ -25,6 +25,12 @@ SELECT date_bin(INTERVAL '15 minutes', TIMESTAMP '0001-01-01 00:20', TIMESTAMP '
 SELECT now() < TIMESTAMP '9999-12-31' AS a, now()::date = current_date AS b, date_part('epoch', INTERVAL '1 year') AS c
 SELECT x FROM generate_series(TIMESTAMPTZ '2025-03-29', TIMESTAMPTZ '2025-03-31', INTERVAL '1 day') x
 SELECT to_timestamp('9999-07-01 13:04:05.5', 'YYYY-MM-DD HH24:MI:SS.US') AS a, to_timestamp('2 Jan 2025 12 am +05:30', 'DD Mon YYYY HH am TZH:TZM') AS b, to_date('202502', 'YYYYMM') AS c
+SELECT 1234567.89::float AS a, 16777217::float(53) AS b, '5'::interval AS c, '-1 day +1:30'::interval AS d, ceil(9.5::numeric(2, 1))::int AS e
+SELECT ARRAY[TIMESTAMPTZ '2500-07-01 22:30Z']::date[] AS a, 'A0000000000000000000000000000004'::uuid::text AS b
+SELECT array_agg(x ORDER BY x) FROM (VALUES (INTERVAL '25 hours'), (INTERVAL '1 day')) AS v (x)
+SELECT lag(x, 1, 0.5) OVER (ORDER BY x)::float8 AS a, x # x AS b, NOT x::text ~ '.*' AS c FROM (VALUES (1::bigint), (NULL)) AS v (x) ORDER BY x
+SELECT * FROM (SELECT 'k' AS k, 'l' AS l) z LEFT JOIN (SELECT 'x' AS k, 'm' AS m) b USING (k) LEFT JOIN (SELECT 'x' AS k) a USING (k)
+SELECT * FROM (SELECT 'a' AS k) a FULL JOIN (SELECT 'b' AS k) b USING (k) FULL JOIN (SELECT 'b' AS k, 'l' AS l) c USING (k) ORDER BY k
 BEGIN
 SET LOCAL timezone = 'Asia/Tokyo'
 SAVEPOINT one
@@ -54,6 +60,7 @@ SELECT 'x'::date
 CREATE TABLE x (a int)
 CREATE VIEW x AS SELECT 1
 SELECT 1 AS a INTO x
+SELECT x NOT IN (12, CASE y WHEN y THEN y END) AS v FROM (VALUES (1, 2), (2, 2)) t(x, y) ORDER BY x
 DROP VIEW IF EXISTS x
 COPY (SELECT 'a,b' AS "x,", '' AS y, NULL AS z, E'"\n' AS w) TO STDOUT WITH CSV HEADER
 COPY (SELECT E'a\t\\|' AS x, NULL AS z) TO STDOUT (DELIMITER '|')

@@ -33,7 +33,7 @@ LITERALS = {
     "int": ["0", "1", "2", "(-1)", "12", "20000", "2147483647"],
     "dec": ["CAST('12.50' AS DECIMAL(9, 2))", "CAST('-0.001' AS DECIMAL(6, 3))"],
     "float": [f"CAST('{it}' AS FLOAT8)" for it in ("0", "12.5", "-1e-20", "NaN", "Infinity", "1e18")],
-    "text": ["''", "'a'", "'A'", "'é'", "'12'", "'a%'"], "bool": ["true", "false"], "date": ["DATE '<day>'"],
+    "text": ["''", "'a'", "'A'", "'é'", "'12'", "'a%'", "'%'"], "bool": ["true", "false"], "date": ["DATE '<day>'"],
     "ts": ["TIMESTAMP '<time>'"], "tz": ["TIMESTAMPTZ '<time>'", "TIMESTAMPTZ '<time>+05:30'"],
 }
 # Types whose values can be compared. In one template, `<x>` and `<y>` are of one family.
@@ -55,7 +55,10 @@ EXPRESSIONS = {
     "bool": [*["<x> <op> <y>"] * 6, "<bool> <and> <bool>", "<bool> <and> <bool>", "NOT <bool>", "<x> IS <not> NULL",
              "<x> <not> BETWEEN <y> AND <y>", "<x> <not> IN (<y>, <y>)", "<x> <not> IN (<c>, <c>, <c>, <c>)",
              "<x> <not> IN (<c>, NULL)", "<text> <not> LIKE <text>", "<text> ILIKE '%a_'", "<bool> IS <not> TRUE",
-             "<ts> - <ts> <op> <span>", "<ts> <op> '<time>'", "<tz> <op> '<time>'", "<dec> <op> 12.5", "<x> <op> <c>"],
+             "<ts> - <ts> <op> <span>", "<ts> <op> '<time>'", "<tz> <op> '<time>'", "<dec> <op> 12.5", "<x> <op> <c>",
+             "<bool> <and> <not> <x> <op> <y> <and> <bool>", "(<x>, <int>) <order> (<y>, <int>)",
+             "(<x>, <int>) <not> IN ((<y>, <n>), (<c>, <int>))", "<g> <op> <n> <and> <g> <op> <n>",
+             "<g> <not> IN (<n>, <n>, <n>, <int>) <and> <g> <not> IN (<n>, <n>, 0, 12)"],
     "date": ["CAST(<ts> AS DATE)", "CAST(<tz> AS DATE)", "<date> <sign> <n>"],
     "ts": ["<ts> <sign> <span>", "CAST(<date> <sign> <span> AS TIMESTAMP)", "date_trunc('<unit>', <ts>)",
            "CAST(<tz> AS TIMESTAMP)", "<tz> AT TIME ZONE '<zone>'", "coalesce(<date>, <ts>)", "<ts> + <span> * <n>",
@@ -78,10 +81,28 @@ QUERIES = [
     "SELECT id, <value> AS v FROM <table> a WHERE <bool> ORDER BY v <direction>, id LIMIT <n> OFFSET <n>",
     "SELECT id, <aggregate> OVER (PARTITION BY <value> ORDER BY id <frame>) AS v FROM <table> a",
     "SELECT id, rank() OVER (ORDER BY <x> <direction>) AS v, lag(<y>) OVER (ORDER BY id) AS w FROM <table> a",
+    "SELECT id, array_to_string(array_agg(id) OVER (ORDER BY <x>, id), '-') AS v, "
+    "rank() OVER (ORDER BY <x> DESC, id DESC) AS w FROM <table> a",
+    "SELECT id, rank() OVER (ORDER BY id DESC) AS v, lead(<x>) OVER (ORDER BY id) AS w FROM <table> a",
+    "SELECT id, rank() OVER (ORDER BY id DESC) AS v, <aggregate> OVER (ORDER BY id <frame>) AS w FROM <table> a",
+    "SELECT string_agg(s, '-' ORDER BY <bool>, id) AS v FROM <table> a",
+    "SELECT id FROM <table> a ORDER BY <bool> <direction>, <value> <direction>, id LIMIT <n>",
+    "SELECT id, rank() OVER (PARTITION BY <bool> ORDER BY <bool> <direction>) AS v FROM <table> a",
+    "SELECT DISTINCT ON (g) g, id FROM <table> a ORDER BY g, <bool> <direction>, id",
     "SELECT a.id, b.id AS other FROM <table> a <join> <table> b ON <x> = [b <y>]",
     "SELECT a.id, b.id AS other FROM t a <join> u b ON a.g = b.g AND [ab <bool>] WHERE [ab <bool>]",
+    "SELECT i, count(a.i) AS v, count(c.id) AS w FROM t a <join> u b USING (i) <join> t c USING (i) GROUP BY i",
+    "SELECT * FROM (SELECT <x> AS k, id FROM t a) z <join> (SELECT <x> AS k, g FROM u a) y USING (k)",
+    "SELECT id, count(*) OVER (ORDER BY <int> <direction> RANGE BETWEEN <n> PRECEDING AND <n> FOLLOWING) AS v FROM t a",
+    "SELECT id, count(*) OVER (ORDER BY <ts> <direction> RANGE <span> PRECEDING) AS v FROM u a",
     "SELECT count(*) FROM t a JOIN u b ON <x> <op> [b <y>]",
-    "SELECT <x> AS v FROM <table> a <set> SELECT <y> FROM <table> a WHERE <bool>",
+    "SELECT <x> AS v FROM <table> a <set> SELECT <x> FROM <table> a WHERE <bool>",
+    "SELECT count(*) FROM (SELECT <x> AS v FROM <table> a <set> SELECT <y> FROM <table> a WHERE <bool>) c",
+    "SELECT a.id, b.id AS other FROM t a <join> u b ON a.g = b.g AND <bool> WHERE coalesce([ab <g>], <n>) <op> <n>",
+    "SELECT a.g, b.g AS k, [abc <aggregate>] AS v FROM t a <join> u b ON a.id = b.g <join> t c ON c.id = b.id "
+    "WHERE [abc <bool>] GROUP BY a.g, b.g",
+    "SELECT a.g, b.g AS k FROM t a <join> u b ON a.id = b.id ORDER BY b.g <direction>, a.g <direction> LIMIT <n>",
+    "SELECT a.id, b.id AS other, rank() OVER (PARTITION BY b.g ORDER BY b.id) AS v FROM t a <join> u b ON a.g = b.g",
     "SELECT id FROM <table> a WHERE <x> <not> IN (SELECT [b <y> FROM <table> b WHERE <bool>])",
     "SELECT id FROM <table> a WHERE <x> <order> <any> (SELECT [b <y> FROM <table> b WHERE <bool>])",
     "SELECT id FROM t a WHERE <not> EXISTS (SELECT 1 FROM u b WHERE b.g = a.g AND [ab <bool>]) <and> <bool>",
@@ -109,6 +130,8 @@ def filled(chance: random.Random, template: str, tables: str, depth: int) -> str
     def part(name: str, tables: str) -> str:
         if name in WORDS:
             return chance.choice(WORDS[name])
+        if name == "g":
+            return f"{chance.choice(tables)}.g"
         if name in ("aggregate", "c"):
             return filled(chance, chance.choice(LITERALS[y] if name == "c" else AGGREGATES), tables, depth)
         kind = {"x": x, "y": y, "value": chance.choice(list(COLUMNS))}.get(name, name)

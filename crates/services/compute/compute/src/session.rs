@@ -164,6 +164,8 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         .with_ballista_override_create_grpc_client_endpoint(overrides)
         // Spark's timestamps. As nanoseconds, those after 2262 would wrap around.
         .set_str("datafusion.execution.parquet.coerce_int96", "us")
+        // The logical and the physical plan disagree on whether `x IS TRUE` can be NULL.
+        .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
         .set_str(BALLISTA_CLIENT_GRPC_MAX_MESSAGE_SIZE, &bytes)
 }
 

@@ -29,7 +29,7 @@ const TYPES: [(Type, Type, &str); 21] = [
     (Type::TIME, Type::TIME_ARRAY, "TIME"),
     (Type::TIMESTAMP, Type::TIMESTAMP_ARRAY, "TIMESTAMP"),
     (Type::TIMESTAMPTZ, Type::TIMESTAMPTZ_ARRAY, "TIMESTAMPTZ"),
-    (Type::UUID, Type::UUID_ARRAY, "TEXT"),
+    (Type::UUID, Type::UUID_ARRAY, "UUID"),
     (Type::VARCHAR, Type::VARCHAR_ARRAY, "TEXT"),
 ];
 
@@ -39,7 +39,8 @@ pub(crate) fn expression(oid: u32, value: Option<&[u8]>, is_binary: bool) -> Res
     let found = TYPES.iter().find(|it| it.0.oid() == oid || it.1.oid() == oid);
     let (single, _, name) = found.ok_or_else(|| {
         Error::unsupported(format!(
-            "parameters of the type with the OID {oid} are not supported: send text"
+            "parameters of the type {} are not supported: send text",
+            Type::from_oid(oid).map_or_else(|| oid.to_string(), |it| it.to_string())
         ))
     })?;
     let one = |value: Option<&[u8]>| match value {
@@ -66,7 +67,7 @@ pub(crate) fn expression(oid: u32, value: Option<&[u8]>, is_binary: bool) -> Res
     expression.ok_or_else(|| {
         Error::new(
             if is_binary { "22P03" } else { "22P02" },
-            format!("a parameter is not a valid value of the type {single}"),
+            format!("a parameter is not a valid value of the type {single}, or an array of it with one dimension"),
         )
     })
 }
@@ -123,11 +124,7 @@ fn as_text(of: &Type, mut bytes: &[u8]) -> Option<String> {
             bytes.try_get_i32().ok()?,
             bytes.try_get_i32().ok()?
         ),
-        Type::UUID => [4, 2, 2, 2, 6]
-            .iter()
-            .map(|it| bytes.split_off(..*it).map(text::hex))
-            .collect::<Option<Vec<_>>>()?
-            .join("-"),
+        Type::UUID => format!("{:032x}", bytes.try_get_u128().ok()?),
         Type::NUMERIC => return numeric::decode(bytes),
         Type::BYTEA => return Some(format!("\\x{}", text::hex(bytes))),
         _ => return String::from_utf8(bytes.to_vec()).ok(),

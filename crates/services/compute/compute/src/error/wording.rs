@@ -44,6 +44,8 @@ pub(super) fn reworded(text: &str) -> String {
         || text.contains("Unsupported OFFSET expression")
     {
         "LIMIT and OFFSET are not supported with anything but constants".to_owned()
+    } else if text.contains("only support Literal types for field") {
+        "lag(), lead(), nth_value() and ntile() are not supported with anything but constants behind their first argument".to_owned()
     } else if let Some(at) = text.find("No function matches") {
         text[at..].to_owned()
     } else if let Some((_, quoted)) = text.split_once("SQL error: ParserError(\"") {

@@ -6,11 +6,15 @@
 mod aggregates;
 mod common_type;
 mod constant_keys;
+mod filter_pushdown;
 mod in_subquery;
 mod nested_loop;
+mod nulls;
+mod range_frame;
 mod rewriter;
 mod set_operation;
 mod similar_to;
+mod sort_keys;
 mod subqueries;
 mod times;
 mod values;
@@ -32,7 +36,8 @@ use self::rewriter::Rewriter;
 use crate::time::Zone;
 
 /// Builds a session with the corrections.
-pub(super) fn build(builder: SessionStateBuilder) -> Result<SessionState> {
+pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
+    filter_pushdown::confine(builder.physical_optimizers().get_or_insert_default());
     let mut state = builder
         .with_type_planner(Arc::new(times::Planner))
         .with_analyzer_rules(vec![Arc::new(Corrections)])
@@ -72,7 +77,7 @@ impl AnalyzerRule for Corrections {
         let correct = |node| {
             let rewriter = Rewriter::of(&node, &zone);
             match rewriter.rewrite(node, |it, expression| {
-                it.correct_value(it.correct_subquery(expression)?)
+                it.correct_value(it.correct_subquery(it.keep_nulls(expression)?)?)
             })? {
                 node @ LogicalPlan::Filter(_) => in_subquery::correct(node).data(),
                 node @ LogicalPlan::Window(_) => {
@@ -89,7 +94,11 @@ impl AnalyzerRule for Corrections {
             }
         };
         with_final_types(plan, options)?
-            .transform_up_with_subqueries(|node| correct(node).map(Transformed::yes))
+            .transform_up_with_subqueries(|node| correct(node).map(Transformed::yes))?
+            .data
+            .transform_up_with_subqueries(|node| {
+                Rewriter::of(&node, &zone).compute_sort_keys(node).map(Transformed::yes)
+            })
             .data()
     }
 

@@ -30,3 +30,6 @@ pub(super) const ZSTD_LEVEL_MAX: u32 = 19;
 
 /// How many bytes of Parquet take as long to query as one of CSV or JSON, of which every column must be parsed.
 pub(super) const TEXT_COST_FACTOR: u64 = 16;
+
+/// The values of a row that is compared with another. Each nests the condition two levels deeper.
+pub(super) const ROW_VALUES_MAX: usize = 256;

@@ -99,7 +99,7 @@ impl Session {
 
     /// Runs `SET` or `RESET`.
     pub(super) async fn set(&mut self, text: &str, mut statement: Statement) -> Result<(), Error> {
-        syntax::correct(&mut statement);
+        syntax::correct(&mut statement)?;
         let mut plan =
             self.context.state().statement_to_plan(statement).await.map_err(Error::of_planning)?;
         if let LogicalPlan::Statement(Planned::SetVariable(set)) = &mut plan
@@ -156,7 +156,7 @@ impl Session {
 
     /// Also returns the definitions that the statement uses, directly or not.
     async fn plan_any(&mut self, mut statement: Statement) -> Result<(LogicalPlan, Names), Error> {
-        syntax::correct(&mut statement);
+        syntax::correct(&mut statement)?;
         self.functions.replace_calls(&self.scope, &self.context, &mut statement).await?;
         let mut used = Names::new();
         if !matches!(statement, Statement::CreateExternalTable(_)) {

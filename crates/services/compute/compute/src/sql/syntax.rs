@@ -1,13 +1,18 @@
 //! Rewrites the syntax that DataFusion would plan with another meaning, and builds syntax trees.
 
+mod conditions;
+mod using;
+
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, Function,
-    FunctionArg, FunctionArgumentList, FunctionArguments, Ident, Interval, LimitClause, Query, Set,
-    Statement as Standard, Value, ValueWithSpan, VisitMut, VisitorMut,
+    FunctionArg, FunctionArgumentList, FunctionArguments, Ident, Interval, LimitClause, ObjectName,
+    Query, Select, Set, Statement as Standard, Value, ValueWithSpan, VisitMut, VisitorMut,
 };
+
+use crate::error::Error;
 
 /// The statement, or the one that it explains, unless it is one of DataFusion's own.
 pub(super) fn standard(statement: &mut Statement) -> Option<&mut Standard> {
@@ -19,8 +24,8 @@ pub(super) fn standard(statement: &mut Statement) -> Option<&mut Standard> {
     }
 }
 
-pub(super) fn correct(statement: &mut Statement) {
-    let Some(statement) = standard(statement) else { return };
+pub(super) fn correct(statement: &mut Statement) -> Result<(), Error> {
+    let Some(statement) = standard(statement) else { return Ok(()) };
     if let Standard::Set(Set::SetTimeZone { local: false, value }) = statement {
         *statement = Standard::Set(Set::SingleAssignment {
             scope: None,
@@ -29,15 +34,23 @@ pub(super) fn correct(statement: &mut Statement) {
             values: vec![take(value)],
         });
     }
-    _ = statement.visit(&mut Corrector);
+    statement.visit(&mut Corrector).break_value().map_or(Ok(()), Err)
 }
 
 struct Corrector;
 
 impl VisitorMut for Corrector {
-    type Break = ();
+    type Break = Error;
 
-    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        using::correct(select).map_or_else(ControlFlow::Break, ControlFlow::Continue)
+    }
+
+    fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
+        conditions::expand_rows(expression).map_or_else(ControlFlow::Break, ControlFlow::Continue)
+    }
+
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         let offset = match &query.limit_clause {
             None => None,
             Some(LimitClause::LimitOffset { limit: None, offset, .. }) => offset.clone(),
@@ -53,8 +66,9 @@ impl VisitorMut for Corrector {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<()> {
+    fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
         use CharacterLength::IntegerLength;
+        conditions::regroup(expression);
         match expression {
             Expr::AtTimeZone { timestamp, time_zone } => {
                 *expression = call("timezone", [take(time_zone), take(timestamp)])
@@ -79,8 +93,13 @@ impl VisitorMut for Corrector {
                 }) = &mut **text
                 {
                     *text = Vec::from_iter(text.split(' ').map(with_units)).join(" ");
+                    text.extend(text.parse::<f64>().map(|_| " seconds"));
                 }
             }
+            Expr::Cast {
+                data_type: float @ DataType::Float(ExactNumberInfo::Precision(25..)),
+                ..
+            } => *float = DataType::DoublePrecision,
             Expr::Value(literal) => {
                 if let Some(exact) = long_number(&literal.value) {
                     *expression = exact;
@@ -123,6 +142,11 @@ fn number(value: u64) -> Expr {
     Expr::value(Value::Number(value.to_string(), false))
 }
 
+/// With parentheses around it.
+fn binary(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
+    Expr::Nested(Box::new(Expr::BinaryOp { left: left.into(), op, right: right.into() }))
+}
+
 pub(super) fn cast(expression: Expr, data_type: DataType) -> Expr {
     Expr::Cast {
         kind: CastKind::Cast,
@@ -153,4 +177,13 @@ pub(super) fn call<const N: usize>(name: &str, arguments: [Expr; N]) -> Expr {
         over: None,
         within_group: Vec::new(),
     })
+}
+
+/// A name as SQL compares it.
+pub(super) fn folded(name: &Ident) -> String {
+    if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
+}
+
+pub(super) fn parts_of(name: &ObjectName) -> Vec<String> {
+    name.0.iter().filter_map(|it| it.as_ident()).map(folded).collect()
 }

@@ -5,7 +5,7 @@ mod footer;
 mod named;
 mod spelling;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -69,10 +69,18 @@ impl ColumnarFiles {
         let reads = sampled.iter().map(|&index| self.schema_of(session, &files[index]));
         let reads = stream::iter(reads.collect::<Vec<_>>()).buffered(OPEN_FILES_MAX);
         let mut schemas: Vec<_> = reads.try_collect().await?;
+        // Of several spellings, the one that needs no quotes wins.
+        let unquoted = schemas
+            .iter()
+            .flat_map(|it| it.fields())
+            .filter(|it| !it.name().contains(char::is_uppercase));
+        let unquoted: Fields =
+            BTreeMap::from_iter(unquoted.map(|it| (it.name(), it.clone()))).into_values().collect();
         let mut columns: Vec<(Field, &str)> = Vec::new();
         for (&index, schema) in sampled.iter().zip(&mut schemas) {
             let known = columns.iter().map(|(field, _)| field.clone()).collect();
-            *schema = Arc::new(Schema::new(spelled_as(schema.fields(), &known)));
+            *schema =
+                Arc::new(Schema::new(spelled_as(&spelled_as(schema.fields(), &unquoted), &known)));
             for field in schema.fields() {
                 let declared = self.request.declared_type(field.name());
                 let data_type = declared.unwrap_or(field.data_type()).clone();

@@ -17,6 +17,7 @@ use datafusion::logical_expr::{
 };
 
 use super::rewriter::Rewriter;
+use crate::error::Error;
 use crate::session::functions::Function;
 use crate::time::{is_instant, is_point, is_span, unit_of};
 
@@ -60,6 +61,13 @@ pub(super) fn is_comparison(operator: Operator) -> bool {
 
 impl Rewriter<'_> {
     pub(super) fn unify_operands(&self, mut expression: Expr) -> Result<Expr> {
+        // `length` of a dictionary gives a dictionary, which functions of numbers refuse.
+        if let Expr::ScalarFunction(call) = &mut expression {
+            for argument in call.args.iter_mut().filter(|it| self.type_of(it).is_integer()) {
+                let values = self.type_of(argument);
+                *argument = self.cast(take(argument), &values)?;
+            }
+        }
         match &mut expression {
             Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_comparison(*op) => {
                 self.compare(vec![left, right])?
@@ -81,28 +89,80 @@ impl Rewriter<'_> {
                     .map(|(when, then)| (&mut **when, &mut **then))
                     .unzip();
                 if let Some(subject) = &mut case.expr {
-                    self.compare([&mut **subject].into_iter().chain(conditions).collect())?;
+                    let mut compared =
+                        Vec::from_iter([&mut **subject].into_iter().chain(conditions));
+                    self.compare(compared.iter_mut().map(|it| &mut **it).collect())?;
+                    compared.into_iter().try_for_each(|it| self.as_key(it))?;
                 }
                 self.combine(results.into_iter().chain(case.else_expr.as_deref_mut()).collect())?;
+            }
+            Expr::ScalarFunction(call)
+                if ["greatest", "least"].contains(&call.name())
+                    && call
+                        .args
+                        .iter()
+                        .any(|it| matches!(self.type_of(it), DataType::Interval(_))) =>
+            {
+                return Err(Error::invalid(format!(
+                    "{}() of intervals is not supported: use CASE",
+                    call.name()
+                ))
+                .into());
             }
             Expr::ScalarFunction(call)
                 if ["coalesce", "greatest", "least", "make_array", "nullif", "nvl"]
                     .contains(&call.name()) =>
             {
                 self.combine(call.args.iter_mut().collect())?;
+                // It compares bits, and would tell -0.0 from 0.0.
+                if call.name() == "nullif" {
+                    call.args
+                        .iter_mut()
+                        .filter(|it| self.type_of(it).is_floating())
+                        .try_for_each(|it| self.as_key(it))?;
+                }
             }
             Expr::InSubquery(InSubquery { expr, subquery, .. })
             | Expr::SetComparison(SetComparison { expr, subquery, .. }) => {
                 let types: Vec<_> =
                     types_of(&subquery.subquery).chain([self.type_of(expr)]).collect();
+                // A cast has its column's name, and the join with the outer query may need that column too.
+                if matches!(&types[..], [inner, outer] if inner != outer) {
+                    let column = Expr::from(subquery.subquery.schema().qualified_field(0));
+                    let named = Projection::try_new(
+                        vec![column.alias("__converted")],
+                        subquery.subquery.clone(),
+                    )?;
+                    subquery.subquery = Arc::new(LogicalPlan::Projection(named));
+                }
                 if let (Some(common), 2) = (common_type(&types), types.len()) {
                     **expr = self.cast(take(expr), &common)?;
                     subquery.subquery = with_types(subquery.subquery.clone(), &[common])?;
                 }
             }
+            // DataFusion does not convert a dictionary to the type of the pattern.
+            Expr::Like(like) if like.pattern.any_column_refs() => {
+                let values = self.type_of(&like.expr);
+                *like.expr = self.cast(take(&mut like.expr), &values)?;
+            }
             Expr::WindowFunction(call) => {
                 call.params.partition_by.iter_mut().try_for_each(|it| self.as_key(it))?;
+                self.widen_range_key(&mut call.params)?;
                 self.order(&mut call.params.order_by)?;
+                if let ("lag" | "lead", [value, _, default]) =
+                    (call.fun.name(), &mut call.params.args[..])
+                {
+                    self.combine(vec![value, default])?;
+                    let wider = type_union_coercion(&self.type_of(value), &self.type_of(default))
+                        .filter(DataType::is_decimal);
+                    *value =
+                        wider.iter().try_fold(take(value), |value, to| self.cast(value, to))?;
+                }
+            }
+            Expr::AggregateFunction(call)
+                if !call.params.distinct && !call.func.supports_within_group_clause() =>
+            {
+                self.order(&mut call.params.order_by)?
             }
             Expr::AggregateFunction(call)
                 if call.params.distinct && call.func.name() == "count" =>

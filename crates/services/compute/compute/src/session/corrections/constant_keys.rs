@@ -1,5 +1,5 @@
-//! DataFusion does not sort the input of a window by keys that it knows to be constant. That knowledge ends with the stage, and
-//! the window then refuses its input. This sorts by those keys too, which changes no order.
+//! DataFusion does not sort the input of a window by keys that it knows to be constant, or equal to other columns. That knowledge ends
+//! with the stage, and the window then refuses its input. This sorts by those keys too, which changes no order.
 
 use std::sync::Arc;
 
@@ -43,12 +43,23 @@ fn sorted_input(node: &dyn ExecutionPlan) -> Option<Arc<dyn ExecutionPlan>> {
     let (calls, input) = bounded.or_else(|| {
         node.downcast_ref::<WindowAggExec>().map(|it| (it.window_expr(), it.input()))
     })?;
-    let constant = calls
-        .first()?
-        .partition_by()
-        .iter()
-        .filter(|it| input.equivalence_properties().is_expr_constant(it).is_some());
-    let mut order = LexOrdering::new(constant.cloned().map(PhysicalSortExpr::new_default))?;
-    order.extend(input.output_ordering().into_iter().flatten().cloned());
+    let (keys, known) = (calls.first()?.partition_by(), input.equivalence_properties());
+    let (sorted, is_constant) =
+        (Vec::from_iter(input.output_ordering().into_iter().flatten()), |key: &_| {
+            known.is_expr_constant(key).is_some()
+        });
+    if keys.iter().all(|key| sorted.iter().any(|it| it.expr.eq(key))) {
+        return None;
+    }
+    let mut order = Vec::from_iter(
+        keys.iter().filter(|it| is_constant(it)).cloned().map(PhysicalSortExpr::new_default),
+    );
+    for by in &sorted {
+        let equal = keys.iter().filter(|key| known.eq_group().exprs_equal(key, &by.expr));
+        order.extend(equal.map(|key| PhysicalSortExpr::new(key.clone(), by.options)));
+    }
+    // A key that only follows from the order cannot be moved to its front.
+    let order = LexOrdering::new(order.into_iter().chain(sorted.into_iter().cloned()))
+        .filter(|it| known.ordering_satisfy(it.clone()).unwrap_or(false))?;
     Some(Arc::new(SortExec::new(order, input.clone()).with_preserve_partitioning(true)))
 }

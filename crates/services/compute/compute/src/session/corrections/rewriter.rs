@@ -14,7 +14,7 @@ use crate::time::Zone;
 pub(super) struct Rewriter<'a> {
     /// The columns of the node's inputs.
     schema: DFSchema,
-    zone: &'a Zone,
+    pub(super) zone: &'a Zone,
 }
 
 impl<'a> Rewriter<'a> {
@@ -58,8 +58,18 @@ impl<'a> Rewriter<'a> {
         }
     }
 
+    pub(super) fn is_nullable(&self, expression: &Expr) -> bool {
+        expression.nullable(&self.schema).unwrap_or(true)
+    }
+
     pub(super) fn cast(&self, expression: Expr, to: &DataType) -> Result<Expr> {
         expression.cast_to(to, &self.schema)
+    }
+
+    /// The same values, about which the optimizer knows nothing.
+    pub(super) fn hidden(&self, expression: Expr) -> Result<Expr> {
+        let result = self.type_of(&expression);
+        self.call(Function::Convert, [expression], &result)
     }
 
     pub(super) fn call<const N: usize>(

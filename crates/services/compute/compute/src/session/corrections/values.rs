@@ -25,6 +25,13 @@ impl Rewriter<'_> {
         {
             *digits = digits.cast_to(&DataType::Int32)?;
         }
+        // Rounding 9.5 up needs one more digit.
+        if let Expr::ScalarFunction(call) = &mut expression
+            && let ("ceil" | "floor", [number]) = (call.func.name(), &mut call.args[..])
+            && let DataType::Decimal128(_, scale) = self.type_of(number)
+        {
+            *number = self.cast(std::mem::take(number), &DataType::Decimal128(38, scale))?;
+        }
         if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expression
             && op.is_numerical_operators()
         {
@@ -141,6 +148,9 @@ fn needs_own_cast(from: &DataType, to: &DataType) -> bool {
     };
     match (from, to) {
         _ if from == to => false,
+        (DataType::List(from), DataType::List(to)) => {
+            needs_own_cast(from.data_type(), to.data_type())
+        }
         (Timestamp(unit, Some(_)), Timestamp(other, Some(_))) => unit != other,
         (Timestamp(..), Time32(_) | Time64(_)) | (Duration(_), Interval(_)) => true,
         _ if is_point(to) => is_point(from) || from.is_string(),

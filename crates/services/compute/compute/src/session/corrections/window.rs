@@ -49,8 +49,8 @@ pub(crate) fn register(state: &mut SessionState) -> Result<()> {
     for name in NAVIGATING {
         let inner = state.udwf(name)?;
         state.register_udwf(Fixed::of(&inner, true))?;
-        // The others become their opposites when they are reversed.
-        if name == "nth_value" {
+        // These two become their opposites when they are reversed.
+        if !matches!(name, "first_value" | "last_value") {
             state.register_udwf(Fixed::of(&inner, false))?;
         }
     }

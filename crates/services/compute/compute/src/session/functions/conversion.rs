@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Decimal128Array, IntervalMonthDayNanoArray, StringArray,
+    Array, ArrayRef, AsArray, Decimal128Array, IntervalMonthDayNanoArray, ListArray, StringArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, Decimal128Type, Float64Type};
@@ -11,7 +11,7 @@ use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::interval_arithmetic::Interval;
 
-use super::Call;
+use super::{Argument, Call};
 use crate::time::{
     self, DAY, Nanos, SECOND, Span, array_of, is_instant, is_point, is_span, unit_of,
 };
@@ -40,6 +40,21 @@ pub(super) fn clamp(call: &Call) -> Result<ArrayRef> {
 fn converted(call: &Call, is_lenient: bool) -> Result<ArrayRef> {
     let values = &call.arguments[0].values;
     match (values.data_type(), &call.result) {
+        (DataType::List(_), DataType::List(item)) => {
+            let (_, offsets, values, nulls) = values.as_list::<i32>().clone().into_parts();
+            let of_items = Call {
+                rows: values.len(),
+                arguments: vec![Argument { values, is_constant: false }],
+                zone: call.zone.clone(),
+                result: item.data_type().clone(),
+            };
+            Ok(Arc::new(ListArray::try_new(
+                item.clone(),
+                offsets,
+                converted(&of_items, is_lenient)?,
+                nulls,
+            )?))
+        }
         (DataType::Timestamp(unit, Some(_)), text) if text.is_string() => {
             let labelled =
                 cast(values, &DataType::Timestamp(*unit, Some(call.zone.name().into())))?;

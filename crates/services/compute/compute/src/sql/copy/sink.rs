@@ -201,6 +201,7 @@ fn directory_of(keys: &RecordBatch, row: usize) -> Result<String> {
         let value = match array_value_to_string(column, row)? {
             _ if is_null => NULL.to_owned(),
             text if text == NULL => text.replace('_', "%5F"),
+            text if text == "NULL" => "%4EULL".to_owned(),
             text => escape(&text),
         };
         Ok(format!("{}={value}/", field.name()))

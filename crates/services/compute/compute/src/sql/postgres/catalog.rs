@@ -27,12 +27,11 @@ use datafusion_pg_catalog::pg_catalog::{
 use pgwire::api::Type;
 use synod_files_server::{Definition, DefinitionKind};
 
-use super::columns::parts_of;
 use super::types::{postgres_type, type_modifier, type_size};
 use crate::error::Error;
 use crate::sql::definition::Create;
 use crate::sql::session::Session;
-use crate::sql::syntax::standard;
+use crate::sql::syntax::{parts_of, standard};
 use crate::wire::PostgresSetting;
 
 pub(super) const SCHEMA: &str = "pg_catalog";

@@ -13,8 +13,8 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::catalog::{self, Described};
-use super::columns::{name_of, name_of_item, parts_of};
-use crate::sql::syntax::call;
+use super::columns::{name_of, name_of_item};
+use crate::sql::syntax::{call, parts_of};
 
 /// Replaces the parts of a query that have no rows.
 pub(super) fn drop_empty(query: &mut Query, context: &SessionContext) {

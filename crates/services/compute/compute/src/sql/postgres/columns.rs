@@ -2,9 +2,11 @@
 
 use std::collections::HashSet;
 
-use datafusion::sql::sqlparser::ast::{Expr, Ident, ObjectName, Select, SelectItem, SetExpr};
+use datafusion::sql::sqlparser::ast::{
+    Expr, GroupByExpr, Ident, Query, Select, SelectItem, SetExpr,
+};
 
-use crate::sql::syntax::take;
+use crate::sql::syntax::{folded, parts_of, take};
 
 /// Begins the suffix. No statement can contain it.
 const HIDDEN: char = '\0';
@@ -13,15 +15,6 @@ const HIDDEN: char = '\0';
 #[must_use]
 pub fn column_name(field: &str) -> &str {
     field.split(HIDDEN).next().unwrap_or_default()
-}
-
-/// A name as SQL compares it.
-pub(super) fn folded(name: &Ident) -> String {
-    if name.quote_style.is_some() { name.value.clone() } else { name.value.to_lowercase() }
-}
-
-pub(super) fn parts_of(name: &ObjectName) -> Vec<String> {
-    name.0.iter().filter_map(|it| it.as_ident()).map(folded).collect()
 }
 
 pub(super) fn name_of_item(item: &SelectItem) -> Option<String> {
@@ -86,5 +79,16 @@ pub(super) fn name_all(select: &mut Select) {
             );
             *item = SelectItem::ExprWithAlias { expr: take(expr), alias };
         }
+    }
+}
+
+/// A cast has its column's name, and the join with the outer query may need that column too. Only `ORDER BY` and `GROUP BY` can
+/// refer to the name in a subquery for a value.
+pub(super) fn unname(subquery: &mut Query) {
+    if let (SetExpr::Select(select), None) = (&mut *subquery.body, &subquery.order_by)
+        && matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty())
+        && let [SelectItem::ExprWithAlias { alias, .. }] = &mut select.projection[..]
+    {
+        *alias = Ident::new("__selected");
     }
 }

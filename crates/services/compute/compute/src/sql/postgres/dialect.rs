@@ -4,8 +4,8 @@ use std::ops::ControlFlow::{self, Break, Continue};
 
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{
-    Array, ArrayElemTypeDef, BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr,
-    FunctionArguments, Ident, ObjectName, Query, Select, Statement, TableAlias,
+    Array, ArrayElemTypeDef, BinaryOperator, DataType, ExactNumberInfo, Expr, FunctionArg,
+    FunctionArgExpr, FunctionArguments, Ident, ObjectName, Query, Select, Statement, TableAlias,
     TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut, visit_expressions_mut,
 };
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
@@ -13,14 +13,14 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::catalog::{self, Needs};
 use super::catalog_queries;
-use super::columns::{self, folded, parts_of};
+use super::columns;
 use super::types::array_items;
 use crate::error::Error;
 use crate::sql::series;
-use crate::sql::syntax::{cast, take};
+use crate::sql::syntax::{cast, folded, parts_of, take};
 
 /// Functions, and the expression that each stands for. `$1` is the first argument, and `catalog.rs` has `pg_lookup`.
-const FUNCTIONS: [(&[&str], &str); 22] = [
+const FUNCTIONS: [(&[&str], &str); 23] = [
     (&["current_catalog", "current_database"], "pg_lookup('setting', 'database')"),
     (
         &["current_role", "current_user", "session_user", "user"],
@@ -40,6 +40,7 @@ const FUNCTIONS: [(&[&str], &str); 22] = [
     (&["pg_get_viewdef"], "pg_lookup('view', $1::text)"),
     (&["pg_is_in_recovery", "pg_is_other_temp_schema"], "false"),
     (&["pg_my_temp_schema"], "0"),
+    (&["sign"], "signum($1)"),
     (&["statement_timestamp"], "now()"),
     (&["to_regclass"], "pg_lookup('regclass', $1::text)::int"),
     (&["to_regtype"], "pg_lookup('regtype', $1::text)::int"),
@@ -156,6 +157,9 @@ impl VisitorMut for Rewriter<'_> {
 
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
         match expression {
+            Expr::Subquery(subquery) | Expr::InSubquery { subquery, .. } => {
+                columns::unname(subquery)
+            }
             Expr::Identifier(name)
                 if name.quote_style.is_none() && folded(name) == "current_schema" =>
             {
@@ -175,6 +179,10 @@ impl VisitorMut for Rewriter<'_> {
                     )));
                 }
             },
+            Expr::Cast { expr, data_type: DataType::Uuid, .. } => {
+                let template = r"regexp_replace(lower(replace($1::text, '-', '')), '^(.{8})(.{4})(.{4})(.{4})(.{12})$', '\1-\2-\3-\4-\5')";
+                *expression = self.expand(template, vec![take(expr)]);
+            }
             Expr::Cast { expr, data_type, .. } => match oid_alias(data_type) {
                 Some(kind) => {
                     *expression = self
@@ -294,6 +302,7 @@ fn known_type(data_type: &DataType) -> Option<DataType> {
         DataType::JSON | DataType::JSONB | DataType::Uuid | DataType::CharacterVarying(None) => {
             Some(DataType::Text)
         }
+        DataType::Float(ExactNumberInfo::None) => Some(DataType::DoublePrecision),
         DataType::Array(ArrayElemTypeDef::SquareBracket(item, _)) => {
             Some(DataType::Array(ArrayElemTypeDef::SquareBracket(known_type(item)?.into(), None)))
         }

@@ -1,5 +1,6 @@
 //! Matches the columns of a table and a file that differ only in letter case. DataFusion would read NULLs for them.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{FieldRef, Fields, Schema, SchemaRef};
@@ -13,16 +14,28 @@ use datafusion::physical_expr_adapter::{
 
 /// Spells the columns of `own` as `other` does. Columns that one side has in several spellings stay apart.
 pub(super) fn spelled_as(own: &Fields, other: &Fields) -> Fields {
+    let (of_own, of_other) = (spellings(own), spellings(other));
     let spelled = |field: &FieldRef| {
-        let is_alike = |it: &&FieldRef| it.name().eq_ignore_ascii_case(field.name());
-        match &Vec::from_iter(other.iter().filter(is_alike))[..] {
-            [only] if only.name() != field.name() && own.iter().filter(is_alike).count() == 1 => {
-                Arc::new(field.as_ref().clone().with_name(only.name()))
+        let folded = field.name().to_lowercase();
+        match (of_own[&folded], of_other.get(&folded)) {
+            (Some(_), Some(&Some(name))) if name != field.name() => {
+                Arc::new(field.as_ref().clone().with_name(name))
             }
             _ => field.clone(),
         }
     };
-    if own == other { own.clone() } else { own.iter().map(spelled).collect() }
+    own.iter().map(spelled).collect()
+}
+
+/// The spelling of each name in lower case; `None` if there are several.
+fn spellings(fields: &Fields) -> HashMap<String, Option<&String>> {
+    let mut all = HashMap::new();
+    for field in fields {
+        all.entry(field.name().to_lowercase())
+            .and_modify(|it| *it = None)
+            .or_insert(Some(field.name()));
+    }
+    all
 }
 
 #[derive(Debug)]
