@@ -2,6 +2,7 @@
 
 pub(crate) mod cancel;
 pub(crate) mod cleanup;
+mod compact;
 mod guard;
 mod poll;
 pub(crate) mod resources;

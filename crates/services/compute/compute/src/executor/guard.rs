@@ -21,6 +21,8 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, stream};
 use tokio::sync::watch;
 
+use super::compact::compacted;
+
 /// Keeps a task's operators running. Dropping it stops them.
 #[derive(Debug)]
 pub(crate) struct Permit(Mutex<Option<watch::Sender<()>>>);
@@ -131,6 +133,6 @@ async fn next((input, mut permitted): Guarded) -> Option<(Batch, Guarded)> {
             let cancelled = DataFusionError::Execution("the task was cancelled".to_owned());
             Some((Err(cancelled), (None, permitted)))
         }
-        batch = input.next() => batch.map(|batch| (batch, (Some(input), permitted))),
+        batch = input.next() => batch.map(|batch| (batch.and_then(compacted), (Some(input), permitted))),
     }
 }
