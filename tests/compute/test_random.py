@@ -1,10 +1,13 @@
 """Random queries on tables with awkward values, judged by DuckDB and PostgreSQL where those agree."""
 
+import contextlib
 import shutil
+import subprocess
 
 import pytest
 
 from tests.compute.tools import postgres_url, run_program, run_spark, sql, store
+from tests.harness.checks import expect
 from tests.harness.cluster import BUCKET
 from tests.harness.run import Run
 from tests.sagas.tools import postgresql
@@ -22,6 +25,7 @@ def test_random(run: Run) -> None:
         run_program("differential", "write", seed, tables / str(seed))
     run_spark(run.directory, [f"INSERT OVERWRITE DIRECTORY '{tables}/{it}/spark' USING parquet "
                               f"SELECT /*+ REPARTITION(2) */ * FROM parquet.`{tables}/{it}/u`" for it in seeds])
+    passed = []
     with run.cluster(ports=("s3", "postgres")) as cluster, postgresql(run.directory) as judge:
         for seed in seeds:
             shutil.rmtree(tables / str(seed) / "u")
@@ -30,4 +34,7 @@ def test_random(run: Run) -> None:
             sql(cluster, f"CREATE OR REPLACE VIEW t AS SELECT * FROM 's3://{BUCKET}/{seed}/t/'; "
                          "CREATE OR REPLACE VIEW u AS SELECT * REPLACE (tz AT TIME ZONE 'UTC' AS tz) "
                          f"FROM 's3://{BUCKET}/{seed}/spark/'")
-            run_program("differential", "compare", seed, QUERIES_PER_SEED, postgres_url(cluster), judge)
+            with contextlib.suppress(subprocess.CalledProcessError):
+                run_program("differential", "compare", seed, QUERIES_PER_SEED, postgres_url(cluster), judge)
+                passed.append(seed)
+    expect(passed == seeds, f"queries differ with the seeds {set(seeds) - set(passed)}")

@@ -45,3 +45,12 @@ SELECT id, count(DISTINCT a) OVER (PARTITION BY g), sum(x) OVER (ORDER BY id ROW
 SELECT g, a, count(*), grouping(g) FROM t GROUP BY ROLLUP (g, a)
 SELECT g, count(DISTINCT a), count(*) FILTER (WHERE x > 0) FROM t GROUP BY g
 SELECT count(*) FROM (SELECT * FROM t LIMIT 100 OFFSET 350)
+
+-- Filters and projections stay in their places.
+SELECT t.id, u.id AS other FROM t RIGHT JOIN u ON t.a = u.a AND t.x > 90 WHERE coalesce(t.a, -5) > 3
+SELECT id, (a + x) % id AS v FROM t WHERE id <> 0
+
+-- Windows in opposite orders, and computed sort keys.
+SELECT id, rank() OVER (ORDER BY id DESC) AS v, lag(x) OVER (ORDER BY id) AS w FROM u
+SELECT id, string_agg(g, '-') OVER (ORDER BY id) AS v, rank() OVER (ORDER BY id DESC) AS w FROM u
+SELECT id FROM t ORDER BY abs(x) > 30, id LIMIT 9

@@ -61,6 +61,8 @@ CREATE TABLE x (a int)
 CREATE VIEW x AS SELECT 1
 SELECT 1 AS a INTO x
 SELECT x NOT IN (12, CASE y WHEN y THEN y END) AS v FROM (VALUES (1, 2), (2, 2)) t(x, y) ORDER BY x
+SELECT nullif(-x, x) AS a, CASE -x WHEN x THEN 'equal' END AS b FROM (VALUES (0::float8), (1)) t(x) ORDER BY x
+SELECT count(*) FROM (VALUES (0::float8), (0) EXCEPT ALL VALUES (0::float8), ('-0'::float8)) t
 DROP VIEW IF EXISTS x
 COPY (SELECT 'a,b' AS "x,", '' AS y, NULL AS z, E'"\n' AS w) TO STDOUT WITH CSV HEADER
 COPY (SELECT E'a\t\\|' AS x, NULL AS z) TO STDOUT (DELIMITER '|')

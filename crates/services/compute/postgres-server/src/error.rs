@@ -17,7 +17,7 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 const SYNTAX_ERROR: &str = "42601";
 
 /// The engine's errors have only texts. The first entry whose text an error contains gives its SQLSTATE.
-const STATES: [(&str, &str); 21] = [
+const STATES: [(&str, &str); 22] = [
     (READ_ONLY, "25006"),
     ("SQL error", SYNTAX_ERROR),
     ("No field named", "42703"),
@@ -33,6 +33,7 @@ const STATES: [(&str, &str); 21] = [
     ("interval is out of range", "22008"),
     ("verflow", "22003"),
     ("Can't cast value", "22003"),
+    ("Cast error: value of", "22003"),
     ("Cast error", "22P02"),
     ("there is no time zone", "22023"),
     ("not supported", "0A000"),

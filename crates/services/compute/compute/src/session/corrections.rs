@@ -6,10 +6,10 @@
 mod aggregates;
 mod common_type;
 mod constant_keys;
-mod filter_pushdown;
 mod in_subquery;
 mod nested_loop;
 mod nulls;
+mod pushdown;
 mod range_frame;
 mod rewriter;
 mod set_operation;
@@ -37,7 +37,7 @@ use crate::time::Zone;
 
 /// Builds a session with the corrections.
 pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
-    filter_pushdown::confine(builder.physical_optimizers().get_or_insert_default());
+    pushdown::confine(builder.physical_optimizers().get_or_insert_default());
     let mut state = builder
         .with_type_planner(Arc::new(times::Planner))
         .with_analyzer_rules(vec![Arc::new(Corrections)])
@@ -86,7 +86,7 @@ impl AnalyzerRule for Corrections {
                 node @ LogicalPlan::Aggregate(_) => rewriter.correct_aggregates(node),
                 node @ LogicalPlan::TableScan(_) => rewriter.correct_scan(node),
                 LogicalPlan::Join(join) if set_operation::keeps_duplicates(&join) => {
-                    set_operation::correct(join)
+                    set_operation::correct(join, &zone)
                 }
                 LogicalPlan::Subquery(it) => subqueries::check_correlated(&it.subquery, true)
                     .map(|()| LogicalPlan::Subquery(it)),

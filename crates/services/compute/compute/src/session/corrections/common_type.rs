@@ -226,7 +226,7 @@ impl Rewriter<'_> {
     }
 
     /// Gives equal values the same bytes.
-    fn as_key(&self, key: &mut Expr) -> Result<()> {
+    pub(super) fn as_key(&self, key: &mut Expr) -> Result<()> {
         match self.type_of(key) {
             DataType::Interval(_) => *key = self.call(Function::Convert, [take(key)], &LENGTH)?,
             float if float.is_floating() => {

@@ -22,6 +22,10 @@ impl<'a> Rewriter<'a> {
         Self { schema: merge_schema(&node.inputs()), zone }
     }
 
+    pub(super) fn above(input: &LogicalPlan, zone: &'a Zone) -> Self {
+        Self { schema: merge_schema(&[input]), zone }
+    }
+
     /// Applies `change` to each expression, the innermost first.
     pub(super) fn rewrite(
         &self,

@@ -10,6 +10,9 @@ use datafusion::logical_expr::{
     Expr, ExprFunctionExt, Join, JoinType, LogicalPlan, LogicalPlanBuilder, col,
 };
 
+use super::rewriter::Rewriter;
+use crate::time::Zone;
+
 /// Before optimization, only set operations are joins in which NULLs are equal. Without `ALL`, their left side is distinct.
 pub(super) fn keeps_duplicates(join: &Join) -> bool {
     matches!(join.join_type, JoinType::LeftSemi | JoinType::LeftAnti)
@@ -20,11 +23,11 @@ pub(super) fn keeps_duplicates(join: &Join) -> bool {
 
 const NUMBERS: [&str; 2] = ["__left_duplicate", "__right_duplicate"];
 
-pub(super) fn correct(join: Join) -> Result<LogicalPlan> {
+pub(super) fn correct(join: Join, zone: &Zone) -> Result<LogicalPlan> {
     let columns = join.schema.columns().into_iter().map(Expr::Column);
     let (left_keys, right_keys) = join.on.iter().cloned().unzip();
-    let left = numbered(join.left, left_keys, NUMBERS[0])?;
-    let right = numbered(join.right, right_keys, NUMBERS[1])?;
+    let left = numbered(join.left, left_keys, NUMBERS[0], zone)?;
+    let right = numbered(join.right, right_keys, NUMBERS[1], zone)?;
     let on = [join.on, vec![(col(NUMBERS[0]), col(NUMBERS[1]))]].concat();
     let join = Join::try_new(
         left,
@@ -39,7 +42,14 @@ pub(super) fn correct(join: Join) -> Result<LogicalPlan> {
     LogicalPlanBuilder::from(LogicalPlan::Join(join)).project(columns)?.build()
 }
 
-fn numbered(side: Arc<LogicalPlan>, keys: Vec<Expr>, name: &str) -> Result<Arc<LogicalPlan>> {
+fn numbered(
+    side: Arc<LogicalPlan>,
+    mut keys: Vec<Expr>,
+    name: &str,
+    zone: &Zone,
+) -> Result<Arc<LogicalPlan>> {
+    let rewriter = Rewriter::above(&side, zone);
+    keys.iter_mut().try_for_each(|it| rewriter.as_key(it))?;
     let number = row_number().partition_by(keys).build()?.alias(name);
     LogicalPlanBuilder::from(side).window([number])?.build().map(Arc::new)
 }

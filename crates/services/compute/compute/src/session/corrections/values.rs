@@ -80,6 +80,12 @@ impl Rewriter<'_> {
                 self.call(Function::TryConvert, [*expr], &result)
             }
             Expr::Cast(_) | Expr::TryCast(_) => Ok(expression),
+            // DataFusion computes a number of days, but estimates its range as a duration.
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Minus, right })
+                if [&left, &right].iter().all(|it| self.type_of(it) == DataType::Date32) =>
+            {
+                Ok(self.cast(*left, &result)? - self.cast(*right, &result)?)
+            }
             Expr::Negative(operand) if may_overflow(&operand) => {
                 self.call(Function::Negate, [*operand], &result)
             }

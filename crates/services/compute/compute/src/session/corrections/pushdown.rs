@@ -1,0 +1,97 @@
+//! Confines two of DataFusion's physical rules to the parts of a plan in which they are right.
+//!
+//! It moves a filter down by the names of its columns, so above a join it can take `b.id` for `a.id`. The logical plan has already
+//! moved conditions through the joins. And it moves a projection below a filter, so that `a / b` fails despite `WHERE b <> 0`.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::error::Result;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::projection::{ProjectionExec, remove_unnecessary_projections};
+use datafusion::physical_plan::union::UnionExec;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+pub(super) fn confine(optimizer: &mut PhysicalOptimizer) {
+    for slot in &mut optimizer.rules {
+        let rule = slot.clone();
+        if rule.name().starts_with("FilterPushdown") {
+            *slot = Arc::new(Confined {
+                rule,
+                avoids: is_ambiguous,
+                above: |it| Ok(Transformed::no(it)),
+            });
+        } else if rule.name() == "ProjectionPushdown" {
+            *slot = Arc::new(Confined {
+                rule,
+                avoids: computes_above_filter,
+                above: remove_unnecessary_projections,
+            });
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Confined {
+    rule: Arc<dyn PhysicalOptimizerRule + Send + Sync>,
+    avoids: fn(&Plan) -> bool,
+    /// Stands in for the rule at each operator above an avoided one.
+    above: fn(Plan) -> Result<Transformed<Plan>>,
+}
+
+impl PhysicalOptimizerRule for Confined {
+    fn optimize(&self, plan: Plan, options: &ConfigOptions) -> Result<Plan> {
+        let optimized = plan.transform_down(|node| {
+            if (self.avoids)(&node) {
+                Ok(Transformed::no(node))
+            } else if node.exists(|it| Ok((self.avoids)(it)))? {
+                (self.above)(node)
+            } else {
+                Ok(Transformed::new(
+                    self.rule.optimize(node, options)?,
+                    true,
+                    TreeNodeRecursion::Jump,
+                ))
+            }
+        });
+        optimized.data()
+    }
+
+    fn name(&self) -> &str {
+        self.rule.name()
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+fn is_ambiguous(node: &Plan) -> bool {
+    let (schema, mut names) = (node.schema(), HashSet::new());
+    node.children().len() > 1 || !schema.fields().iter().all(|it| names.insert(it.name()))
+}
+
+/// Adjacent projections are merged, and move as one.
+fn computes_above_filter(node: &Plan) -> bool {
+    node.downcast_ref::<ProjectionExec>().is_some_and(|it| {
+        if it.expr().iter().all(|it| it.expr.is::<Column>()) {
+            computes_above_filter(it.input())
+        } else {
+            reaches_filter(node)
+        }
+    })
+}
+
+/// A projection that computes does not move through a join.
+fn reaches_filter(node: &Plan) -> bool {
+    let inputs = node.children();
+    node.is::<FilterExec>()
+        || (inputs.len() == 1 || node.is::<UnionExec>()) && inputs.into_iter().any(reaches_filter)
+}
