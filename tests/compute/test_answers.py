@@ -48,6 +48,7 @@ def comparable(rows: list[list[Any]]) -> list[str]:
 def test_answers(run: Run) -> None:
     """Subqueries with NULLs, joins without equality, set operations and windows return DuckDB's rows."""
     queries = [line for line in QUERIES.read_text().splitlines() if line and not line.startswith("--")]
+    queries.append(f"SELECT id{' + a - x' * 50} AS v, (x::double{' + a' * 60})::int AS w FROM u")
     tables = write_tables(run)
     with run.cluster() as cluster:
         store(cluster, f"s3://{BUCKET}/", tables)

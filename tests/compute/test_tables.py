@@ -103,7 +103,7 @@ def test_formats(run: Run) -> None:
         expect("files=2," in plan, f"partitions do not prune files: {plan}")
         plan = str(sql(cluster, f"{SMALL_SPLITS} EXPLAIN SELECT id FROM '{URL}/t.csv'"))
         expect("splits=" in plan and "splits=1," not in plan, f"a large file is not divided: {plan}")
-        plan = str(sql(cluster, f"{SMALL_SPLITS} EXPLAIN SELECT sum(id) FROM '{URL}/t.parquet' WHERE amount > 1"))
+        plan = str(sql(cluster, f"{SMALL_SPLITS} EXPLAIN SELECT sum(id) FROM '{URL}/t.parquet' WHERE id > 1"))
         expect("pruning_predicate=" in plan and "{1 group" not in plan, f"Parquet is not pruned and divided: {plan}")
 
 

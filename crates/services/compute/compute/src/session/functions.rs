@@ -32,6 +32,8 @@ pub(super) enum Function {
     Add,
     Subtract,
     Multiply,
+    /// Several of those three, from left to right. Between two operands stands the name of a function.
+    Chain,
     Negate,
     /// Refuses a decimal with more digits than its type has.
     CheckPrecision,
@@ -63,10 +65,11 @@ pub(super) enum Function {
 type Kernel = fn(&Call) -> Result<ArrayRef>;
 
 /// Each function with its name, the number of its arguments, and its code.
-const FUNCTIONS: [(Function, &str, usize, Kernel); 22] = [
+const FUNCTIONS: [(Function, &str, usize, Kernel); 23] = [
     (Function::Add, "synod_add", 2, numbers::add),
     (Function::Subtract, "synod_subtract", 2, numbers::subtract),
     (Function::Multiply, "synod_multiply", 2, numbers::multiply),
+    (Function::Chain, "synod_chain", 0, chain),
     (Function::Negate, "synod_negate", 1, numbers::negate),
     (Function::CheckPrecision, "synod_check_precision", 1, numbers::check_precision),
     (Function::UnifyNans, "synod_unify_nans", 1, numbers::unify_nans),
@@ -112,12 +115,50 @@ impl Function {
         FUNCTIONS.iter().find(|it| it.1 == call.name()).map(|it| it.0)
     }
 
+    /// Calls an arithmetic function without nesting it in another one. DataFusion plans nested calls in cubic time, and cannot
+    /// decode fifty of them.
+    pub(super) fn chain(
+        self,
+        left: Expr,
+        right: Expr,
+        zone: &Zone,
+        result: &DataType,
+    ) -> Result<Expr> {
+        let continues = Self::result_of(&left).as_ref() == Some(result);
+        match (Self::of(&left), left) {
+            (
+                Some(first @ (Self::Add | Self::Subtract | Self::Multiply | Self::Chain)),
+                Expr::ScalarFunction(mut call),
+            ) if continues => {
+                call.args.truncate(call.args.len() - 2);
+                if first != Self::Chain {
+                    call.args.insert(1, lit(call.name()));
+                }
+                call.args.extend([lit(self.definition(DataType::Null).name()), right]);
+                Self::Chain.call(call.args, zone, result)
+            }
+            (_, left) => self.call([left, right], zone, result),
+        }
+    }
+
+    /// The type of a call, without a look at its operands.
+    pub(super) fn result_of(expression: &Expr) -> Option<DataType> {
+        let (Some(_), Expr::ScalarFunction(call)) = (Self::of(expression), expression) else {
+            return None;
+        };
+        let [_, _, .., result] = &call.args[..] else { return None };
+        result.as_literal().map(ScalarValue::data_type)
+    }
+
     fn definition(self, result: DataType) -> ScalarUDF {
         let index = FUNCTIONS.iter().position(|it| it.0 == self).expect("all are listed");
         Definition {
             index,
             result,
-            signature: Signature::any(FUNCTIONS[index].2 + 2, Volatility::Immutable),
+            signature: match self {
+                Self::Chain => Signature::variadic_any(Volatility::Immutable),
+                _ => Signature::any(FUNCTIONS[index].2 + 2, Volatility::Immutable),
+            },
         }
         .into()
     }
@@ -216,6 +257,7 @@ impl Call {
     }
 }
 
+#[derive(Clone)]
 struct Argument {
     /// One value if it is constant.
     values: ArrayRef,
@@ -229,6 +271,32 @@ impl Argument {
             is_constant: matches!(value, ColumnarValue::Scalar(_)),
         })
     }
+}
+
+fn chain(call: &Call) -> Result<ArrayRef> {
+    let [first, steps @ ..] = &call.arguments[..] else {
+        return plan_err!("the call has no arguments");
+    };
+    let mut left = first.clone();
+    for step in steps.chunks_exact(2) {
+        let name = ScalarValue::try_from_array(&step[0].values, 0)?;
+        let Some(function) = FUNCTIONS[..3].iter().find(|it| name.try_as_str() == Some(Some(it.1)))
+        else {
+            return plan_err!("{name} is not an arithmetic function");
+        };
+        let is_constant = left.is_constant && step[1].is_constant;
+        let step = Call {
+            arguments: vec![left, step[1].clone()],
+            rows: if is_constant { 1 } else { call.rows },
+            zone: call.zone.clone(),
+            result: call.result.clone(),
+        };
+        left = Argument {
+            values: conversion::strictly(&function.3(&step)?, &call.result)?,
+            is_constant,
+        };
+    }
+    Ok(left.values)
 }
 
 impl Datum for Argument {

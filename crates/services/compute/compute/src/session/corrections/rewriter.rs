@@ -5,6 +5,7 @@ use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
+use datafusion::logical_expr::type_coercion::binary::BinaryTypeCoercer;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
@@ -56,7 +57,7 @@ impl<'a> Rewriter<'a> {
 
     /// The type of an expression's values. It is `Null` for an invalid one, which DataFusion reports later.
     pub(super) fn type_of(&self, expression: &Expr) -> DataType {
-        match expression.get_type(&self.schema) {
+        match self.encoded_type(expression) {
             Ok(DataType::Dictionary(_, values)) => *values,
             found => found.unwrap_or(DataType::Null),
         }
@@ -82,10 +83,27 @@ impl<'a> Rewriter<'a> {
         arguments: [Expr; N],
         result: &DataType,
     ) -> Result<Expr> {
-        let plain = arguments.into_iter().map(|it| match it.get_type(&self.schema) {
-            Ok(DataType::Dictionary(_, values)) => datafusion::logical_expr::cast(it, *values),
-            _ => it,
-        });
-        function.call(plain, self.zone, result)
+        function.call(arguments.map(|it| self.plain(it)), self.zone, result)
+    }
+
+    /// The same values without a dictionary.
+    pub(super) fn plain(&self, expression: Expr) -> Expr {
+        match self.encoded_type(&expression) {
+            Ok(DataType::Dictionary(_, values)) => {
+                datafusion::logical_expr::cast(expression, *values)
+            }
+            _ => expression,
+        }
+    }
+
+    /// To find the type of a call, DataFusion prints each of its parts. That is too slow for each link of a long chain.
+    fn encoded_type(&self, expression: &Expr) -> Result<DataType> {
+        if let Expr::BinaryExpr(it) = expression
+            && let Some(left) = Function::result_of(&it.left)
+        {
+            return BinaryTypeCoercer::new(&left, &it.op, &self.encoded_type(&it.right)?)
+                .get_result_type();
+        }
+        Function::result_of(expression).map_or_else(|| expression.get_type(&self.schema), Ok)
     }
 }

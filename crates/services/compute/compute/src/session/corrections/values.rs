@@ -92,17 +92,26 @@ impl Rewriter<'_> {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Plus, right })
                 if may_overflow(&left) =>
             {
-                self.call(Function::Add, [*left, *right], &result)
+                Function::Add.chain(self.plain(*left), self.plain(*right), self.zone, &result)
             }
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Minus, right })
                 if may_overflow(&left) =>
             {
-                self.call(Function::Subtract, [*left, *right], &result)
+                Function::Subtract.chain(self.plain(*left), self.plain(*right), self.zone, &result)
             }
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Multiply, right })
                 if may_overflow(&left) =>
             {
-                self.call(Function::Multiply, [*left, *right], &result)
+                Function::Multiply.chain(self.plain(*left), self.plain(*right), self.zone, &result)
+            }
+            // One check for NaN at the end of a chain suffices.
+            Expr::BinaryExpr(mut binary) if result.is_floating() => {
+                if let (Some(Function::UnifyNans), Expr::ScalarFunction(call)) =
+                    (Function::of(&binary.left), &mut *binary.left)
+                {
+                    *binary.left = call.args.swap_remove(0);
+                }
+                self.call(Function::UnifyNans, [Expr::BinaryExpr(binary)], &result)
             }
             _ if is_widest => self.call(Function::CheckPrecision, [expression], &result),
             _ if result.is_floating() => self.call(Function::UnifyNans, [expression], &result),
