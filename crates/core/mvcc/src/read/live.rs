@@ -23,6 +23,10 @@ impl LiveRecord {
 /// about as much as a dozen steps.
 const STEPS_BEFORE_SEEK: u32 = 16;
 
+/// Neighbouring keys tend to have similar histories. So after a key with many old versions, this many keys seek at their first
+/// one. If they have few, that about doubles the cost of the first key.
+const EAGER_SEEKS: u32 = 3;
+
 /// The keys of a range that exist at a revision, in order.
 pub(crate) struct LiveKeys<'a> {
     view: &'a dyn View,
@@ -38,6 +42,7 @@ pub(crate) struct LiveKeys<'a> {
     /// The last key whose version at `at` was found. Its older versions are skipped.
     decided: Bytes,
     steps: u32,
+    eager_seeks: u32,
 }
 
 /// What the engine returns for a key.
@@ -53,7 +58,18 @@ impl<'a> LiveKeys<'a> {
     ) -> LiveKeys<'a> {
         let (start, scan_end) = layout.versions_of(range);
         let (scan, end, held) = (None, start, None);
-        Self { view, layout, scan, scan_end, end, held, at, decided: Bytes::new(), steps: 0 }
+        Self {
+            view,
+            layout,
+            scan,
+            scan_end,
+            end,
+            held,
+            at,
+            decided: Bytes::new(),
+            steps: 0,
+            eager_seeks: 0,
+        }
     }
 
     /// Continues with a part of the range that is behind all earlier ones. Steps over a few records
@@ -93,8 +109,9 @@ impl<'a> LiveKeys<'a> {
     /// Counts a skipped version, and seeks to `target` after too many of them.
     fn pass_over(&mut self, target: impl FnOnce() -> Bound<Bytes>) {
         self.steps += 1;
-        if self.steps > STEPS_BEFORE_SEEK {
-            self.steps = 0;
+        if self.steps > STEPS_BEFORE_SEEK || self.eager_seeks > 0 {
+            (self.steps, self.eager_seeks) =
+                (0, self.eager_seeks.checked_sub(1).unwrap_or(EAGER_SEEKS));
             self.seek(target());
         }
     }
