@@ -3,7 +3,7 @@
 
 parts:
   speed    puts and gets in a plain bucket, in one that encrypts, and with --before in a plain one of another binary
-  listing  a page of 1,000 names, before and after they have got --objects old versions
+  listing  a page of 1,000 names, before and after they have got --objects old versions, and three hours later
   expiry   a rule expires --objects objects in a bucket with versions, beside puts of etcd and S3 at a fixed rate
 """
 
@@ -19,12 +19,14 @@ from bench.s3 import load
 from bench.s3.parts import ETCD_PUTS_PER_SECOND, PAGE_NAMES, PREFIX, TIMED_PAGES
 from tests.files.buckets import BY_DEFAULT, Bucket, rule
 from tests.harness import cargo
-from tests.harness.checks import expect
+from tests.harness.checks import expect, wait_for
 from tests.harness.cluster import BUCKET, S3_PORT, Cluster
+from tests.harness.processes import processor_seconds
 from tests.harness.run import benchmark
 
 PARTS = ("speed", "listing", "expiry")
 S3_PUTS_PER_SECOND = 100
+IDLE_SECONDS = 5
 KEEP = ("--reuse-keys", "--keep-keys")
 S3 = ("--protocol=s3", f"--bucket={BUCKET}")
 
@@ -67,7 +69,8 @@ def fill(cluster: Cluster, count: int) -> None:
 
 
 def listing(options: argparse.Namespace, figures: load.Figures) -> None:
-    with benchmark(options.synod, "raft", options.directory) as run, run.cluster(user=None) as cluster:
+    with (benchmark(options.synod, "raft", options.directory) as run,
+          run.cluster("--test-cluster", user=None) as cluster):
         bucket = Bucket(cluster.gateway("n1"), BUCKET)
         bucket.set_versioning()
         fill(cluster, PAGE_NAMES)
@@ -76,6 +79,22 @@ def listing(options: argparse.Namespace, figures: load.Figures) -> None:
             load.run(run.synod, [cluster.addresses(S3_PORT)[0]], *S3, f"--objects={PAGE_NAMES}", "--object-size=0",
                      "--workload=puts", "--clients=128", f"--seconds={options.seconds}", *KEEP)
         time_page(bucket, f"a page with {options.objects:,} old versions", figures)
+        # The group keeps the history of the overwritten names for up to two hours.
+        for _ in range(30):
+            cluster.run("cluster", "clock", "step", "6m")
+            time.sleep(options.seconds / 5)
+        await_idle(cluster)
+        time_page(bucket, "the same three hours later", figures)
+
+
+def await_idle(cluster: Cluster) -> None:
+    """Waits until the nodes have collected their garbage."""
+    def is_idle() -> bool:
+        before = sum(map(processor_seconds, cluster.processes.values()))
+        time.sleep(IDLE_SECONDS)
+        return sum(map(processor_seconds, cluster.processes.values())) - before < IDLE_SECONDS / 10
+
+    wait_for("the nodes are idle", is_idle)
 
 
 def expiry(options: argparse.Namespace, figures: load.Figures) -> None:
@@ -89,9 +108,11 @@ def expiry(options: argparse.Namespace, figures: load.Figures) -> None:
         bucket.set("lifecycle", rule(f"<Prefix>{PREFIX}</Prefix>", "<Expiration><Days>1</Days></Expiration>"))
         cluster.run("cluster", "clock", "step", "48h")
         began = time.monotonic()
-        while cluster.read("files", "bucket", BUCKET)[0]["objects"]:
+        while ((left := cluster.read("files", "bucket", BUCKET)[0]["objects"])
+               and time.monotonic() - began < options.expiry_seconds):
             put_latencies(cluster, "during the expiry", options.seconds, figures)
-        figures.add("plain", "the expiry", {"objects per second": options.objects / (time.monotonic() - began)})
+        rate = (options.objects - left) / (time.monotonic() - began)
+        figures.add("plain", "the expiry", {"objects per second": rate})
 
 
 def main() -> None:
@@ -103,6 +124,7 @@ def main() -> None:
     add("--before", metavar="PROGRAM", help="compare with this binary")
     add("--rounds", type=int, default=5, help="of `speed`; default: %(default)s")
     add("--seconds", type=float, default=5, help="of each load; default: %(default)s")
+    add("--expiry-seconds", type=float, default=float("inf"), help="end `expiry` early; by default, all objects expire")
     add("--objects", type=int, default=1_000_000, help="default: %(default)s")
     options, figures = parser.parse_args(), load.Figures()
     if not set(options.parts) <= set(PARTS):
