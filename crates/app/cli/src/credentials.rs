@@ -25,7 +25,18 @@ pub struct UserFlags {
     typed: Arc<OnceLock<String>>,
 }
 
+/// The entropy of a generated password: beyond guessing, also for someone who has its hash.
+const GENERATED_PASSWORD_BYTES: usize = 16;
+
 impl UserFlags {
+    /// Takes the user of a profile, unless another one is given. A password that this account may not read is asked for.
+    pub(crate) fn default_to(&mut self, user: String, password_file: Option<PathBuf>) {
+        let is_same = *self.user.get_or_insert_with(|| user.clone()) == user;
+        if is_same && self.password_file.is_none() {
+            self.password_file = password_file.filter(|file| File::open(file).is_ok());
+        }
+    }
+
     /// Returns the name and the password; `None` if no user is given.
     pub fn load(&self) -> Result<Option<(String, String)>, Problem> {
         let Some(user) = &self.user else { return Ok(None) };
@@ -57,6 +68,14 @@ impl UserFlags {
 pub fn read_password(file: &Path) -> Result<String, String> {
     let failed = |error| format!("cannot read the password from {}: {error}", file.display());
     synod_text::read_secret(file).map_err(failed)
+}
+
+/// Draws a password that needs no quoting in a shell, a URL or a configuration file.
+pub fn generate_password() -> Result<String, Problem> {
+    let mut bytes = [0; GENERATED_PASSWORD_BYTES];
+    getrandom::fill(&mut bytes)
+        .map_err(|error| Problem::Refused(format!("the system has no random numbers: {error}")))?;
+    Ok(crate::text::hex(&bytes))
 }
 
 /// Asks for a new password, twice.

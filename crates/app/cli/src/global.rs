@@ -14,7 +14,7 @@ use synod_tls::ClientTls;
 pub struct Global {
     /// Addresses of the members, separated by commas. The next one is tried if a connection fails,
     /// and for reads also if a member is unavailable. A write is never sent twice, except by
-    /// `txn --id`.
+    /// `txn --id`. Without this flag, the profile of `synod init` or `synod join` applies, if there is one.
     #[arg(
         long,
         global = true,

@@ -44,7 +44,7 @@ pub async fn ports_of_members(
         return Err(problem);
     }
     for silent in members.iter().filter(|member| !responded.contains(&member.id)) {
-        eprintln!("synod: member `{}` does not respond; Spark will use the others", silent.name);
+        eprintln!("synod: member `{}` does not respond; clients will use the others", silent.name);
     }
     Ok(ports)
 }

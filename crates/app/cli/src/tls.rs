@@ -48,6 +48,18 @@ impl TlsFlags {
         Self { cacert: authority, ..Self::default() }
     }
 
+    /// The flags with `--insecure-skip-tls-verify`.
+    pub fn unverified() -> Self {
+        Self { insecure_skip_tls_verify: true, ..Self::default() }
+    }
+
+    /// Takes the CA of a profile, unless a flag says whom to trust.
+    pub(crate) fn default_to(&mut self, authority: PathBuf) {
+        if !self.insecure_skip_tls_verify {
+            self.cacert.get_or_insert(authority);
+        }
+    }
+
     /// The file of `--cacert`.
     pub fn authority(&self) -> Option<&Path> {
         self.cacert.as_deref()

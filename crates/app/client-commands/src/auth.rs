@@ -33,7 +33,11 @@ pub enum Auth {
     #[command(after_help = ENABLE_HELP)]
     Enable,
     /// Give full access to every client that reaches a client port
-    Disable,
+    Disable {
+        /// Do so even in a cluster of `synod init`, where nothing else keeps clients out
+        #[arg(long)]
+        force: bool,
+    },
     /// Show whether authentication is enabled; exit code 1 if not
     Status,
     /// Set a new password for `root` without the old one, through the data directory of a running node
@@ -55,7 +59,13 @@ impl Auth {
                 cluster.call(Kind::Repeatable, enable).await?;
                 Ok(Report::default())
             }
-            Self::Disable => {
+            Self::Disable { force } => {
+                if !force && crate::ca::is_builtin(cluster).await {
+                    return Err(Problem::Refused(
+                        "this cluster asks for no client certificates, so everybody who can connect could \
+                         read and write all data: add --force if you want that".into(),
+                    ));
+                }
                 let disable = |channel| async move {
                     AuthClient::new(channel).auth_disable(pb::AuthDisableRequest {}).await
                 };

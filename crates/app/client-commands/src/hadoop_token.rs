@@ -68,7 +68,7 @@ fn java_form(address: SocketAddr) -> String {
 /// An access key with its secret.
 pub(crate) struct Credential {
     pub(crate) id: String,
-    secret: String,
+    pub(crate) secret: String,
 }
 
 impl Credential {

@@ -17,6 +17,7 @@ extern crate synod_cli;
 
 mod auth;
 mod broadcast;
+pub mod ca;
 mod cluster;
 mod consumer_group;
 mod data_directory;
@@ -136,6 +137,9 @@ pub enum Command {
     /// Enable, disable or show authentication, or reset the root password
     #[command(subcommand)]
     Auth(auth::Auth),
+    /// Show, export or rotate the built-in CAs of a cluster that `synod init` has created
+    #[command(subcommand)]
+    Ca(ca::Ca),
 }
 
 impl Command {
@@ -184,7 +188,8 @@ async fn dispatch(
         Command::Topic(command) => command.run(&cluster).await,
         Command::ConsumerGroup(command) => command.run(&cluster).await,
         Command::Spark(command) => command.run(&cluster, global).await,
-        Command::User(command) => command.run(&cluster).await,
+        Command::User(command) => command.run(&cluster, global).await,
+        Command::Ca(command) => command.run(&cluster).await,
         Command::Role(command) => command.run(&cluster, global).await,
         Command::Auth(command) => command.run(&cluster, local).await,
     }

@@ -2,6 +2,7 @@
 
 mod change;
 pub(crate) mod check;
+pub mod invite;
 pub mod managed;
 
 pub use change::hand_over_progress;
@@ -62,6 +63,9 @@ pub enum Member {
         #[arg(long)]
         stop: bool,
     },
+    /// Print a token with which `synod join` adds machines to a cluster that `synod init` has created
+    #[command(after_help = invite::HELP)]
+    Invite(invite::Invite),
     /// Add a member, which joins when its node is started
     #[command(after_help = ADD_HELP)]
     Add {
@@ -131,6 +135,7 @@ impl Member {
     pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
+            Self::Invite(invite) => invite.run(cluster).await,
             Self::Check { member, stop } => check::run(cluster, &member, stop).await,
             Self::Lead { member } => lead(cluster, global, &member).await,
             Self::Add { name, peer_urls, learner } => {
@@ -147,7 +152,7 @@ impl Member {
     }
 }
 
-async fn members(cluster: &Cluster) -> Result<Vec<Listed>, Problem> {
+pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Listed>, Problem> {
     let call = |channel| async move {
         ClusterClient::new(channel).member_list(MemberListRequest { linearizable: true }).await
     };

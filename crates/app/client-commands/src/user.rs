@@ -1,5 +1,6 @@
 //! `synod user`.
 
+mod app;
 mod key;
 
 pub(crate) use key::create_access_key;
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use synod_api::authpb::UserAddOptions;
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::auth_client::AuthClient;
+use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::credentials::{ask_for_new, read_password};
 use synod_cli::output::Report;
@@ -41,6 +43,13 @@ pub enum User {
         /// Let only a certificate with this common name identify the user
         #[arg(long)]
         no_password: bool,
+    },
+    /// Add the user of an application, with rights to data under its name, and print what its clients need
+    #[command(after_help = app::HELP)]
+    AddApp {
+        /// Name of the application: lower-case letters, digits and `-`
+        #[arg(value_parser = app::parse_name)]
+        name: String,
     },
     /// Delete a user with its access keys, and end all logins of that name
     Delete {
@@ -82,7 +91,7 @@ pub enum User {
 }
 
 impl User {
-    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::Add { name, new_password_file, no_password } => {
                 check_name(&name)?;
@@ -100,6 +109,7 @@ impl User {
                 cluster.call(Kind::Once, add).await?;
                 Ok(Report::default())
             }
+            Self::AddApp { name } => app::add(cluster, global, &name).await,
             Self::Delete { name } => {
                 let request = pb::AuthUserDeleteRequest { name };
                 let delete = |channel| {

@@ -1,6 +1,7 @@
 //! Binds the URLs of a flag.
 
 use crate::listen::listen;
+use crate::plan::Plan;
 use crate::serve::Failed;
 use std::io;
 use std::net::TcpListener;
@@ -44,6 +45,22 @@ impl Bound {
         };
         self.listeners.into_iter().map(port).collect()
     }
+}
+
+/// Binds every port of a node for a moment.
+///
+/// # Errors
+/// Returns the message with which the node would fail to start.
+pub fn check_ports(plan: &Plan) -> Result<(), String> {
+    let own = [
+        ("listen-client-urls", &plan.listen_client),
+        ("listen-peer-urls", &plan.listen_peer),
+        ("listen-client-http-urls", &plan.listen_client_http),
+        ("listen-metrics-urls", &plan.listen_metrics),
+    ];
+    let all = own.into_iter().chain(plan.protocols.iter().map(|it| (it.flag, &it.urls)));
+    let bound: Result<Vec<_>, _> = all.map(|(flag, urls)| Bound::bind_all(flag, urls)).collect();
+    bound.map(drop).map_err(|failed| failed.text)
 }
 
 fn bind_error(flag: &str, address: &HostPort, error: &io::Error) -> String {

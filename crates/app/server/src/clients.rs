@@ -1,6 +1,7 @@
 //! Serves the clients of a node that has started, until it stops.
 
 use crate::advertised::kafka_addresses;
+use crate::builtin_ca::{self, BuiltinCa};
 use crate::compute::ComputeEngine;
 use crate::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use crate::logins::log_state;
@@ -55,6 +56,7 @@ pub(crate) struct ClientPorts {
     pub(crate) protocols: Vec<Opened>,
     /// Their URLs, for clients that ask.
     pub(crate) advertised: ProtocolPorts,
+    pub(crate) builtin_ca: Option<BuiltinCa>,
     pub(crate) tls: Option<ServerTls>,
     /// The same for ports that ask for no client certificate.
     pub(crate) anonymous_tls: Option<ServerTls>,
@@ -108,6 +110,9 @@ pub(crate) async fn serve_clients(
     let mut frontend =
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     compute.install(&mut frontend);
+    if let Some(builtin_ca) = ports.builtin_ca {
+        tasks.spawn(builtin_ca.install(&mut frontend));
+    }
     if let Some(tls) = ports.sagas.tls.clone() {
         tasks.spawn(tls.watch_files("sagas"));
     }
@@ -134,8 +139,9 @@ pub(crate) async fn serve_clients(
         probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));
     }
     let secured = async {
-        let Some(password) = ports.root_password else { return Ok(()) };
         let (cost, audit) = (plan.logins.hash_cost, frontend.access_control.audit());
+        builtin_ca::secure(plan, node, audit).await?;
+        let Some(password) = ports.root_password else { return Ok(()) };
         root_password::secure(node, &password, cost, audit).await?;
         tasks.spawn(root_password::warn_if_unused(node.clone(), password));
         Ok(())

@@ -13,8 +13,10 @@
 mod advertised;
 mod audit;
 mod bound;
+mod builtin_ca;
 mod clients;
 mod compute;
+pub mod config_file;
 mod directory;
 pub mod etcd;
 pub mod exit;
@@ -45,6 +47,7 @@ mod tokens;
 mod tuning;
 mod zookeeper;
 
+pub use bound::check_ports;
 pub use directory::{has_cluster, has_etcd_member};
 pub use files::read_master_keys;
 pub use flags::{HELP, StartFlags};
@@ -54,6 +57,9 @@ use services::{SERVICES, ServiceEntry};
 use std::process::ExitCode;
 use synod_cli::exit::{Exit, fail};
 use synod_cli::logging;
+
+/// Whether nodes of this build run SQL and MapReduce.
+pub const HAS_COMPUTE: bool = cfg!(feature = "compute");
 
 /// Runs one node until it is asked to stop or fails. `warnings` are logged at the start.
 pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {

@@ -110,6 +110,21 @@ impl Plan {
         Self::with_protocols(flags, |node| protocols.offers(node))
     }
 
+    /// The name of the node.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The first URL that the node advertises to clients.
+    pub fn client_url(&self) -> String {
+        self.advertise_client.first().cloned().unwrap_or_else(|| self.listen_client[0].to_string())
+    }
+
+    /// The first URL that the node advertises to other nodes.
+    pub fn peer_url(&self) -> String {
+        self.advertise_peer.first().cloned().unwrap_or_else(|| self.listen_peer[0].to_string())
+    }
+
     /// Like [`Plan::of_flags`], for the protocols of `offers`.
     pub(crate) fn with_protocols(
         flags: StartFlags,
@@ -329,7 +344,7 @@ fn parse_all_if_any(flag: &str, urls: &[String]) -> Result<Vec<HostPort>, String
 }
 
 /// Returns the items of a list without spaces around them. An empty one is due to a trailing comma.
-fn items(list: &[String]) -> impl Iterator<Item = &str> {
+pub(crate) fn items(list: &[String]) -> impl Iterator<Item = &str> {
     list.iter().map(|item| item.trim()).filter(|item| !item.is_empty())
 }
 

@@ -6,10 +6,11 @@ use synod_cli::exit::Exit;
 use synod_cli::url::HostPort;
 use synod_frontend::Metrics;
 use synod_node::PeerTls;
-use synod_tls::{FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};
+use synod_tls::{FileCheck, FileRole, Identity, PeerFiles, ServerFiles, ServerTls, TlsError};
 use tracing::warn;
 
 /// The TLS configuration of each port that has one.
+#[derive(Clone)]
 pub(crate) struct PortTls {
     pub(crate) client: Option<ServerTls>,
     /// The same without client certificates, if a protocol waives them.
@@ -36,6 +37,21 @@ impl PortTls {
             anonymous: anonymous.map_err(|error| failed("", &error))?,
             peer: peer.map_err(|error| failed(peer_prefix(plan, &error), &error))?,
         })
+    }
+
+    /// Returns once new connections use the current files, or those have turned out to be broken. Blocks on file I/O.
+    pub(crate) fn reload(&self) {
+        let mut is_settling = true;
+        while std::mem::take(&mut is_settling) {
+            let clients = self.client.iter().chain(&self.anonymous).map(ServerTls::check_files);
+            for check in clients.chain(self.peer.iter().flat_map(PeerTls::check_files)) {
+                match check {
+                    FileCheck::Settling => is_settling = true,
+                    FileCheck::Broken(error) => warn!("the new TLS files cannot be used: {error}"),
+                    FileCheck::Unchanged | FileCheck::Replaced => {}
+                }
+            }
+        }
     }
 
     /// The metrics of a new node, with the expiry of the certificates that are in use at each request.
@@ -88,7 +104,9 @@ fn failed(prefix: &str, error: &TlsError) -> Failed {
 /// Warns of ports beyond loopback that are encrypted but do not check certificates.
 fn warn_of_open_ports(plan: &Plan) {
     let is_open = |addresses: &[HostPort]| addresses.iter().any(|address| !address.is_loopback());
-    let accepts_anyone = |files: &ServerFiles| files.client_authorities.is_none();
+    // With the built-in CAs, clients log in, and health warns if they need not.
+    let accepts_anyone =
+        |files: &ServerFiles| files.client_authorities.is_none() && plan.tls.builtin.is_none();
     if plan.tls.client.as_ref().is_some_and(accepts_anyone) && is_open(&plan.listen_client) {
         warn!(
             "clients need no certificate: anyone who can connect to the client port can read and \

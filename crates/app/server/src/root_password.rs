@@ -23,7 +23,7 @@ use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 /// The pause between two attempts to reach the cluster, while there is no leader.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 const ALWAYS_OPEN: &str = "--root-password-file secures only a new cluster, and this one has data or users and \
     serves everybody: start without the flag, run `synod user add root`, `synod user grant-role root root` and \

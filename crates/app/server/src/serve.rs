@@ -1,6 +1,7 @@
 //! Starts a node and its client listeners, and stops them.
 
 use crate::bound::Bound;
+use crate::builtin_ca::{self, BuiltinCa};
 use crate::clients::{ClientPorts, Services, serve_clients};
 use crate::compute::ComputeEngine;
 use crate::files::stop_on_failure;
@@ -120,6 +121,7 @@ fn open_ports(
     let bound = plan.protocols.iter().map(|it| Bound::bind_all(it.flag, &it.urls));
     let bound = bound.collect::<Result<Vec<_>, _>>()?;
     print_state("listening", &client.urls, &peer.urls);
+    let renewer = builtin_ca::renew(plan)?;
     let (tls, descriptors) = (PortTls::load(plan)?, files.of_clients());
     let advertised = advertised::protocol_ports(plan, &client.urls, &bound);
     let mut protocols = Vec::new();
@@ -139,6 +141,7 @@ fn open_ports(
         metrics: metrics.into_ports(tls.client.as_ref(), descriptors.for_monitoring())?,
         protocols,
         advertised,
+        builtin_ca: renewer.map(|renewer| BuiltinCa::new(renewer, &tls, &config)),
         counters,
         facts,
         sagas: plan.sagas.load(descriptors, plan.quota_bytes)?,

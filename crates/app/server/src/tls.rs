@@ -7,6 +7,7 @@
 use clap::Args;
 use std::path::{Path, PathBuf};
 use synod_cli::url::{HostPort, Scheme};
+use synod_setup::{Hosts, Pki, Port, RenewerOptions};
 use synod_tls::{AllowedNames, Identity, PeerFiles, SelfSigned, ServerFiles};
 
 /// Directory, in the data directory, of self-signed certificates.
@@ -15,9 +16,40 @@ const SELF_SIGNED_DIRECTORY: &str = "tls";
 /// Names of this machine in every self-signed certificate, for tools that run on it.
 const OWN_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
+/// The flags that `--builtin-ca` replaces.
+const OF_OWN_CERTIFICATES: [&str; 13] = [
+    "cert_file",
+    "key_file",
+    "trusted_ca_file",
+    "client_cert_auth",
+    "auto_tls",
+    "peer_cert_file",
+    "peer_key_file",
+    "peer_client_cert_file",
+    "peer_client_key_file",
+    "peer_cert_allowed_cn",
+    "peer_cert_allowed_hostname",
+    "peer_trusted_ca_file",
+    "peer_auto_tls",
+];
+
 /// TLS flags, with etcd's names.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct TlsFlags {
+    /// Take all certificates from the cluster's own CAs, and renew them. `synod init` and `synod join`
+    /// set this. Clients need no certificate
+    #[arg(long, conflicts_with_all = OF_OWN_CERTIFICATES)]
+    builtin_ca: bool,
+
+    /// With --builtin-ca: further hosts under which clients reach this node, such as a load balancer
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', requires = "builtin_ca")]
+    cert_hosts: Vec<String>,
+
+    /// With --builtin-ca: keep the CA file and the members' addresses current in this directory, for
+    /// clients on this machine
+    #[arg(long, value_name = "DIRECTORY", requires = "builtin_ca")]
+    publish_dir: Option<PathBuf>,
+
     /// Certificate for the client port, followed by its intermediate certificates (PEM). This file
     /// and those of the following flags are reloaded when they change
     #[arg(long, value_name = "FILE")]
@@ -95,6 +127,8 @@ pub(crate) struct Urls<'a> {
 pub(crate) struct TlsPlan {
     pub(crate) client: Option<ServerFiles>,
     pub(crate) peer: Option<PeerFiles>,
+    /// Set if the node writes these files itself, with the built-in CAs.
+    pub(crate) builtin: Option<RenewerOptions>,
 }
 
 impl TlsPlan {
@@ -107,11 +141,41 @@ impl TlsPlan {
         data_directory: &Path,
         urls: &Urls<'_>,
     ) -> Result<Self, String> {
-        let client = client_files(flags, data_directory, urls)?;
-        let peer = peer_files(flags, data_directory, urls)?;
-        check_client_urls(client.is_some(), urls)?;
-        check_peer_urls(peer.is_some(), urls)?;
-        Ok(Self { client, peer })
+        let plan = match flags.builtin_ca {
+            true => Self::of_builtin_ca(flags, Pki::of(data_directory), urls),
+            false => Self {
+                client: client_files(flags, data_directory, urls)?,
+                peer: peer_files(flags, data_directory, urls)?,
+                builtin: None,
+            },
+        };
+        check_client_urls(plan.client.is_some(), urls)?;
+        check_peer_urls(plan.peer.is_some(), urls)?;
+        Ok(plan)
+    }
+
+    fn of_builtin_ca(flags: &TlsFlags, pki: Pki, urls: &Urls<'_>) -> Self {
+        let mut clients = hosts([urls.listen_client, urls.advertise_client]);
+        clients.extend(crate::plan::items(&flags.cert_hosts).map(str::to_owned));
+        let hosts = Hosts { clients, peers: hosts([urls.listen_peer, urls.advertise_peer]) };
+        Self {
+            client: Some(ServerFiles {
+                identity: pki.identity(Port::Clients),
+                self_signed: None,
+                client_authorities: None,
+            }),
+            peer: Some(PeerFiles::Signed {
+                identity: pki.identity(Port::Peers),
+                dialling: None,
+                authorities: pki.peer_authorities(),
+                allowed: None,
+            }),
+            builtin: Some(RenewerOptions {
+                pki,
+                hosts,
+                publish_directory: flags.publish_dir.clone(),
+            }),
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 
 #![deny(clippy::print_stderr)]
 
+mod defaults;
 mod local_paths;
 mod manual;
 
@@ -13,11 +14,13 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 use synod_cli::Global;
+use synod_cli::exit::{Exit, fail};
 use synod_client_commands::EndOrphan;
 use synod_data_commands::{LocalDirectories, recover};
 use synod_lab_commands::{bench, chaos, demo, dev, placement, replay, sim, tune};
 use synod_server::services::{SERVICES, declarations};
-use synod_server::{StartFlags, etcd, process};
+use synod_server::{StartFlags, config_file, etcd, process};
+use synod_setup_commands::{init, join};
 
 #[global_allocator]
 static ALLOCATOR: synod_allocator::Allocator = synod_allocator::ALLOCATOR;
@@ -51,8 +54,14 @@ enum Command {
     /// End a command after the process that held its lock was killed
     #[command(hide = true)]
     EndOrphan(EndOrphan),
+    /// Create a cluster with TLS and authentication, and start its first node on this machine
+    #[command(after_help = init::HELP)]
+    Init(Box<init::Init>),
+    /// Add this machine to a cluster that `synod init` has created, and start its node
+    #[command(after_help = join::HELP)]
+    Join(Box<join::Join>),
     /// Run one node of a cluster
-    #[command(after_long_help = synod_server::HELP)]
+    #[command(after_long_help = synod_server::HELP, args = config_file::flags())]
     Start(Box<StartFlags>),
     /// Run one node with the command line of an etcd member
     #[command(disable_help_flag = true)]
@@ -97,9 +106,11 @@ enum Command {
 }
 
 /// Commands that do not connect to a running cluster. Their help omits the client flags.
-const WITHOUT_CLUSTER: [&str; 11] = [
+const WITHOUT_CLUSTER: [&str; 13] = [
     "dev",
     "demo",
+    "init",
+    "join",
     "start",
     "recover",
     "placement",
@@ -138,13 +149,22 @@ fn main() -> ExitCode {
         return etcd::run(arguments);
     }
     let arguments = synod_compute_commands::rename_output_flag(std::env::args_os());
-    let parsed = CommandLine::from_arg_matches(&cli().get_matches_from(arguments));
-    let CommandLine { global, command } = parsed.unwrap_or_else(|error| error.exit());
+    let matches = match defaults::with_config_file(arguments) {
+        Ok(arguments) => cli().get_matches_from(arguments),
+        Err(text) => return fail(Exit::Usage, &text),
+    };
+    let parsed = CommandLine::from_arg_matches(&matches);
+    let CommandLine { mut global, command } = parsed.unwrap_or_else(|error| error.exit());
+    if let Err(problem) = defaults::apply_profile(&matches, &mut global) {
+        return problem.print(global.output);
+    }
     match command {
         Command::Dev(flags) => dev::run(flags, global.user),
         Command::Demo(flags) => demo::run(&flags),
         Command::DemoWork(flags) => demo::work(&flags),
         Command::EndOrphan(orphan) => orphan.run(),
+        Command::Init(command) => synod_cli::run(command.run(&global), global.output),
+        Command::Join(command) => synod_cli::run(command.run(&global), global.output),
         Command::Start(flags) => {
             process::prepare();
             synod_server::run(*flags, &[])

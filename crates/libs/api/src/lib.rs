@@ -143,6 +143,15 @@ pub mod synod {
         }
     }
 
+    /// The built-in CAs, and the admission of new machines.
+    pub mod setup {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.setup.v1.rs");
+        }
+    }
+
     /// Topics and consumer groups, for operators.
     pub mod streams {
         /// Version 1.

@@ -5,6 +5,7 @@ use crate::client::{ClientFiles, ClientTls, Trust};
 use crate::error::TlsError;
 use crate::files::Identity;
 use crate::handshake::HandshakeError;
+use crate::reload::FileCheck;
 use crate::self_signed::SelfSigned;
 use crate::server::{Port, ServerFiles, ServerTls};
 use crate::stream::Stream;
@@ -105,6 +106,12 @@ impl PeerTls {
     /// Reloads the files of both sides when they change. Never returns.
     pub async fn watch_files(self) {
         tokio::join!(self.server.watch_files("peers"), self.client.watch_files("peers, dialling"));
+    }
+
+    /// Checks the files of both sides once, as [`PeerTls::watch_files`] does. Blocks on file I/O.
+    #[must_use]
+    pub fn check_files(&self) -> [FileCheck; 2] {
+        [self.server.check_files(), self.client.check_files()]
     }
 
     /// Returns when the first of this node's certificates expires, in seconds since 1970.

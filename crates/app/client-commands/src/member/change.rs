@@ -2,6 +2,7 @@
 
 use super::check::verdict_on;
 use super::{find, members};
+use crate::ca;
 use serde_json::json;
 use std::time::{Duration, Instant};
 use synod_api::FORCE_KEY;
@@ -26,6 +27,9 @@ use tonic::metadata::MetadataValue;
 /// How long a removal waits for a hand-over that makes no progress: longer than the restart of a member that has to fetch.
 const HAND_OVER_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
+const ROTATION_ADVICE: &str = "the removed member's disk has the keys of the cluster's CAs: unless you erase it, \
+                               run `synod ca rotate`";
+
 pub(super) async fn add(
     cluster: &Cluster,
     name: &str,
@@ -44,7 +48,7 @@ pub(super) async fn add(
         return Err(Problem::Refused(taken(other)));
     }
     let added = order_addition(cluster, peer_urls, learner).await?;
-    Ok(announce(name, &added))
+    Ok(announce(name, &added, ca::is_builtin(cluster).await))
 }
 
 fn shares_url(member: &Member, urls: &[String]) -> bool {
@@ -88,7 +92,7 @@ pub(super) async fn order_addition(
 }
 
 /// Reports a new member, and tells on stderr how to start its node.
-fn announce(name: &str, added: &MemberAddResponse) -> Report {
+fn announce(name: &str, added: &MemberAddResponse, has_builtin_ca: bool) -> Report {
     let none = Member::default();
     let member = added.member.as_ref().unwrap_or(&none);
     let place = |name: &str, member: &Member| {
@@ -100,12 +104,18 @@ fn announce(name: &str, added: &MemberAddResponse) -> Report {
         started.flat_map(|other| place(&other.name, other).into_iter().take(1)).collect();
     initial_cluster.extend(place(name, member).into_iter().take(1));
     let initial_cluster = initial_cluster.join(",");
-    eprintln!(
-        "start the node with an empty data directory (keep chunks/ of a former member), its own \
+    if has_builtin_ca {
+        eprintln!(
+            "get a token with `synod member invite`, and run `synod join --name {name} TOKEN` on its machine"
+        );
+    } else {
+        eprintln!(
+            "start the node with an empty data directory (keep chunks/ of a former member), its own \
          --listen-client-urls and --listen-peer-urls, and:\n  --name {name} --initial-advertise-peer-urls {} \
          --initial-cluster-state existing --initial-cluster {initial_cluster}",
-        member.peer_ur_ls.join(","),
-    );
+            member.peer_ur_ls.join(","),
+        );
+    }
     let mut report = report(member.id, name);
     report.json["initial_cluster"] = json!(initial_cluster);
     report
@@ -140,7 +150,12 @@ pub(super) async fn remove(
     force: bool,
 ) -> Result<Report, Problem> {
     let member = find(&members(cluster).await?, wanted)?.clone();
+    // Asked first: the removed member may be the only endpoint.
+    let has_builtin_ca = ca::is_builtin(cluster).await;
     order_removal(cluster, member.id, force).await?;
+    if has_builtin_ca {
+        eprintln!("{ROTATION_ADVICE}");
+    }
     Ok(report(member.id, &member.name))
 }
 
@@ -225,9 +240,13 @@ pub(super) async fn replace(
     let Member { id, name, peer_ur_ls, is_learner, .. } =
         find(&members(cluster).await?, wanted)?.clone();
     let peer_urls = if peer_urls.is_empty() { peer_ur_ls } else { peer_urls };
+    let has_builtin_ca = ca::is_builtin(cluster).await;
     order_removal(cluster, id, force).await?;
+    if has_builtin_ca {
+        eprintln!("{ROTATION_ADVICE}");
+    }
     match order_addition(cluster, peer_urls.clone(), is_learner).await {
-        Ok(added) => Ok(announce(&name, &added)),
+        Ok(added) => Ok(announce(&name, &added, has_builtin_ca)),
         Err(problem) => {
             let urls = peer_urls.join(",");
             Err(Problem::Unknown(format!(

@@ -1,5 +1,5 @@
 //! Synod's own gRPC services on the client port: access keys, backups, broadcasts, the cluster's time, version and placement,
-//! files, key spaces, locks, monitoring, sagas, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
+//! files, key spaces, locks, monitoring, sagas, the built-in CAs, transactions, and the import of znodes. Each is a module; `server.rs` puts them beside etcd's.
 //! A kind of data adds its calls, pages, metrics, findings and tasks to a node by [`RunningService`].
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
@@ -7,6 +7,7 @@
 //! # Invariants
 //! - A service reaches the cluster only through the `Call` that admits its request, with the rights of that user.
 //!   Monitoring is the exception: callers share what the node collects, and the service checks their rights first.
+//!   So it does for the built-in CAs, whose records no user may read.
 //! - Every error states whether the request certainly had no effect.
 //!
 //! # Boundaries
@@ -32,6 +33,7 @@ mod monitoring;
 mod sagas;
 mod server;
 mod service;
+mod setup;
 mod streams;
 mod time;
 mod transactions;

@@ -11,6 +11,7 @@ use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
 use crate::monitoring::{Monitor, Monitoring};
 use crate::service::{RunningServices, limited};
+use crate::setup::Setup;
 use crate::transactions::Transactions;
 use crate::tree::Tree;
 use crate::{files, sagas, streams};
@@ -25,6 +26,7 @@ use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::monitoring::v1::backup_records_server::BackupRecordsServer;
 use synod_api::synod::monitoring::v1::monitoring_server::MonitoringServer;
+use synod_api::synod::setup::v1::setup_server::SetupServer;
 use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_api::synod::tree::v1::tree_server::TreeServer;
 use synod_etcd_server::Limits;
@@ -66,6 +68,7 @@ fn add_services(
         .add_service(limited!(base, KeySpacesServer, KeySpaces(base.clone())))
         .add_service(limited!(base, LocksServer, Locks(locks.clone())))
         .add_service(limited!(base, MonitoringServer, Monitoring { base: base.clone(), monitor }))
+        .add_service(limited!(base, SetupServer, Setup(base.clone(), extensions.get().cloned())))
         .add_service(limited!(base, TreeServer, Tree(base.clone())))
 }
 

@@ -214,6 +214,13 @@ const ROUTES: &[Route] = &[
     ("synod.sagas.v1.Sagas/Retry", &[("gid", "none")], Root),
     ("synod.sagas.v1.Sagas/Show", &[("gid", "none")], Login),
     ("synod.sagas.v1.Sagas/Stop", &[("gid", "none")], Root),
+    // Nor has it built-in CAs. `tests/cluster/test_setup.py` covers the tokens that `Enroll` needs.
+    ("synod.setup.v1.Setup/Enroll", &[], Nothing),
+    ("synod.setup.v1.Setup/FinishRotation", &[], Root),
+    ("synod.setup.v1.Setup/Invite", &[], Root),
+    ("synod.setup.v1.Setup/Rotate", &[], Root),
+    ("synod.setup.v1.Setup/Status", &[], Login),
+    ("synod.setup.v1.Setup/Trust", &[], Nothing),
     // Nor has it streams. `tests/streams/test_rights.py` covers the rights to topics and consumer groups.
     ("synod.streams.v1.Streams/AbortTransaction", &[("transactional_id", "none")], Root),
     ("synod.streams.v1.Streams/CreateTopic", &[("topic", "none")], Root),

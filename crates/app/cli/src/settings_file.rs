@@ -1,0 +1,91 @@
+//! Reads and writes TOML files whose keys are the names of flags: a node's configuration, and the client profile.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use toml::{Spanned, Value};
+
+/// The least similarity of a key that is suggested for an unknown one: at most half of its letters differ.
+const SIMILARITY_MIN: f64 = 0.5;
+
+/// One key of a file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Setting<'a> {
+    file: &'a Path,
+    line: usize,
+    /// The name of a flag.
+    pub key: String,
+    /// As on a command line: a list has commas.
+    pub value: String,
+}
+
+impl Setting<'_> {
+    /// An error that names the file and the line.
+    pub fn error(&self, why: impl Display) -> String {
+        format!("{}, line {}: {why}", self.file.display(), self.line)
+    }
+
+    /// The value as a path. A relative one begins at the file's directory.
+    pub fn path(&self) -> PathBuf {
+        self.file.with_file_name(&self.value)
+    }
+}
+
+/// Returns the text of a file, however an editor saved it.
+pub fn read(file: &Path) -> Result<String, String> {
+    synod_text::read_lossy(file).map_err(|error| format!("cannot read {}: {error}", file.display()))
+}
+
+/// Parses the `text` of a file that may have the `known` keys.
+pub fn parse<'a>(file: &'a Path, text: &str, known: &[&str]) -> Result<Vec<Setting<'a>>, String> {
+    let at = |offset: usize, key: String| {
+        let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+        Setting { file, line, key, value: String::new() }
+    };
+    let table: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(|error| {
+        let place = at(error.span().map_or(0, |span| span.start), String::new());
+        place.error(format!("{}; write each setting once, as key = \"value\"", error.message()))
+    })?;
+    let setting = |(key, value): (Spanned<String>, Value)| {
+        let place = at(key.span().start, key.into_inner());
+        let value = text_of(&value).map_err(|why| place.error(format!("`{}` {why}", place.key)))?;
+        check_key(&place.key, known).map_err(|why| place.error(why))?;
+        Ok(Setting { value, ..place })
+    };
+    table.into_iter().map(setting).collect()
+}
+
+/// Refuses a key that is not `known`, and suggests the most similar one.
+pub fn check_key(key: &str, known: &[&str]) -> Result<(), String> {
+    if known.contains(&key) {
+        return Ok(());
+    }
+    let typed = key.to_lowercase();
+    let rated = known.iter().map(|it| (strsim::normalized_damerau_levenshtein(&typed, it), it));
+    Err(match rated.max_by(|one, other| one.0.total_cmp(&other.0)) {
+        Some((SIMILARITY_MIN.., best)) => format!("unknown key `{key}`: did you mean `{best}`?"),
+        _ => format!("unknown key `{key}`: the keys are the names of the flags that --help lists"),
+    })
+}
+
+/// Returns the line that gives a key this value.
+pub fn line(key: &str, value: &str) -> String {
+    let value = value.parse().map_or_else(|_| Value::from(value), Value::Boolean);
+    format!("{key} = {value}\n")
+}
+
+fn text_of(value: &Value) -> Result<String, &'static str> {
+    match value {
+        // See `synod_text::decode_lossy`.
+        Value::String(text) if text.contains(char::REPLACEMENT_CHARACTER) => {
+            Err("has a value that is not UTF-8: save the file as UTF-8")
+        }
+        Value::String(text) => Ok(text.clone()),
+        Value::Integer(_) | Value::Boolean(_) => Ok(value.to_string()),
+        Value::Array(items) => {
+            Ok(items.iter().map(text_of).collect::<Result<Vec<_>, _>>()?.join(","))
+        }
+        Value::Float(_) | Value::Datetime(_) => Err("needs a whole number, or a value in quotes"),
+        Value::Table(_) => Err("is a section, but the file has none: remove that heading"),
+    }
+}

@@ -1,0 +1,140 @@
+//! `synod init`.
+
+use crate::directories::Directories;
+use crate::launch::{anonymous, launch};
+use crate::machine::{NodeFlags, parse_setting};
+use crate::progress::Task;
+use crate::{Machine, Summary, incomplete, install};
+use clap::{Args, value_parser};
+use std::path::Path;
+use std::time::Duration;
+use synod_cli::connection::Cluster;
+use synod_cli::credentials::{generate_password, read_password};
+use synod_cli::problem::Problem;
+use synod_cli::tls::TlsFlags;
+use synod_cli::{CommandFuture, Global, profile};
+use synod_client_commands::member::invite::Invite;
+use synod_node::limits::VOTERS_MAX;
+use synod_setup::{ClusterRecord, Moment, NameConstraints, PRIVATE, Port, Subtree};
+
+/// Notes for the help.
+pub const HELP: &str = "\
+Creates the cluster's CAs and the user root, writes the node's configuration and a profile for client
+commands, and starts the node with every protocol. Prints root's password, and a token for the other
+machines. A directory with data is refused. If the command is interrupted, repeat it.
+
+Example:
+  sudo synod init
+  sudo synod join TOKEN        # on each other machine";
+
+/// Long enough to log in to the other machines.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
+
+/// The quota for keys, in MiB: the most that etcd recommends. Members have equal disks, which a runaway client would fill together.
+const QUOTA_MIB_MAX: u64 = 8 << 10;
+
+/// The quota is at most this part of the disk, which also has the log, files and messages.
+const DISK_PER_QUOTA: u64 = 4;
+
+/// Arguments of the command.
+#[derive(Args, Clone, Debug)]
+pub struct Init {
+    #[command(flatten)]
+    node: NodeFlags,
+
+    /// Like --set, also for every node that joins, such as consensus=paxos
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
+    set_all: Vec<String>,
+
+    /// Networks and domains for which the cluster's CA may sign, such as 10.1.0.0/16,db.example.org.
+    /// Include those of future machines [default: the private networks, and the domain `internal`]
+    #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    ca_names: Vec<Subtree>,
+
+    /// Size of the cluster; the token admits the other nodes
+    #[arg(long, default_value_t = 3, value_name = "COUNT")]
+    #[arg(value_parser = value_parser!(u32).range(1..=VOTERS_MAX as i64))]
+    nodes: u32,
+}
+
+impl Init {
+    /// Runs the command.
+    pub fn run(self, global: &Global) -> CommandFuture<'_> {
+        Box::pin(async move {
+            global.refuse_csv()?;
+            let directories = self.node.directories()?;
+            let machine = match Task::Init.has_started(&directories)? {
+                true => Machine::load(&self.node.machine, directories.clone())?,
+                false => self.write_files(&directories)?,
+            };
+            let mut summary = launch(&machine, global).await?;
+            summary.add(
+                "root password",
+                read_password(&directories.password_file()).map_err(incomplete)?,
+            );
+            if machine.flags.no_start {
+                summary.advise("Then `synod member invite` prints a token for other machines.");
+            } else {
+                let done = self.as_root(&root_client(&machine, global)?, &mut summary).await;
+                done.map_err(|it| incomplete(format!("{}; repeat the command", it.reason())))?;
+            }
+            Task::Init.end(&directories)?;
+            Ok(summary.report())
+        })
+    }
+
+    fn write_files(&self, directories: &Directories) -> Result<Machine, Problem> {
+        let shared = [shared_defaults(&directories.data), self.set_all.clone()].concat();
+        let machine =
+            Machine::new(&self.node.machine, self.node.name.clone(), directories.clone(), &shared)?;
+        let names = self.constraints(&machine.client_host())?;
+        let password = generate_password()?;
+        Task::Init.begin(directories)?;
+        let record =
+            ClusterRecord::generate(names, shared, Moment::now().seconds).map_err(incomplete)?;
+        directories.pki().save_mirror(&record).map_err(incomplete)?;
+        install::write(&directories.pki().first_password(), &password, PRIVATE)?;
+        install::save_password(directories, &password)?;
+        install::configure(&machine, &record.trusted(Port::Clients).concat())?;
+        Ok(machine)
+    }
+
+    fn constraints(&self, host: &str) -> Result<NameConstraints, Problem> {
+        let names =
+            NameConstraints::of(&self.ca_names).map_err(|it| Problem::Usage(it.to_string()))?;
+        if names.permits(host) {
+            return Ok(names);
+        }
+        Err(Problem::Usage(format!(
+            "the cluster's CA could not sign for {host}, only for {names}: choose another --address, or \
+             list the networks or domains of all machines in --ca-names"
+        )))
+    }
+
+    /// Asks the running cluster for the rest of the summary. A repeated command does so again.
+    async fn as_root(&self, cluster: &Cluster, summary: &mut Summary) -> Result<(), Problem> {
+        if self.nodes > 1 {
+            let invite = Invite { uses: self.nodes - 1, expires: TOKEN_LIFETIME, learner: false };
+            summary.add("token", invite.token(cluster).await?);
+            summary.advise(format!(
+                "Run `sudo synod join TOKEN` on each other machine. The token admits {} within an hour.",
+                invite.uses
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn root_client(machine: &Machine, global: &Global) -> Result<Cluster, Problem> {
+    let mut global = anonymous(global, &machine.plan.client_url(), TlsFlags::default());
+    profile::apply(&machine.directories.profile(), &mut global)?;
+    Cluster::new(&global)
+}
+
+/// The settings in which a new cluster differs from the defaults of `synod start`.
+fn shared_defaults(data_directory: &Path) -> Vec<String> {
+    let disk = data_directory.ancestors().find_map(|it| rustix::fs::statvfs(it).ok());
+    let disk_mib = disk.map_or(u64::MAX, |it| it.f_blocks.saturating_mul(it.f_frsize) >> 20);
+    let quota_mib = QUOTA_MIB_MAX.min(disk_mib / DISK_PER_QUOTA);
+    vec!["auto-compaction-retention=1h".to_owned(), format!("quota-backend-bytes={quota_mib}MiB")]
+}

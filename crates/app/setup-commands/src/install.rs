@@ -1,0 +1,79 @@
+//! Writes the configuration directory, and gives the node's files to the account of its service.
+
+use crate::directories::{Account, Directories, PASSWORD_FILE, PUBLIC_DIRECTORY, is_superuser};
+use crate::{Machine, incomplete};
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt, lchown};
+use std::path::Path;
+use synod_auth::ROOT;
+use synod_cli::problem::Problem;
+use synod_setup::{CA_FILE, ENDPOINTS_FILE, PRIVATE, PUBLIC, replace_file};
+use walkdir::WalkDir;
+
+pub(crate) const PRIVATE_DIRECTORY: u32 = 0o700;
+const PUBLIC_DIRECTORY_MODE: u32 = 0o755;
+
+/// The service may read its configuration, but not change it.
+const CONFIG_MODE: u32 = 0o640;
+
+/// Writes the files for the node and for clients. `authorities` is the content of the CA file.
+pub(crate) fn configure(machine: &Machine, authorities: &str) -> Result<(), Problem> {
+    let directories = &machine.directories;
+    create_directory(&directories.public(), PUBLIC_DIRECTORY_MODE)?;
+    write(&directories.ca_file(), authorities, PUBLIC)?;
+    write(&directories.public().join(ENDPOINTS_FILE), &(machine.plan.client_url() + "\n"), PUBLIC)?;
+    write(&directories.profile(), &profile(), PUBLIC)?;
+    write(&directories.config_file(), &machine.config, CONFIG_MODE)?;
+    directories.service_account().map_or(Ok(()), |account| hand_over(directories, account))
+}
+
+/// Saves root's password for the profile. It belongs to the account that ran `sudo`, whose commands then need no `sudo`.
+pub(crate) fn save_password(directories: &Directories, password: &str) -> Result<(), Problem> {
+    create_directory(&directories.config, PUBLIC_DIRECTORY_MODE)?;
+    write(&directories.password_file(), &format!("{password}\n"), PRIVATE)?;
+    let operator = std::env::var("SUDO_UID").ok().and_then(|id| id.parse().ok());
+    change_owner(&directories.password_file(), operator.filter(|_| is_superuser()), None)
+}
+
+fn profile() -> String {
+    format!(
+        "# For commands without --endpoints. They ask for the password if they cannot read its file.\n\
+         endpoints-file = \"{PUBLIC_DIRECTORY}/{ENDPOINTS_FILE}\"\n\
+         cacert = \"{PUBLIC_DIRECTORY}/{CA_FILE}\"\n\
+         user = \"{ROOT}\"\n\
+         password-file = \"{PASSWORD_FILE}\"\n"
+    )
+}
+
+fn hand_over(directories: &Directories, Account { user, group }: Account) -> Result<(), Problem> {
+    // Each directory comes after its files, so the account cannot replace them meanwhile.
+    let below = |directory: &Path| WalkDir::new(directory).contents_first(true).into_iter();
+    for entry in below(&directories.data).chain(below(&directories.public())) {
+        change_owner(entry.map_err(incomplete)?.path(), Some(user), Some(group))?;
+    }
+    change_owner(&directories.config_file(), None, Some(group))
+}
+
+fn change_owner(path: &Path, user: Option<u32>, group: Option<u32>) -> Result<(), Problem> {
+    lchown(path, user, group).map_err(|error| {
+        incomplete(format!("cannot change the owner of {}: {error}", path.display()))
+    })
+}
+
+pub(crate) fn write(path: &Path, text: &str, mode: u32) -> Result<(), Problem> {
+    replace_file(path, text, mode).map(drop).map_err(incomplete)
+}
+
+/// Creates a directory with this mode, whatever the umask, and public ones above it. One that exists keeps its mode.
+pub(crate) fn create_directory(path: &Path, mode: u32) -> Result<(), Problem> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    path.parent().map_or(Ok(()), |parent| create_directory(parent, PUBLIC_DIRECTORY_MODE))?;
+    let created =
+        fs::create_dir(path).and_then(|()| fs::set_permissions(path, Permissions::from_mode(mode)));
+    created.map_err(|error| {
+        let path = path.display();
+        incomplete(format!("cannot create {path}: {error}; use sudo, or choose another directory"))
+    })
+}

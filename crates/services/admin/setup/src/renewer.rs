@@ -1,0 +1,196 @@
+//! The task of each member that follows the cluster's CAs, renews its certificates, and advances a rotation.
+
+use crate::limits::{CA_WARNING_SECONDS, CHECK_INTERVAL, CHECK_INTERVAL_MIN, DAY_SECONDS};
+use crate::records::Records;
+use crate::{ClusterRecord, Error, Hosts, Moment, PUBLIC, Pki, Port, replace_file};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use synod_access::{Access, MemberProblem};
+use synod_metrics::Text;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::debug;
+
+/// The published file with the CAs that clients should trust.
+pub const CA_FILE: &str = "ca.pem";
+
+/// The published file with the client URLs of all members, this one first.
+pub const ENDPOINTS_FILE: &str = "endpoints";
+
+/// What a member's certificates are for, and where they are.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RenewerOptions {
+    /// Their directory.
+    pub pki: Pki,
+    /// Their hosts.
+    pub hosts: Hosts,
+    /// Where to keep [`CA_FILE`] and [`ENDPOINTS_FILE`] current, for clients on this machine.
+    pub publish_directory: Option<PathBuf>,
+}
+
+/// Keeps the certificates of one member valid.
+pub struct Renewer {
+    options: RenewerOptions,
+    /// The last confirmed record. The local replica can be older after a start.
+    record: Mutex<Option<ClusterRecord>>,
+    renewals: AtomicU64,
+}
+
+impl Renewer {
+    /// Renews what is due, before the node loads its certificates.
+    ///
+    /// # Errors
+    /// The directory was never set up, or cannot be used.
+    pub fn open(options: RenewerOptions) -> Result<Arc<Self>, Error> {
+        let RenewerOptions { pki, hosts, .. } = &options;
+        let record = pki.mirror()?;
+        let renewals = match &record {
+            Some(record) => pki.refresh(record, hosts, Moment::now())?,
+            None if pki.peer_authorities().exists() => 0,
+            None => {
+                return Err(Error::Refused(format!(
+                    "{} has no certificates: check that the right disk is mounted, or set this machine up with \
+                     `synod init` or `synod join`",
+                    pki.path().display()
+                )));
+            }
+        };
+        Ok(Arc::new(Self { options, record: Mutex::new(record), renewals: renewals.into() }))
+    }
+
+    /// Runs as long as the node. `meta` is the node's access to group 0. `reload` returns once the ports use the current files.
+    pub async fn run(self: Arc<Self>, meta: Access, reload: impl Fn() + Clone + Send + 'static) {
+        let mut changed = meta.revision_changed().ok();
+        loop {
+            let followed = self.follow(&meta).await;
+            let is_applied = self.apply(&meta, reload.clone()).await;
+            let done = match followed {
+                Ok(()) if is_applied => self.acknowledge(&meta).await,
+                followed => followed,
+            };
+            sleep(CHECK_INTERVAL_MIN).await;
+            match (done, &mut changed) {
+                (Err(error), _) => debug!("cannot follow the built-in CAs yet: {error}"),
+                (Ok(()), None) => changed = meta.revision_changed().ok(),
+                (Ok(()), Some(changed)) => tokio::select! {
+                    _ = changed.changed() => {}
+                    () = meta.environment().clock.sleep(CHECK_INTERVAL) => {}
+                },
+            }
+        }
+    }
+
+    fn record(&self) -> MutexGuard<'_, Option<ClusterRecord>> {
+        self.record.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adopts the cluster's record. The first member of a new or restored cluster writes its own.
+    async fn follow(&self, meta: &Access) -> Result<(), Error> {
+        let own = self.record().clone();
+        if Records::read(&meta.reader_now()?)?.cluster != own {
+            let confirmed = Records::update(meta, |records| {
+                records.cluster = records.cluster.take().or_else(|| own.clone());
+                Ok(records.cluster.clone())
+            });
+            let confirmed = confirmed.await?;
+            *self.record() = confirmed;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the ports use the record.
+    async fn apply(self: &Arc<Self>, meta: &Access, reload: impl Fn() + Send + 'static) -> bool {
+        let Some(record) = self.record().clone() else { return false };
+        let (this, meta) = (Arc::clone(self), meta.clone());
+        let applied = spawn_blocking(move || {
+            let RenewerOptions { pki, hosts, publish_directory } = &this.options;
+            let stepped_seconds = meta.environment().clock.stepped().as_secs();
+            let published = publish_directory.as_ref().map(|it| publish(it, &record, &meta));
+            let signed = pki.refresh(&record, hosts, Moment { stepped_seconds, ..Moment::now() });
+            reload();
+            this.renewals.fetch_add(*signed.as_ref().unwrap_or(&0), Ordering::Relaxed);
+            let is_applied = signed.is_ok();
+            report(&meta, &record, hosts, signed.and(published.transpose()).err());
+            is_applied
+        });
+        applied.await.unwrap_or(false)
+    }
+
+    /// Records that this member uses its record. The last member to do so takes the next step of a rotation.
+    async fn acknowledge(&self, meta: &Access) -> Result<(), Error> {
+        let Some(version) = self.record().as_ref().map(|it| it.version) else { return Ok(()) };
+        let change = |records: &mut Records| {
+            let members = meta.members();
+            records.applied.insert(meta.identity().member_id, version);
+            records.applied.retain(|id, _| members.iter().any(|member| member.id == *id));
+            if !members.is_empty() && records.waiting_for(&members).is_empty() {
+                records.cluster()?.advance_peers();
+            }
+            Ok(())
+        };
+        // An idle member asks no other one.
+        let local = Records::read(&meta.reader_now()?)?;
+        let mut wanted = local.clone();
+        change(&mut wanted)?;
+        if wanted == local { Ok(()) } else { Records::update(meta, change).await }
+    }
+
+    /// Writes its part of `/metrics`.
+    pub fn write_metrics(&self, text: &mut Text) {
+        let help = "Certificates that this member has signed for itself with the built-in CAs.";
+        let renewals = self.renewals.load(Ordering::Relaxed);
+        text.single("synod_certificate_renewals_total", "counter", help, renewals);
+        let Some(record) = &*self.record() else { return };
+        let help = "When the built-in CA for clients expires, since 1970.";
+        let expires_at = record.signing(Port::Clients).expires_at;
+        text.single("synod_ca_expiry_timestamp_seconds", "gauge", help, expires_at);
+        let help = "Whether a rotation of the built-in CAs is unfinished.";
+        text.single("synod_ca_rotating", "gauge", help, u64::from(record.is_rotating()));
+    }
+}
+
+fn publish(directory: &Path, record: &ClusterRecord, meta: &Access) -> Result<(), Error> {
+    replace_file(&directory.join(CA_FILE), &record.trusted(Port::Clients).concat(), PUBLIC)?;
+    let mut members = meta.members();
+    members.sort_by_key(|member| member.id != meta.identity().member_id);
+    let urls: Vec<String> = members.into_iter().flat_map(|member| member.client_urls).collect();
+    if !urls.is_empty() {
+        replace_file(&directory.join(ENDPOINTS_FILE), &(urls.join(",") + "\n"), PUBLIC)?;
+    }
+    Ok(())
+}
+
+/// Raises and clears the findings of health.
+fn report(meta: &Access, record: &ClusterRecord, hosts: &Hosts, failure: Option<Error>) {
+    let problems = &meta.environment().problems;
+    let set = |kind, text: Option<String>, remedy| match text {
+        Some(text) => problems.raise(MemberProblem { kind, text, remedy, ..Default::default() }),
+        None => problems.clear(kind, ""),
+    };
+    let issuer = record.signing(Port::Clients);
+    set(
+        "certificate-not-renewed",
+        failure.map(|error| format!("It cannot keep its certificates current: {error}.")),
+        "Let the node's user write there, or free disk space. The node retries by itself.",
+    );
+    let outside = hosts.clients.iter().find(|host| !issuer.names.permits(host));
+    set(
+        "host-not-certified",
+        outside.map(|host| format!("Its certificate lacks {host}, for which the CA may not sign.")),
+        "Use another host, or permit this one with `synod ca rotate --names`.",
+    );
+    let seconds_left = issuer.expires_at.saturating_sub(Moment::now().seconds);
+    set(
+        "ca-expiring",
+        (seconds_left < CA_WARNING_SECONDS)
+            .then(|| format!("Its CA expires in {} days.", seconds_left / DAY_SECONDS)),
+        "Run `synod ca rotate`.",
+    );
+    set(
+        "authentication-disabled",
+        (!meta.checks_rights() && meta.accounts_version() > 0)
+            .then(|| "It gives full access to everybody who can connect.".to_owned()),
+        "Run `synod auth enable`.",
+    );
+}

@@ -1,0 +1,190 @@
+//! Carries out the requests of operators and of new machines. The caller checks the operator's rights.
+
+use crate::records::Records;
+use crate::token::SECRET_BYTES;
+use crate::{ClusterRecord, Error, Invitation, JoinToken, NameConstraints, Port, Tokens, hex};
+use synod_access::{Access, Member, MemberChange, draw};
+use synod_consensus::Protocol;
+use synod_tls::host_of;
+
+/// The built-in CAs, through one member.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    /// The node's own access to group 0.
+    pub meta: Access,
+    /// Where clients reach this member, as `HOST:PORT`.
+    pub client_address: String,
+    /// Where other members reach it, as `HOST:PORT`.
+    pub peer_address: String,
+    /// The cluster's protocol, which a new member must know before it connects.
+    pub consensus: Protocol,
+}
+
+/// The CAs, and how far their rotation is.
+#[derive(Debug)]
+pub struct CaStatus {
+    /// The CAs.
+    pub record: ClusterRecord,
+    /// The members that do not use them yet.
+    pub waiting_for: Vec<String>,
+}
+
+/// The request of a new machine.
+pub struct Enrollment {
+    /// That of its [`JoinToken`].
+    pub secret: String,
+    /// The name of its node.
+    pub name: String,
+    /// Where other members will reach it.
+    pub peer_url: String,
+    /// Where clients will reach it.
+    pub client_host: String,
+    /// See [`crate::NodeKey::public`].
+    pub public_key: Vec<u8>,
+}
+
+/// What a new machine needs to start its node.
+#[derive(Debug)]
+pub struct Enrolled {
+    /// For its client ports, as PEM.
+    pub client_certificate: String,
+    /// For its peer port, as PEM.
+    pub peer_certificate: String,
+    /// What its clients trust, as PEM.
+    pub client_authorities: String,
+    /// What its peer port trusts, as PEM.
+    pub peer_authorities: String,
+    /// For its configuration file, as `KEY=VALUE`.
+    pub settings: Vec<String>,
+}
+
+impl Setup {
+    /// Reads the newest state.
+    ///
+    /// # Errors
+    /// Group 0 has no quorum.
+    pub async fn status(&self) -> Result<CaStatus, Error> {
+        Records::update(&self.meta, |records| self.status_of(records)).await
+    }
+
+    /// Begins a rotation, and revokes all tokens.
+    ///
+    /// # Errors
+    /// Another one is unfinished, or `names` leave out a member.
+    pub async fn rotate(&self, names: Option<NameConstraints>) -> Result<CaStatus, Error> {
+        let now = self.now().await;
+        let begin = |records: &mut Records| {
+            names.iter().try_for_each(|names| check_covers(names, &self.meta.members()))?;
+            records.cluster()?.begin_rotation(names.clone(), now)?;
+            records.tokens = Tokens::default();
+            self.status_of(records)
+        };
+        Records::update(&self.meta, begin).await
+    }
+
+    /// Finishes a rotation, and revokes all tokens, which name the old CA.
+    ///
+    /// # Errors
+    /// None has begun.
+    pub async fn finish_rotation(&self) -> Result<CaStatus, Error> {
+        let finish = |records: &mut Records| {
+            records.cluster()?.finish_rotation()?;
+            records.tokens = Tokens::default();
+            self.status_of(records)
+        };
+        Records::update(&self.meta, finish).await
+    }
+
+    /// Creates a token.
+    ///
+    /// # Errors
+    /// It exceeds a limit.
+    pub async fn invite(&self, invitation: Invitation) -> Result<JoinToken, Error> {
+        let (secret, now) = (hex(&draw::<SECRET_BYTES>()?), self.now().await);
+        let add = |records: &mut Records| {
+            records.tokens.add(&secret, invitation, now)?;
+            Ok(records.cluster()?.signing(Port::Clients).fingerprint())
+        };
+        let fingerprint = Records::update(&self.meta, add).await?;
+        Ok(JoinToken { fingerprint, secret, address: self.client_address.clone() })
+    }
+
+    /// Adds a member, unless one is expected at its peer URL, and signs its first certificates. Can be repeated.
+    ///
+    /// # Errors
+    /// The token is not valid, the name or URL is taken, or the CA may not sign for the host.
+    pub async fn enroll(&self, request: &Enrollment) -> Result<Enrolled, Error> {
+        let now = self.now().await;
+        let machine = [&request.public_key, request.peer_url.as_bytes()].concat();
+        let redeem = |records: &mut Records| {
+            // First, so that a stranger learns nothing about the members.
+            let is_learner = records.tokens.redeem(&request.secret, &machine, now)?;
+            check_is_new(request, &self.meta.members())?;
+            Ok((is_learner, self.sign(records.cluster()?, request, now)?))
+        };
+        let (learner, _) = Records::update(&self.meta, redeem).await?;
+        if !self.meta.members().iter().any(|member| member.peer_urls.contains(&request.peer_url)) {
+            let peer_urls = vec![request.peer_url.clone()];
+            self.meta.change_members(MemberChange::Add { peer_urls, learner }).await?;
+        }
+        // A rotation waits for the new member only from now on, and may have dropped the CA that signed above.
+        Ok(Records::update(&self.meta, redeem).await?.1)
+    }
+
+    fn sign(
+        &self,
+        record: &ClusterRecord,
+        request: &Enrollment,
+        now: u64,
+    ) -> Result<Enrolled, Error> {
+        let Enrollment { client_host, peer_url, public_key, .. } = request;
+        if let Some(names) = record.constraints_against(client_host) {
+            return Err(Error::Refused(format!(
+                "the cluster's CA may not sign for {client_host}, only for {names}: choose another \
+                 --address, or permit this one with `synod ca rotate --names`"
+            )));
+        }
+        let sign = |port, host: &str| record.signing(port).sign(public_key, &[host.into()], now);
+        let own = [format!("consensus={}", self.consensus), format!("join={}", self.peer_address)];
+        Ok(Enrolled {
+            client_certificate: sign(Port::Clients, client_host)?,
+            peer_certificate: sign(Port::Peers, host_of(peer_url))?,
+            client_authorities: record.trusted(Port::Clients).concat(),
+            peer_authorities: record.trusted(Port::Peers).concat(),
+            settings: record.settings.iter().cloned().chain(own).collect(),
+        })
+    }
+
+    fn status_of(&self, records: &mut Records) -> Result<CaStatus, Error> {
+        let waiting_for = records.waiting_for(&self.meta.members());
+        Ok(CaStatus { record: records.cluster()?.clone(), waiting_for })
+    }
+
+    /// The cluster time in seconds. TLS knows nothing of the steps of a cluster for tests.
+    async fn now(&self) -> u64 {
+        let clock = &self.meta.environment().clock;
+        (clock.stamp_ms().await / 1000).saturating_sub(clock.stepped().as_secs())
+    }
+}
+
+fn check_covers(names: &NameConstraints, members: &[Member]) -> Result<(), Error> {
+    let mut hosts = members.iter().flat_map(|member| &member.client_urls).map(|url| host_of(url));
+    hosts.find(|host| !names.permits(host)).map_or(Ok(()), |host| {
+        Err(Error::Refused(format!(
+            "clients could not reach the member at {host}: add it to --names"
+        )))
+    })
+}
+
+fn check_is_new(request: &Enrollment, members: &[Member]) -> Result<(), Error> {
+    let mut started = members.iter().filter(|member| !member.name.is_empty());
+    let same =
+        started.find(|it| it.name == request.name || it.peer_urls.contains(&request.peer_url));
+    same.map_or(Ok(()), |Member { name, peer_urls, .. }| {
+        Err(Error::Refused(format!(
+            "there is a member {name} at {} already: choose another --name or --address. If its disk is \
+             lost, run `synod member replace {name}` first",
+            peer_urls.join(",")
+        )))
+    })
+}
