@@ -1,89 +1,117 @@
-"""Runs the commands of docs/guides/production.md, in a network and a process namespace of its own.
+"""Runs the commands of docs/guides/production.md on three machines, and connects a client of every protocol.
 
-The namespace has the guide's addresses, and each machine is a directory. Shell functions replace the commands that need
-real machines: `sudo`, `apt`, `scp` and `systemctl`. `tests/packages/` tests the service with a real systemd.
+The nodes run in the background. `test_service` in `tests/cluster/test_setup.py` covers systemd and the default paths.
 """
 
 import pathlib
 import re
+import shlex
+import shutil
+import ssl
+import urllib.parse
 
 import pytest
 
-from tests.docs.shell import run_script
-from tests.harness.checks import expect, need
+from tests.console.browser import FLAGS, library
+from tests.hadoop.webhdfs import WebHdfs
+from tests.harness.cargo import includes_engine
+from tests.harness.checks import eventually, expect, need
+from tests.harness.cluster import REFUSED
+from tests.harness.machines import Machine, machines
+from tests.harness.network import NETWORK
 from tests.harness.paths import ROOT
+from tests.harness.s3 import KIB, AccessKey, Content, Gateway
+from tests.zookeeper.installs import kazoo
 
-NODES = (1, 2, 3)
-# The first line of the block that the reader runs on each node.
-ON_EACH_NODE = "i=1\n"
-DONE = "end of the guide"
-
-BEFORE = r"""
-exec 2>&1
-set -Eeuo pipefail
-trap 'echo "failed: $BASH_COMMAND"' ERR
-machines=$PWD
-export HOME=$machines/workstation PATH=$machines/bin:$PATH
-ip link set lo up
-for i in 1 2 3; do
-    ip address add 10.0.0.$i/32 dev lo
-    mkdir -p 10.0.0.$i/etc/default
-done
-
-sudo() { "$@"; }
-apt() { test -f "$2"; }
-scp() { local host=${!#}; cp "${@:1:$#-1}" "$machines/${host%:}"; }
-# The namespace has only one user.
-install() { command install "${@/#synod/root}"; }
-systemctl() {
-    source etc/default/synod
-    synod start --data-dir data $SYNOD_FLAGS >node.log 2>&1 &
-    echo $! >pid
-}
-await_nodes() {
-    for node in "$machines"/10.*; do
-        until grep -q '^ready ' "$node/node.log"; do kill -0 "$(cat "$node/pid")"; sleep 0.1; done
-    done
-}
-
-mkdir -p "$HOME/clone/packaging"
-cd "$HOME/clone"
-echo 'mkdir -p target/packages && touch target/packages/synod_0_all.deb' >packaging/build
-chmod +x packaging/build
-"""
-# What the guide says about the result.
-AFTER = f"""
-refused() {{ local code=0; "$@" || code=$?; test $code = 5; }}
-test "$(synod get billing/currency)" = EUR
-refused synod put elsewhere 1 --cert billing.pem --key billing.key
-issue ca stranger stranger extendedKeyUsage=clientAuth
-refused synod get billing/currency --cert stranger.pem --key stranger.key
-synod backup restore ~/synod-backups --name n1 --data-dir restored
-echo {DONE}
-"""
+AS_APP = "set -a; . ./billing.env; "
+KCAT = ("kcat -b $KAFKA_BOOTSTRAP_SERVERS -X security.protocol=$KAFKA_SECURITY_PROTOCOL "
+        "-X ssl.ca.location=$KAFKA_SSL_CA_LOCATION -X sasl.mechanism=$KAFKA_SASL_MECHANISM "
+        "-X sasl.username=$KAFKA_SASL_USERNAME -X sasl.password=$KAFKA_SASL_PASSWORD")
 
 
-def on_node(block: str, number: int) -> str:
-    """The block as it runs in the directory of one node, which stands for its root and its home."""
-    commands = block.removeprefix(ON_EACH_NODE).replace(" /etc/", " etc/")
-    return f'(\ncd "$machines/10.0.0.{number}"\ni={number}\n{commands})\n'
+def follow_guide(synod: str, directory: pathlib.Path) -> tuple[Machine, dict[str, str]]:
+    """Returns the first machine, and what `init` has printed."""
+    need("etcdctl")
+    guide = (ROOT / "docs" / "guides" / "production.md").read_text()
+    init, join, _backups, health, add_app, use = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
+    first, *others = machines(synod, directory, 3)
+    printed = dict(re.findall(r"^(\S.*?)  +(\S+)$", first.run(init), re.MULTILINE))
+    for other in others:
+        other.run(join.replace("TOKEN", printed["token"]))
+    first.await_healthy(3)
+    first.run(health)
+    first.run(add_app)
+    expect(first.run(use).endswith("billing/currency\nEUR\n"), "etcdctl does not read the key")
+    return first, printed
 
 
-def script(blocks: list[str]) -> str:
-    parts = [BEFORE]
-    for block in blocks:
-        if block.startswith(ON_EACH_NODE):
-            parts += [*(on_node(block, number) for number in NODES), "await_nodes\n"]
-        else:
-            parts.append(block)
-    return "".join([*parts, AFTER])
+def use_zookeeper(app: dict[str, str]) -> None:
+    client = kazoo("client").KazooClient(hosts=app["ZOOKEEPER_HOSTS"], use_ssl=True, ca=app["ZOOKEEPER_CA_FILE"],
+                                         auth_data=[("digest", app["ZOOKEEPER_DIGEST"])])
+    client.start(timeout=60)
+    try:
+        client.create("/billing")
+        client.create("/billing/leader", b"me")
+        assert client.get("/billing/leader")[0] == b"me"
+        with pytest.raises(kazoo("exceptions").NoAuthError):
+            client.create("/billing-other")
+    finally:
+        client.stop()
+        client.close()
+
+
+def use_files(app: dict[str, str]) -> None:
+    tls, content = ssl.create_default_context(cafile=app["AWS_CA_BUNDLE"]), Content("invoice", 100 * KIB)
+    s3, web = (urllib.parse.urlsplit(app[it]) for it in ("AWS_ENDPOINT_URL", "WEBHDFS_URL"))
+    assert s3.hostname and s3.port and web.hostname and web.port
+    gateway = Gateway(s3.hostname, s3.port, AccessKey(app["AWS_ACCESS_KEY_ID"], app["AWS_SECRET_ACCESS_KEY"]), tls)
+    eventually(lambda: gateway.request("PUT", "billing").expect(200, "creating the bucket"))
+    gateway.request("PUT", "other").expect(403, "creating another bucket")
+    gateway.store("billing/new", content)
+    hadoop = WebHdfs(web.hostname, web.port, tls, {"delegation": app["HADOOP_TOKEN"]})
+    hadoop.change("RENAME", "/billing/new", destination="/billing/paid")
+    gateway.expect_content("billing/paid", content)
 
 
 @pytest.mark.smoke
 def test_production(synod: str, directory: pathlib.Path) -> None:
-    need("openssl")
-    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "guides" / "production.md").read_text(), re.DOTALL)
-    (directory / "bin").mkdir()
-    (directory / "bin" / "synod").symlink_to(synod)
-    printed = run_script(script(blocks), directory)
-    expect(printed.endswith(f"{DONE}\n"), f"the guide ends early:\n{printed}")
+    """Every protocol works with the printed variables, and only on the application's data. That survives a node."""
+    need("kcat", "curl")
+    first, _ = follow_guide(synod, directory)
+    app = dict(it.split("=", 1) for it in shlex.split((first.directory / "billing.env").read_text(), comments=True))
+    first.ends(REFUSED, AS_APP + "synod put billing-other 1", "permission denied")
+    first.ends(REFUSED, AS_APP + "unset SYNOD_USER; synod get billing/currency", "needs a user")
+    first.ends(REFUSED, "synod user add-app billing", "already")
+    use_zookeeper(app)
+    use_files(app)
+    first.run(f"{AS_APP} echo paid | {KCAT} -P -t billing.events")
+    first.ends(1, f"{AS_APP} echo paid | {KCAT} -P -t billing-other", "authorization failed")
+    assert '"gid"' in first.run(AS_APP + "curl -sS --cacert $SYNOD_CACERT $DTM_URL/newGid")
+    if includes_engine(synod):
+        need("psql")
+        assert first.run(AS_APP + "psql -Atc 'SELECT 6 * 7'") == "42\n"
+    first.await_healthy(3)
+    first.kill()
+    assert eventually(lambda: first.run("synod get billing/currency")) == "EUR\n"
+    assert eventually(lambda: first.run("synod files get billing/paid - | wc -c")) == f"{100 * KIB}\n"
+    assert first.run(f"{AS_APP} {KCAT} -G billing.readers -o beginning -c 1 billing.events") == "paid\n"
+
+
+def test_browser(synod: str, directory: pathlib.Path) -> None:
+    """Chromium accepts the certificate once it has imported the CA, and logs in with root's password."""
+    need("chromium", "certutil")
+    first, printed = follow_guide(synod, directory)
+    first.run("mkdir -p .pki/nssdb; certutil -d sql:.pki/nssdb -N --empty-password; "
+              f"certutil -d sql:.pki/nssdb -A -t C,, -n synod -i {printed['CA file']}")
+    flags = [it.replace("127.*", f"{NETWORK}.*") for it in FLAGS]
+    with (library("playwright.sync_api").sync_playwright() as playwright,
+          playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags,
+                                     env=first.variables) as chromium):
+        page = chromium.new_page()
+        page.goto(printed["console"])
+        assert "n3" not in page.inner_text("body")
+        page.get_by_label("Name").fill("root")
+        page.get_by_label("Password").fill(printed["root password"])
+        with page.expect_navigation():
+            page.keyboard.press("Enter")
+        assert "n3" in page.inner_text("body")
