@@ -60,7 +60,7 @@ impl Auth {
                 Ok(Report::default())
             }
             Self::Disable { force } => {
-                if !force && crate::ca::is_builtin(cluster).await {
+                if !force && crate::ca::is_builtin(cluster).await? {
                     return Err(Problem::Refused(
                         "this cluster asks for no client certificates, so everybody who can connect could \
                          read and write all data: add --force if you want that".into(),

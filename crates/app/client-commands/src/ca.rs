@@ -61,9 +61,12 @@ pub async fn trusted(cluster: &Cluster) -> Result<Vec<String>, Problem> {
     Ok(cluster.call(Kind::Read, ask).await?.certificates)
 }
 
-/// Whether the cluster is known to have built-in CAs.
-pub(crate) async fn is_builtin(cluster: &Cluster) -> bool {
-    trusted(cluster).await.is_ok()
+/// Whether the cluster has built-in CAs. Any other cluster refuses the question, as does an etcd.
+pub(crate) async fn is_builtin(cluster: &Cluster) -> Result<bool, Problem> {
+    match trusted(cluster).await {
+        Err(Problem::Refused(_)) => Ok(false),
+        answer => answer.map(|_| true),
+    }
 }
 
 async fn status(cluster: &Cluster) -> Result<pb::StatusResponse, Problem> {

@@ -1,5 +1,7 @@
 //! `synod keyspace`.
 
+mod secure;
+
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -7,6 +9,7 @@ use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{
     CreateRequest, DeleteRequest, Health, KeySpace, ListRequest, Replica, UpdateRequest,
 };
+use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -17,7 +20,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 const CREATE_HELP: &str = "\
 A key space is like an etcd cluster of its own: it has its own revisions, leases, watches and users.
-Every member serves it on the same port, which must be free on all of them.
+Every member serves it on the same port, which must be free on all of them. In a cluster of
+`synod init`, it gets its own user root, whose password is printed in a second line.
 
 Example:
   synod keyspace create orders --port 4001 --quota 2GiB
@@ -47,6 +51,9 @@ pub enum Keyspace {
         /// the quota of the members]
         #[arg(long, value_name = "BYTES", value_parser = parse_size)]
         quota: Option<u64>,
+        /// Even in a cluster of `synod init`, leave it open to everybody who can connect
+        #[arg(long)]
+        no_auth: bool,
     },
     /// Change the quota of a key space
     #[command(after_help = UPDATE_HELP)]
@@ -65,10 +72,14 @@ pub enum Keyspace {
 }
 
 impl Keyspace {
-    pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
+    pub(crate) async fn run(self, cluster: &Cluster, global: &Global) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
-            Self::Create { name, port, quota } => create(cluster, name, port, quota).await,
+            Self::Create { name, port, quota, no_auth } => {
+                let needs_root = !no_auth && crate::ca::is_builtin(cluster).await?;
+                let created = create(cluster, name, port, quota).await?;
+                if needs_root { secured(&created, global).await } else { Ok(addresses(&created)) }
+            }
             Self::Update { name, quota: quota_bytes } => {
                 let request = UpdateRequest { name: name.clone(), quota_bytes };
                 let call = |channel| {
@@ -167,7 +178,7 @@ async fn create(
     name: String,
     port: u16,
     quota: Option<u64>,
-) -> Result<Report, Problem> {
+) -> Result<KeySpace, Problem> {
     let request = CreateRequest { name, port: port.into(), quota_bytes: quota.unwrap_or(0) };
     let call = |channel| {
         let request = request.clone();
@@ -175,14 +186,35 @@ async fn create(
     };
     let created = cluster.call(Kind::Once, call).await?.key_space.unwrap_or_default();
     await_ports(&created.client_urls).await;
+    Ok(created)
+}
+
+/// Enables authentication in a new key space, and reports its password, too.
+async fn secured(created: &KeySpace, global: &Global) -> Result<Report, Problem> {
+    let password = secure::secure(&created.client_urls, global).await.map_err(|problem| {
+        Problem::Incomplete(format!(
+            "the key space exists, but may be open to everybody: {}. Run `synod keyspace delete {}`, and \
+             create it again from a machine that reaches its port",
+            problem.reason(), created.name
+        ))
+    })?;
+    let mut report = addresses(created);
+    report.plain.extend(format!("root:{password}\n").bytes());
+    report.json["root_password"] = json!(password);
+    report.columns.push("root password");
+    report.rows[0].push(password);
+    Ok(report)
+}
+
+fn addresses(created: &KeySpace) -> Report {
     let urls = created.client_urls.join(",");
-    Ok(Report {
+    Report {
         plain: format!("{urls}\n").into_bytes(),
         columns: vec!["key space", "client urls"],
-        json: object(&created),
+        json: object(created),
         rows: vec![vec![created.name.clone(), urls]],
         ..Report::default()
-    })
+    }
 }
 
 /// Waits until the members listen on the port of a new key space, and names those that do not.

@@ -15,6 +15,10 @@
 #[macro_use]
 extern crate synod_cli;
 
+// First, so that its macro applies to all other modules.
+#[macro_use]
+mod send;
+
 mod auth;
 mod broadcast;
 pub mod ca;
@@ -180,7 +184,7 @@ async fn dispatch(
         Command::Doctor(command) => command.run(&cluster).await,
         Command::Member(command) => command.run(&cluster, global).await,
         Command::Cluster(command) => command.run(&cluster, global.output, local).await,
-        Command::Keyspace(command) => command.run(&cluster).await,
+        Command::Keyspace(command) => command.run(&cluster, global).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
         Command::Produce(command) => command.run(&cluster, global).await,
         Command::Consume(command) => command.run(&cluster, global).await,

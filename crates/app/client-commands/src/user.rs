@@ -167,6 +167,22 @@ impl User {
     }
 }
 
+/// Adds a user, and gives it the role of the same name.
+pub(crate) async fn add_with_role(
+    cluster: &Cluster,
+    name: &str,
+    password: &str,
+) -> Result<(), Problem> {
+    let user = pb::AuthUserAddRequest {
+        name: name.into(),
+        password: password.into(),
+        ..Default::default()
+    };
+    send!(cluster, Once, AuthClient.user_add(user.clone()))?;
+    let grant = pb::AuthUserGrantRoleRequest { user: name.into(), role: name.into() };
+    send!(cluster, Repeatable, AuthClient.user_grant_role(grant.clone())).map(drop)
+}
+
 fn new_password(user: &str, file: Option<&Path>) -> Result<String, Problem> {
     let password = match file {
         Some(file) => read_password(file).map_err(Problem::Usage)?,

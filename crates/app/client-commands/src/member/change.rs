@@ -48,7 +48,7 @@ pub(super) async fn add(
         return Err(Problem::Refused(taken(other)));
     }
     let added = order_addition(cluster, peer_urls, learner).await?;
-    Ok(announce(name, &added, ca::is_builtin(cluster).await))
+    Ok(announce(name, &added, ca::is_builtin(cluster).await.unwrap_or(false)))
 }
 
 fn shares_url(member: &Member, urls: &[String]) -> bool {
@@ -151,7 +151,7 @@ pub(super) async fn remove(
 ) -> Result<Report, Problem> {
     let member = find(&members(cluster).await?, wanted)?.clone();
     // Asked first: the removed member may be the only endpoint.
-    let has_builtin_ca = ca::is_builtin(cluster).await;
+    let has_builtin_ca = ca::is_builtin(cluster).await.unwrap_or(false);
     order_removal(cluster, member.id, force).await?;
     if has_builtin_ca {
         eprintln!("{ROTATION_ADVICE}");
@@ -240,7 +240,7 @@ pub(super) async fn replace(
     let Member { id, name, peer_ur_ls, is_learner, .. } =
         find(&members(cluster).await?, wanted)?.clone();
     let peer_urls = if peer_urls.is_empty() { peer_ur_ls } else { peer_urls };
-    let has_builtin_ca = ca::is_builtin(cluster).await;
+    let has_builtin_ca = ca::is_builtin(cluster).await.unwrap_or(false);
     order_removal(cluster, id, force).await?;
     if has_builtin_ca {
         eprintln!("{ROTATION_ADVICE}");

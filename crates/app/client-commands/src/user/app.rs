@@ -2,7 +2,7 @@
 
 mod variables;
 
-use super::create_access_key;
+use super::{add_with_role, create_access_key};
 use crate::hadoop_token::Credential;
 use std::ops::RangeInclusive;
 use synod_api::authpb::{Permission, permission::Type};
@@ -15,7 +15,6 @@ use synod_cli::credentials::generate_password;
 use synod_cli::output::Report;
 use synod_cli::ports::ports_of_members;
 use synod_cli::problem::Problem;
-use synod_client::Kind;
 use variables::App;
 
 pub(super) const HELP: &str = "\
@@ -57,18 +56,6 @@ pub(super) fn parse_name(name: &str) -> Result<String, String> {
     Ok(name.to_owned())
 }
 
-/// Sends one request of a generated client.
-macro_rules! send {
-    ($cluster:expr, $kind:ident, $client:ident.$call:ident($request:expr)) => {
-        $cluster
-            .call(Kind::$kind, |channel| {
-                let request = $request;
-                async move { $client::new(channel).$call(request).await }
-            })
-            .await
-    };
-}
-
 pub(super) async fn add(cluster: &Cluster, global: &Global, name: &str) -> Result<Report, Problem> {
     let users = send!(cluster, Read, AuthClient.user_list(etcd::AuthUserListRequest {}))?.users;
     let roles = send!(cluster, Read, AuthClient.role_list(etcd::AuthRoleListRequest {}))?.roles;
@@ -86,7 +73,9 @@ pub(super) async fn add(cluster: &Cluster, global: &Global, name: &str) -> Resul
     let rest = async {
         grant_keys(cluster, name).await?;
         grant_files_and_streams(cluster, name).await?;
-        let key = add_user(cluster, name, &password).await?;
+        add_with_role(cluster, name, &password).await?;
+        let (id, secret) = create_access_key(cluster, name).await?;
+        let key = Credential { id, secret };
         App { name, password: &password, key, endpoints, ports, ca_file: global.tls.authority() }
             .report()
     };
@@ -139,17 +128,4 @@ async fn grant_files_and_streams(cluster: &Cluster, name: &str) -> Result<(), Pr
         send!(cluster, Repeatable, AccessClient.grant_streams(grant.clone()))?;
     }
     Ok(())
-}
-
-async fn add_user(cluster: &Cluster, name: &str, password: &str) -> Result<Credential, Problem> {
-    let user = etcd::AuthUserAddRequest {
-        name: name.into(),
-        password: password.into(),
-        ..Default::default()
-    };
-    send!(cluster, Once, AuthClient.user_add(user.clone()))?;
-    let grant = etcd::AuthUserGrantRoleRequest { user: name.into(), role: name.into() };
-    send!(cluster, Repeatable, AuthClient.user_grant_role(grant.clone()))?;
-    let (id, secret) = create_access_key(cluster, name).await?;
-    Ok(Credential { id, secret })
 }
