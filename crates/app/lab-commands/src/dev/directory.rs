@@ -184,7 +184,7 @@ fn missing_nodes(settings: &ClusterSettings, flags: &DevFlags, root: &Path) -> R
     wanted.checked_sub(count).ok_or_else(|| {
         let last = settings.nodes().last().unwrap_or_default();
         let endpoints = match flags.base_port {
-            DEFAULT_PORT => String::new(),
+            DEFAULT_PORT if synod_cli::profile::find().is_none() => String::new(),
             port => format!(" --endpoints 127.0.0.1:{port}"),
         };
         let text = format!(

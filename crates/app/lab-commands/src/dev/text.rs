@@ -116,9 +116,9 @@ fn commands(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> 
         plans.iter().map(|plan| format!("127.0.0.1:{}", plan.client_port)).collect();
     let all = all.join(",");
     let first = format!("127.0.0.1:{}", plans[0].client_port);
-    // Client commands use 127.0.0.1:2379 by default.
-    let at =
-        if plans[0].client_port == 2379 { String::new() } else { format!(" --endpoints {first}") };
+    // Client commands use 127.0.0.1:2379 by default, unless a profile sends them to another cluster.
+    let is_default = plans[0].client_port == 2379 && synod_cli::profile::find().is_none();
+    let at = if is_default { String::new() } else { format!(" --endpoints {first}") };
     let believed =
         identity.map(|one| format!(" --cacert {}", one.certificate.display())).unwrap_or_default();
     let at = format!("{at}{believed}");
