@@ -44,6 +44,12 @@ pub fn parse<'a>(file: &'a Path, text: &str, known: &[&str]) -> Result<Vec<Setti
     };
     let table: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(|error| {
         let place = at(error.span().map_or(0, |span| span.start), String::new());
+        let typed = text.lines().nth(place.line - 1).unwrap_or_default();
+        if let Some(hidden) = typed.chars().find(|it| *it != '\t' && synod_text::is_hidden(*it)) {
+            let code = u32::from(hidden);
+            return place
+                .error(format!("it has the invisible character U+{code:04X}: type it again"));
+        }
         place.error(format!("{}; write each setting once, as key = \"value\"", error.message()))
     })?;
     let setting = |(key, value): (Spanned<String>, Value)| {

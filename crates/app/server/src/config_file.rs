@@ -36,7 +36,14 @@ pub fn missing_arguments(start: &ArgMatches) -> Result<Vec<OsString>, String> {
     let Some(file) = start.get_one::<PathBuf>(CONFIG).or(optional) else { return Ok(Vec::new()) };
     let is_given =
         |flag: &Arg| start.value_source(flag.get_id().as_str()) == Some(ValueSource::CommandLine);
-    arguments(file, &settings_file::read(file)?, is_given)
+    let text = settings_file::read(file)?;
+    if text.trim().is_empty() {
+        return Err(format!(
+            "{} is empty, as after a failed copy: restore it, or start without it",
+            file.display()
+        ));
+    }
+    arguments(file, &text, is_given)
 }
 
 /// Returns the plan of a node whose `file` has this `text`.

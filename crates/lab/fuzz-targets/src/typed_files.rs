@@ -4,7 +4,7 @@ use crate::Target;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use synod_access::JwtKey;
-use synod_cli::{duration, url};
+use synod_cli::{duration, settings_file, url};
 use synod_server::etcd::config_file;
 use synod_text::{decode, decode_lossy, saved_forms};
 use synod_tls::{Certificate, pem};
@@ -51,7 +51,8 @@ pub(crate) const CONFIGURATION: Target = Target {
     run: |input| {
         let text = decode_lossy(input);
         assert!(!text.contains('\r') && decode(input).ok().is_none_or(|strict| strict == text));
-        let Ok(flags) = config_file::read(&text) else { return false };
+        let is_toml = settings_file::parse("synod.toml".as_ref(), &text, &["name", "cors"]).is_ok();
+        let Ok(flags) = config_file::read(&text) else { return is_toml };
         for (name, value) in flags {
             let _ = (url::HostPort::parse(&name, &value), duration::parse_duration(&value));
         }
@@ -62,8 +63,9 @@ pub(crate) const CONFIGURATION: Target = Target {
                     auto-compaction-retention: '1h30m'\npeer-transport-security:\n  allowed-cn: [*n, \"b\"]\n  \
                     auto-tls: no\ninitial-cluster: >\n  a=http://a:1\n";
         let json = r#"{"name": "a", "max-txn-ops": 1, "log-outputs": ["stderr"]}"#;
+        let toml = "# é\nname = 'a'\ncors = [\"b\", 1, true]\n";
         let saved = saved_forms(yaml).into_iter().step_by(5);
-        saved.chain([yaml, json].map(Vec::from)).collect()
+        saved.chain([yaml, json, toml].map(Vec::from)).collect()
     },
     is_slow: false,
 };
