@@ -56,6 +56,8 @@ pub(crate) async fn launch(machine: &Machine, global: &Global) -> Result<Summary
         summary.advise(format!("Client commands need `export {DIRECTORY_VARIABLE}={directory}`."));
     }
     if machine.flags.no_start {
+        let command =
+            if has_service(machine) { format!("systemctl enable --now {UNIT}") } else { command };
         summary.advise(format!("Start the node with `{command}`."));
         return Ok(summary);
     }
@@ -85,9 +87,14 @@ pub(crate) fn anonymous(global: &Global, address: &str, tls: TlsFlags) -> Global
     }
 }
 
+fn has_service(machine: &Machine) -> bool {
+    machine.directories.service_account().is_some()
+        && Path::new(SYSTEMD_DIRECTORY).is_dir()
+        && systemctl(&["cat"]).is_ok()
+}
+
 fn start(machine: &Machine) -> io::Result<Process> {
-    let account = machine.directories.service_account();
-    if account.is_some() && Path::new(SYSTEMD_DIRECTORY).is_dir() && systemctl(&["cat"]).is_ok() {
+    if has_service(machine) {
         // An earlier failure would count as one of this start.
         _ = systemctl(&["reset-failed"]);
         return systemctl(&["enable", "--now", "--no-block"]).map(|()| Process::Service);
@@ -105,7 +112,7 @@ fn start(machine: &Machine) -> io::Result<Process> {
     // In a process group of its own, it gets none of the terminal's signals.
     command.current_dir("/").process_group(0);
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    if let Some(Account { user, group }) = account {
+    if let Some(Account { user, group }) = machine.directories.service_account() {
         command.uid(user).gid(group);
     }
     command.spawn().map(Process::Background)

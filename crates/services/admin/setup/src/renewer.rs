@@ -161,6 +161,12 @@ fn publish(directory: &Path, record: &ClusterRecord, meta: &Access) -> Result<()
     Ok(())
 }
 
+/// Whether an administrator has disabled authentication. A node that knows no users yet serves nobody.
+fn is_open(meta: &Access) -> bool {
+    let accounts = (!meta.checks_rights()).then(|| meta.known_accounts());
+    accounts.is_some_and(|it| !it.is_new() && !it.settings().enabled)
+}
+
 /// Raises and clears the findings of health.
 fn report(meta: &Access, record: &ClusterRecord, hosts: &Hosts, failure: Option<Error>) {
     let problems = &meta.environment().problems;
@@ -171,26 +177,28 @@ fn report(meta: &Access, record: &ClusterRecord, hosts: &Hosts, failure: Option<
     let issuer = record.signing(Port::Clients);
     set(
         "certificate-not-renewed",
-        failure.map(|error| format!("It cannot keep its certificates current: {error}.")),
+        failure.map(|error| format!("The node cannot keep its certificates current: {error}.")),
         "Let the node's user write there, or free disk space. The node retries by itself.",
     );
     let outside = hosts.clients.iter().find(|host| !issuer.names.permits(host));
     set(
         "host-not-certified",
-        outside.map(|host| format!("Its certificate lacks {host}, for which the CA may not sign.")),
+        outside.map(|host| {
+            format!("The node's certificate lacks {host}, for which the CA may not sign.")
+        }),
         "Use another host, or permit this one with `synod ca rotate --names`.",
     );
     let seconds_left = issuer.expires_at.saturating_sub(Moment::now().seconds);
     set(
         "ca-expiring",
         (seconds_left < CA_WARNING_SECONDS)
-            .then(|| format!("Its CA expires in {} days.", seconds_left / DAY_SECONDS)),
+            .then(|| format!("The CA for clients expires in {} days.", seconds_left / DAY_SECONDS)),
         "Run `synod ca rotate`.",
     );
     set(
         "authentication-disabled",
-        (!meta.checks_rights() && meta.accounts_version() > 0)
-            .then(|| "It gives full access to everybody who can connect.".to_owned()),
+        is_open(meta)
+            .then(|| "The node gives full access to everybody who can connect.".to_owned()),
         "Run `synod auth enable`.",
     );
 }
