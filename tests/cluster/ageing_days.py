@@ -5,7 +5,6 @@ import dataclasses
 import subprocess
 from typing import Any
 
-from tests.cluster.lifecycle_data import client_tls
 from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, expiry, rule
 from tests.hadoop.webhdfs import WebHdfs
@@ -77,7 +76,7 @@ class KeySpaces(Kind):
 
     def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
         super().__init__(cluster, stack)
-        cluster.run("keyspace", "create", "orders", "--port=24001")
+        cluster.run("keyspace", "create", "orders", "--port=24001", "--no-auth")
 
     def live(self, day: Day) -> None:
         def run(*words: str) -> None:
@@ -87,7 +86,7 @@ class KeySpaces(Kind):
         run("txn", f"--then=del {day.name}/order", f"--then=in orders del {day.name}")
         run("del", f"synod/commits/{day.name}")
         if day.number % WEEK == 0:
-            run("keyspace", "create", day.name, "--port=24002")
+            run("keyspace", "create", day.name, "--port=24002", "--no-auth")
             eventually(lambda: self.cluster.run("put", "a", "b", at=day.node, port=24002, user=None))
             self.cluster.run("role", "add", day.name, at=day.node, port=24002, user=None)
             run("keyspace", "delete", day.name)
@@ -105,7 +104,7 @@ class Znodes(Kind):
         files = self.cluster.directory
         client = kazoo("client").KazooClient(
             hosts=f"{self.cluster.host(node)}:{ZOOKEEPER_PORT}", timeout=30, use_ssl=True, ca=files / "ca.pem",
-            certfile=files / "me.pem", keyfile=files / "me.key", auth_data=[("digest", ":".join(user))])
+            auth_data=[("digest", ":".join(user))])
         stack.callback(client.close)
         stack.callback(client.stop)
         client.start(timeout=60)
@@ -128,7 +127,7 @@ class Files(Kind):
     """A bucket with objects, an aborted upload, and a renamed directory."""
 
     def live(self, day: Day) -> None:
-        host, tls, bucket = self.cluster.host(day.node), client_tls(self.cluster), day.name
+        host, tls, bucket = self.cluster.host(day.node), self.cluster.tls, day.name
         gateway, web = Gateway(host, S3_PORT, day.key, tls), WebHdfs(host, WEBHDFS_PORT, tls).with_key(day.key)
         eventually(lambda: gateway.request("PUT", bucket).expect(200, "creating a bucket"))
         for key, size in (("small", 100), ("large", 20 * KIB), ("large", 30 * KIB)):
@@ -146,7 +145,7 @@ class Versions(Kind):
     Each week, a bucket with settings is deleted again."""
 
     def live(self, day: Day) -> None:
-        gateway = Gateway(self.cluster.host(day.node), S3_PORT, day.key, client_tls(self.cluster))
+        gateway = Gateway(self.cluster.host(day.node), S3_PORT, day.key, self.cluster.tls)
         bucket = Bucket(gateway, "versions")
         if day.number == 1:
             self.configure(bucket)
@@ -175,7 +174,7 @@ class Sagas(Kind):
         self.token = cluster.run("saga", "token", ROOT_USER[0]).strip()
 
     def live(self, day: Day) -> None:
-        api = Coordinator(base_url(self.cluster, day.node, "https"), client_tls(self.cluster), self.token)
+        api = Coordinator(base_url(self.cluster, day.node, "https"), self.cluster.tls, self.token)
         eventually(lambda: api.expect(200, "submit", saga(day.name, self.service.url, "ok", wait_result=True)))
         api.expect(200, "prepare", {"gid": f"{day.name}-abandoned", "trans_type": "tcc"})
 
@@ -183,8 +182,7 @@ class Sagas(Kind):
 def kafka_settings(cluster: Cluster, node: str, user: tuple[str, str]) -> dict[str, Any]:
     files = cluster.directory
     return {"bootstrap.servers": f"{cluster.host(node)}:{KAFKA_PORT}", "security.protocol": "sasl_ssl",
-            "ssl.ca.location": str(files / "ca.pem"), "ssl.certificate.location": str(files / "me.pem"),
-            "ssl.key.location": str(files / "me.key"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
+            "ssl.ca.location": str(files / "ca.pem"), "sasl.mechanism": "PLAIN", "sasl.username": user[0],
             "sasl.password": user[1], "client.id": user[0], "log_level": 0}
 
 

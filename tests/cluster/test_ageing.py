@@ -1,8 +1,8 @@
-"""Steps a cluster of three nodes, with TLS and users, through a year, and checks that it does not grow.
+"""Steps a cluster of three nodes, which `synod init` has set up, through a year, and checks that it does not grow.
 
 Each day, clients with new names write every kind of data and delete it, while a few clients stay connected. Records of
 each kind, files, descriptors, memory, metric series and the work of a restart are measured in the week before the
-middle of the run, and in its last week.
+middle of the run, and in its last week. The nodes renew their certificates every 60 days.
 """
 
 import collections
@@ -17,19 +17,21 @@ import time
 import pytest
 
 from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day
-from tests.cluster.lifecycle_data import add_user, client_tls
+from tests.cluster.lifecycle_data import add_user
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import CLIENT_PORT, KAFKA_PORT, ROOT_USER, Cluster
+from tests.harness.machines import served_certificate
 from tests.harness.run import Run
 from tests.sagas.api import send
 
 NODES = ("n1", "n2", "n3")
 # It alone is restarted, so the others show what a year of uptime leaves in memory.
 RESTARTED = "n3"
-# The first is from the production guide. With the others, a day fills buffers as a busy day would.
-FLAGS = ("--auto-compaction-retention=1h", "--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
+# With these, a day fills buffers as a busy day would.
+FLAGS = ("--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
 # The first weeks fill the cluster.
 DAYS, DAYS_MIN = 365, 60
+RENEWAL_DAYS = 60
 TEN_YEARS = "87600h"
 # The flag that switches each expiry off, and a figure that must then grow.
 EXPIRIES = {
@@ -53,7 +55,9 @@ Figures = dict[str, list[float]]
 
 class Ageing:
     def __init__(self, cluster: Cluster) -> None:
-        self.cluster, self.tls = cluster, client_tls(cluster)
+        self.cluster = cluster
+        # The serial numbers of the certificates that each node has presented to clients.
+        self.serials: dict[str, set[str]] = collections.defaultdict(set)
 
     def is_healthy(self) -> None:
         self.cluster.run("cluster", "health")
@@ -72,9 +76,24 @@ class Ageing:
         self.cluster.run("role", "delete", day.name)
         self.cluster.run("cluster", "clock", "step", "24h")
 
+    def await_certificates(self, count: int) -> None:
+        """Waits until each node presents its certificate of this number. Clients keep their CA file."""
+        def has_renewed(node: str) -> None:
+            if node != RESTARTED:
+                # One is for clients, and one for peers.
+                expect(f"synod_certificate_renewals_total {2 * count}\n" in self.get(node, "metrics"),
+                       f"{node} has not signed {2 * count} certificates")
+            served = served_certificate(self.cluster.host(node), CLIENT_PORT, authority)
+            self.serials[node].add(served["serialNumber"])
+            expect(len(self.serials[node]) == count, f"{node} has presented {self.serials[node]}, and not {count}")
+
+        authority = (self.cluster.directory / "ca.pem").read_text()
+        for node in NODES:
+            eventually(lambda: has_renewed(node))
+
     def get(self, node: str, path: str, body: object = None, token: str = "") -> str:
         url = f"https://{self.cluster.host(node)}:{CLIENT_PORT}/{path}"
-        status, text = send(url, body, {"Authorization": token} if token else {}, self.tls)
+        status, text = send(url, body, {"Authorization": token} if token else {}, self.cluster.tls)
         expect(status == 200, f"{url}: {status} {text}")
         return text
 
@@ -125,7 +144,8 @@ class Ageing:
         ends = (middle, days)
         weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
         began = time.monotonic()
-        self.cluster.start(*NODES)
+        self.cluster.set_up()
+        self.await_certificates(1)
         with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
             kinds = [kind(self.cluster, stack) for kind in KINDS]
             for number in range(1, days + 1):
@@ -137,6 +157,8 @@ class Ageing:
                         for node in set(NODES) - {RESTARTED}:
                             note(week, node, self.measure(node))
                 self.end_day(day)
+                if number % RENEWAL_DAYS == 0:
+                    self.await_certificates(1 + number // RENEWAL_DAYS)
                 if number in ends:
                     for _ in range(3):
                         note(weeks[ends.index(number)], RESTARTED, self.measure_restart())
@@ -171,7 +193,7 @@ def growth(middle: Figures, end: Figures) -> list[str]:
 
 def grown_with_age(run: Run, days: int, *flags: str) -> list[str]:
     middle = min(180, days // 2)
-    with run.secure_nodes(*FLAGS, *flags, size=len(NODES)) as cluster:
+    with run.secure_nodes(*FLAGS, *flags, size=len(NODES), has_builtin_ca=True) as cluster:
         return growth(*Ageing(cluster).live(middle, days))
 
 

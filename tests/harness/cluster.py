@@ -63,6 +63,8 @@ class Cluster:
     # With `has_tls`: clients need a certificate, such as me.pem.
     has_client_certs: bool = False
     has_peer_tls: bool = False
+    # With both kinds of TLS: the nodes sign their own certificates. `set_up` starts them for the first time.
+    has_builtin_ca: bool = False
     # Each node has a wall clock that `shift` sets. The certificates are two months old, for clocks that are behind.
     has_own_clocks: bool = False
     # Sagas may call services on loopback.
@@ -86,9 +88,10 @@ class Cluster:
         (self.directory / MASTER_KEY_FILE).write_text(secrets.token_hex(32) + "\n")
         if self.has_own_clocks:
             self.create_clocks()
-        if self.has_tls:
+        self.tls: ssl.SSLContext | None = None
+        if self.has_tls and not self.has_builtin_ca:
             self.create_certificates()
-        self.tls = ssl.create_default_context(cafile=self.directory / "ca.pem") if self.has_tls else None
+            self.tls = ssl.create_default_context(cafile=self.directory / "ca.pem")
 
     # Addresses
 
@@ -182,8 +185,7 @@ class Cluster:
 
     def node_flags(self, name: str, binary: str) -> list[str]:
         flags = [f"--name={name}", f"--data-dir={name}", f"--consensus={self.consensus}",
-                 f"--listen-peer-urls={self.peer_url(name)}",
-                 "--initial-cluster=" + ",".join(f"{it}={self.peer_url(it)}" for it in self.members)]
+                 f"--listen-peer-urls={self.peer_url(name)}"]
         ports = [it for it in self.ports if it == "zookeeper" or not isinstance(binary, Release)]
         for protocol, port in {"client": CLIENT_PORT, **{it: PORTS[it] for it in ports}}.items():
             scheme = "https" if self.has_tls and protocol != "metrics" else "http"
@@ -194,6 +196,12 @@ class Cluster:
             flags += [f"--files-key-file={MASTER_KEY_FILE}"] if self.has_master_key else []
         if self.user:
             flags.append("--bcrypt-cost=4")
+        flags += [f"--config={name}-config/synod.toml"] if self.has_builtin_ca else self.manual_flags(name)
+        return [*flags, *self.flags, *self.own_flags.get(name, [])]
+
+    def manual_flags(self, name: str) -> list[str]:
+        """The members and certificates of a cluster without `synod init`."""
+        flags = ["--initial-cluster=" + ",".join(f"{it}={self.peer_url(it)}" for it in self.members)]
         if self.has_tls:
             flags += [f"--cert-file={name}.pem", f"--key-file={name}.key"]
         if self.has_client_certs:
@@ -203,7 +211,7 @@ class Cluster:
                       "--peer-trusted-ca-file=peer-ca.pem"]
         elif self.network:
             flags.append("--insecure")
-        return [*flags, *self.flags, *self.own_flags.get(name, [])]
+        return flags
 
     def launch(self, name: str, binary: str, *more: str, wrapper: Sequence[str] = ()) -> None:
         """Starts a node, through `wrapper` if there is one. Later flags replace earlier ones of the same name."""
@@ -227,6 +235,23 @@ class Cluster:
         for name in names:
             self.launch(name, self.synod)
         self.await_ready(*names)
+
+    def set_up(self) -> None:
+        """Forms the cluster with `synod init` and `synod join`."""
+        def configure(name: str, *words: str) -> Any:
+            printed = self.read(*words, "--no-start", f"--name={name}", f"--address={self.host(name)}",
+                                f"--data-dir={name}", f"--config-dir={name}-config", "--set=listen-metrics-urls=",
+                                *(f"--set={it}" for it in self.node_flags(name, self.synod) if "--listen-" in it))
+            self.start(name)
+            return printed
+
+        first = configure(self.members[0], "init")
+        self.tls = ssl.create_default_context(cafile=shutil.copy(first["ca_file"], self.directory))
+        self.run("user", "passwd", "root", "--new-password-file=root-password", user=("root", first["root_password"]))
+        for name in self.members[1:]:
+            configure(name, "join", self.read("member", "invite")["token"])
+        self.await_votes()
+        wait_for("all nodes have the CAs", lambda: not self.read("ca", "status")["waiting_for"])
 
     def start_on_small_disks(self, size: int = DISK_BYTES) -> None:
         """Each disk is in memory, in a mount namespace that ends with its node."""

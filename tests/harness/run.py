@@ -59,10 +59,12 @@ class Run:
         return self.cluster(*flags, ports=(), user=None, **options)
 
     def secure_nodes(self, *flags: str, size: int = 5, **options: Any) -> contextlib.AbstractContextManager[Cluster]:
-        """Nodes with every service, users, and TLS with certificates on every port. They have yet to be started."""
+        """Nodes with every service, users, and TLS on every port. They have yet to be started."""
         ports = ["zookeeper", "s3", "webhdfs", "kafka", *["postgres"] * includes_engine(self.synod)]
-        return self.nodes("--root-password-file=root-password", *flags, size=size, has_sagas=True, has_tls=True,
-                          ports=ports, has_client_certs=True, has_peer_tls=True, has_master_key=True, **options)
+        if not options.get("has_builtin_ca"):
+            flags, options = ("--root-password-file=root-password", *flags), {"has_client_certs": True, **options}
+        return self.nodes(*flags, size=size, has_sagas=True, has_tls=True, ports=ports, has_peer_tls=True,
+                          has_master_key=True, **options)
 
 
 @contextlib.contextmanager
