@@ -98,7 +98,7 @@ def test_known_results(run: Run) -> None:
         with leader(cluster.brokers(), "__consumer_offsets") as connection:
             same({connection.produce("__consumer_offsets", batch([b"x"]))[0] for _ in range(5)}, {INVALID_TOPIC})
         log = cluster.directory / "n1.log"
-        for words in ("cannot be 'wrong'", "min.insync.replicas is above 2", "clients cannot change its messages"):
+        for words in ("cannot be 'wrong'", "min.insync.replicas is above", "clients cannot change its messages"):
             eventually(lambda: expect(log.read_text().count(words) == 1, f"the log does not have '{words}' once"), 10)
 
 

@@ -1,6 +1,7 @@
 //! `synod cluster`.
 
 mod clock;
+mod copies;
 mod events;
 mod health;
 pub(crate) mod monitoring;
@@ -82,6 +83,9 @@ pub enum Cluster {
     /// Raise the cluster's version to the newest one, after all members were upgraded
     #[command(after_help = UPGRADE_HELP)]
     Upgrade,
+    /// Show or set how many copies of all data the cluster keeps: 3 or 5
+    #[command(after_help = copies::HELP)]
+    Copies(copies::Copies),
     /// Show which key spaces a rebalance would move
     #[command(after_help = PLAN_HELP)]
     Plan,
@@ -117,6 +121,7 @@ impl Cluster {
             Self::Clock(clock) => clock.run(endpoints).await,
             Self::Status => status(endpoints).await,
             Self::Upgrade => upgrade(endpoints).await,
+            Self::Copies(copies) => copies.run(endpoints).await,
             Self::Plan => placement::plan(endpoints).await,
             Self::Apply => placement::apply(endpoints).await,
             Self::Events(events) => events.run(endpoints).await,

@@ -31,11 +31,11 @@ before they are restored:
   synod backup create /mnt/backups --data-dir OTHER_SURVIVOR --keyspace orders
   synod backup restore /mnt/backups --keyspace orders      # once the new cluster runs
 
-In a cluster of more than three, a member lacks the messages of some partitions. --drop-messages gives
+With more members than copies, a member lacks the messages of some partitions. --drop-messages gives
 them up. To keep them, back up the survivors together, and restore that backup instead:
   synod backup create /mnt/backups --data-dir SURVIVOR --messages-from OTHER_SURVIVOR
 
-A key space has replicas on three members, and can lose two of them while the cluster still works.
+With three copies, a key space can lose two of its replicas while the cluster still works.
 Remove the lost members with `synod member remove`. Then stop the third member, run the command
 there with --keyspace and --confirm, and start it again. --messages does the same for partitions.";
 

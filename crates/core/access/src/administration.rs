@@ -7,7 +7,7 @@ use crate::{
     Transactions,
 };
 use std::time::Duration;
-use synod_catalog::Service;
+use synod_catalog::{Copies, Service};
 use synod_consensus::GroupId;
 use tokio::sync::broadcast;
 
@@ -72,6 +72,16 @@ pub trait Administration: Send + Sync + 'static {
     /// Lets plans empty a member, or use it again. Fails with [`crate::Refused::Plan`] in addition to what any request may
     /// meet.
     fn drain_member(&self, member: u64, drains: bool) -> CallFuture<()>;
+
+    /// How many copies the cluster should keep, as far as this node knows.
+    ///
+    /// # Errors
+    /// Group 0 cannot be read.
+    fn copies(&self) -> Result<Copies, Failure>;
+
+    /// Changes that number. The data follows in the background. Fails with [`crate::Refused::Plan`] in addition to what any
+    /// request may meet.
+    fn set_copies(&self, copies: Copies) -> CallFuture<()>;
 
     /// Commits and reads over several groups.
     ///

@@ -88,7 +88,7 @@ pub use overview::{
     Overview,
 };
 pub use peers::{Opening, Peers};
-pub use placement::{KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
+pub use placement::{Copies, KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
 pub use problems::{MemberProblem, MemberProblems};
 pub use safety::{Judge, SharedJudge};
 pub use status::{

@@ -496,6 +496,14 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
+    fn copies(&self) -> Result<crate::Copies, Failure> {
+        Ok(crate::Copies::default())
+    }
+
+    fn set_copies(&self, _copies: crate::Copies) -> CallFuture<()> {
+        answer(Err(NO_CLUSTER))
+    }
+
     fn drain_member(&self, _member: u64, _drains: bool) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }

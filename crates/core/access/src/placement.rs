@@ -1,7 +1,7 @@
 //! Where the key spaces of teams are, and where they should be.
 
 use std::fmt;
-pub use synod_catalog::NoPlan;
+pub use synod_catalog::{Copies, NoPlan};
 
 /// What has to move so that every member has its share of the key spaces.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -59,6 +59,12 @@ pub enum PlanRefusal {
     NoMember,
     /// The members cannot take all copies.
     NoPlan(NoPlan),
+    /// The cluster's version is too old: members may run a release that keeps three copies.
+    OldClusterForCopies,
+    /// Only so many members vote, which is too few for five copies.
+    TooFewVoters(usize),
+    /// Only so many members may have replicas, which is too few for five copies.
+    TooFewPlaces(usize),
 }
 
 impl fmt::Display for PlanRefusal {
@@ -69,6 +75,17 @@ impl fmt::Display for PlanRefusal {
             }
             Self::NoMember => write!(f, "there is no such member"),
             Self::NoPlan(reason) => reason.fmt(f),
+            Self::OldClusterForCopies => {
+                write!(f, "five copies need cluster version 4: run `synod cluster upgrade` first")
+            }
+            Self::TooFewVoters(count) => write!(
+                f,
+                "five copies need five voting members, and the cluster has {count}: add members, or promote learners"
+            ),
+            Self::TooFewPlaces(count) => write!(
+                f,
+                "five copies need five members that take replicas, and the cluster has {count}: the others drain, are away or have --capacity 0. Change that, or add members"
+            ),
         }
     }
 }

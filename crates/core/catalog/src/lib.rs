@@ -26,6 +26,7 @@
 mod absences;
 mod backups;
 mod chunk_stores;
+mod copies;
 mod file_restore;
 mod health;
 mod key_spaces;
@@ -36,6 +37,7 @@ mod reach;
 mod record;
 mod records;
 mod replica_log;
+mod resize;
 mod safety;
 mod service;
 mod service_groups;
@@ -50,6 +52,7 @@ pub use chunk_stores::{
     HandOver, Leaving, StoreNote, ask_to_leave, asked_to_leave, forget_store, has_store_notes,
     have_fetched, leaving_key, stay, store_keys,
 };
+pub use copies::Copies;
 pub use file_restore::{is_restore_pending, set_restore_pending};
 pub use health::{ReplicaState, is_available};
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
@@ -61,8 +64,8 @@ pub use record::{Duty, GroupRecord, GroupState, Holding};
 pub use records::{GROUPS_MAX, GroupRecords, NewGroup, NoNewGroup, PutIfUnchanged, Replicas};
 pub use replica_log::{LeftGroup, first_record, new_log};
 pub use safety::{
-    ChunkLayout, Gap, GroupFacts, MemberFacts, ReplicaFacts, Replicated, Risk, StoreFacts, Survey,
-    Verdict,
+    ChunkLayout, CopyCounts, Gap, GroupFacts, MemberFacts, ReplicaFacts, Replicated, Risk,
+    StoreFacts, Survey, Verdict,
 };
 pub use service::{
     Creation, DataGroups, Fit, GroupLabel, GroupNames, Loss, Pinning, Service, Storage,

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use synod_consensus::StoreId;
 
-/// How many replicas a group has that is not on every member: it survives the loss of one.
+/// The fewest replicas that survive the loss of one, and the default number of [copies](crate::Copies).
 pub const REPLICAS: usize = 3;
 
 /// The hosts that are still members, and others for the replicas that are missing or away, if there are any: of the
@@ -18,7 +18,7 @@ pub(crate) fn better_hosts(
 ) -> BTreeSet<StoreId> {
     let places = groups.places();
     let mut better: BTreeSet<StoreId> = hosts.intersection(members).copied().collect();
-    while better.len() < REPLICAS {
+    while better.len() < places.copies().count() {
         let Some(host) = best_place(&better, reachable, groups) else { break };
         better.insert(host);
     }
@@ -33,16 +33,41 @@ pub(crate) fn better_hosts(
     better
 }
 
+/// The hosts that stay when a group has too many. First go those that are not `usable` or not open, then those in the zone with
+/// the most hosts, and then the followers with the most groups for their capacity.
+pub(crate) fn fewer_hosts(
+    hosts: &BTreeSet<StoreId>,
+    leader: Option<StoreId>,
+    usable: &BTreeSet<StoreId>,
+    groups: &GroupRecords,
+) -> BTreeSet<StoreId> {
+    let (places, mut kept) = (groups.places(), hosts.clone());
+    while kept.len() > places.copies().count() {
+        let rank = |it: StoreId| {
+            let in_zone = hosts_in_zone_of(it, &kept, places);
+            (!usable.contains(&it), !places.is_open(it), in_zone, leader != Some(it))
+        };
+        let load = |it| (it, groups.held_by(it));
+        let worst = kept.iter().copied().max_by(|one, other| {
+            rank(*one).cmp(&rank(*other)).then_with(|| by_load(places, load(*one), load(*other)))
+        });
+        kept.retain(|host| Some(*host) != worst);
+    }
+    kept
+}
+
+fn hosts_in_zone_of(store: StoreId, hosts: &BTreeSet<StoreId>, places: &Places) -> usize {
+    let zone = places.settings(store).zone;
+    hosts.iter().filter(|host| places.settings(**host).zone == zone).count()
+}
+
 fn best_place(
     hosts: &BTreeSet<StoreId>,
     reachable: &BTreeSet<StoreId>,
     groups: &GroupRecords,
 ) -> Option<StoreId> {
     let places = groups.places();
-    let in_zone = |store: StoreId| {
-        let zone = places.settings(store).zone;
-        hosts.iter().filter(|host| places.settings(**host).zone == zone).count()
-    };
+    let in_zone = |store| hosts_in_zone_of(store, hosts, places);
     let open = reachable.difference(hosts).copied().filter(|store| places.is_open(*store));
     open.min_by(|one, other| {
         let by_zone = in_zone(*one).cmp(&in_zone(*other));

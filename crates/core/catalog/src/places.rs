@@ -1,6 +1,7 @@
 //! What is known of the members as places for replicas, from records in group 0. `docs/format/groups.md` has the bytes.
 
 use crate::records::{PutIfUnchanged, damaged};
+use crate::{Copies, REPLICAS};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_codec::{DecodeError, Reader as Fields, Writer};
@@ -69,6 +70,7 @@ pub struct Places {
     settings: BTreeMap<StoreId, PlaceSettings>,
     draining: BTreeSet<StoreId>,
     away: BTreeSet<StoreId>,
+    copies: Copies,
 }
 
 impl Places {
@@ -94,7 +96,20 @@ impl Places {
             settings: settings.collect::<Result<_, ReadError>>()?,
             draining: records(DRAINING)?.into_iter().map(|(store, _)| store).collect(),
             away: records(AWAY)?.into_iter().map(|(store, _)| store).collect(),
+            copies: Copies::read(meta)?,
         })
+    }
+
+    /// How many members should have each group and chunk.
+    #[must_use]
+    pub fn copies(&self) -> Copies {
+        self.copies
+    }
+
+    /// Whether a group on `hosts` has lost one of them, or would not survive that. `members` are those of the cluster.
+    #[must_use]
+    pub fn needs_repair(&self, hosts: &BTreeSet<StoreId>, members: &BTreeSet<StoreId>) -> bool {
+        hosts.len() < REPLICAS || hosts.iter().any(|it| !members.contains(it) || self.is_away(*it))
     }
 
     /// What `store` has said of itself.

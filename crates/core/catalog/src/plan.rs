@@ -6,7 +6,7 @@ mod leaders;
 
 use crate::record::{read_stores, write_stores};
 use crate::records::{PutIfUnchanged, damaged};
-use crate::{GROUPS_MAX, GroupRecord, GroupRecords, GroupState, REPLICAS};
+use crate::{GROUPS_MAX, GroupRecord, GroupRecords, GroupState};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -72,7 +72,7 @@ impl GroupRecords {
         let groups: BTreeMap<GroupId, &BTreeSet<StoreId>> = groups.collect();
         let open: Vec<StoreId> =
             members.iter().copied().filter(|store| self.places().is_open(*store)).collect();
-        let needed = REPLICAS.min(members.len());
+        let needed = self.places().copies().among(members.len());
         if open.len() < needed && !groups.is_empty() {
             return Err(NoPlan::TooFewMembers { needed, open: open.len() });
         }
@@ -94,7 +94,7 @@ impl GroupRecords {
 
     /// Whether a group on these hosts can change its members. One without a quorum waits until it is recovered, and must not
     /// keep the others from moving.
-    fn can_move(&self, hosts: &BTreeSet<StoreId>, members: &BTreeSet<StoreId>) -> bool {
+    pub(crate) fn can_move(&self, hosts: &BTreeSet<StoreId>, members: &BTreeSet<StoreId>) -> bool {
         let is_there = |it: &&StoreId| members.contains(it) && !self.places().is_away(**it);
         hosts.iter().filter(is_there).count() > hosts.len() / 2
     }
@@ -149,7 +149,7 @@ impl Plan {
 
     /// The next step: another group begins to move, or the plan has been carried out. `None` while enough groups move. What
     /// has become impossible is left out: a member that should get a group is gone, away or draining, or the group would have
-    /// fewer copies than the members allow by now.
+    /// the wrong number of copies by now.
     #[must_use]
     pub fn next_step(
         &self,
@@ -162,7 +162,7 @@ impl Plan {
         }
         let is_possible = |placement: &Placement| {
             let places = records.places();
-            placement.hosts.len() >= REPLICAS.min(members.len())
+            placement.hosts.len() == places.copies().among(members.len())
                 && placement.hosts.iter().all(|it| members.contains(it) && places.is_open(*it))
         };
         let left = self.0.iter().filter(|(group, placement)| {

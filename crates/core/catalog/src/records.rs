@@ -22,7 +22,7 @@ pub const GROUPS_MAX: usize = 1 << 10;
 pub enum Replicas {
     /// All of them.
     Everywhere,
-    /// [`REPLICAS`](crate::REPLICAS), on the members with the fewest groups.
+    /// As many as the cluster has [copies](crate::Copies), on the members with the fewest groups.
     Few,
 }
 
@@ -208,6 +208,7 @@ impl GroupRecords {
         self.check_count()?;
         let needed = match replicas {
             Replicas::Everywhere => voting / 2 + 1,
+            // Also with five copies, so that two members may be down. The group grows when they return.
             Replicas::Few => voting.min(REPLICAS),
         };
         if reachable.len() < needed {
@@ -293,7 +294,7 @@ impl GroupRecords {
         in_group: &BTreeSet<StoreId>,
     ) -> Option<Command> {
         let record = self.get(group)?;
-        let hosts = record.hosts.as_ref()?;
+        let hosts = record.hosts.as_ref().filter(|it| self.places.needs_repair(it, members))?;
         let leaving = hosts.difference(members).filter(|host| in_group.contains(host));
         let mut better = better_hosts(hosts, members, reachable, self);
         better.extend(leaving.copied());

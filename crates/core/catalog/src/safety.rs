@@ -7,10 +7,13 @@
 //! - A member that may be destroyed may stop.
 //! - Chunks that no member has block nothing: waiting would not bring them back.
 
+mod counts;
 #[cfg(test)]
 mod tests;
 
-use crate::REPLICAS;
+pub use counts::CopyCounts;
+
+use crate::{Copies, REPLICAS};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_mvcc::Revision;
@@ -24,6 +27,8 @@ pub struct Survey {
     pub groups: BTreeMap<GroupId, GroupFacts>,
     /// `None` if no member has ever accepted a chunk.
     pub chunks: Option<ChunkLayout>,
+    /// The cluster's setting.
+    pub copies: Copies,
 }
 
 /// What a member reports.
@@ -151,7 +156,7 @@ pub struct Verdict {
     pub gaps: Vec<Gap>,
     /// Why it may not **stop**: without it, each of its groups and rows keeps a majority that is complete.
     pub against_stop: Vec<Risk>,
-    /// Why it may not be **destroyed**: it may stop, every chunk has two copies elsewhere, and all others are complete.
+    /// Why it may not be **destroyed**: it may stop, all data keeps all its copies but one, and all others are complete.
     pub against_destruction: Vec<Risk>,
     /// Why it may not be **removed**. If it is silent: what it may have the last copy of. If it runs: the groups whose other
     /// voters would lack a complete majority; its chunks are protected by its [hand-over](crate::Leaving).
@@ -166,11 +171,9 @@ impl Survey {
         let verdict = |(id, own): (&StoreId, &Vec<Gap>)| {
             let against_stop = self.risks_of_stop(*id);
             let mut against_destruction = against_stop.clone();
-            if !against_stop.contains(&Risk::Chunks)
-                && self.fewest_copies_without(*id) < REPLICAS - 1
-            {
-                against_destruction.push(Risk::Chunks);
-            }
+            against_destruction.extend(self.risks_of_loss(*id));
+            against_destruction.sort_unstable();
+            against_destruction.dedup();
             let incomplete = gaps.iter().filter(|(other, gaps)| *other != id && !gaps.is_empty());
             against_destruction.extend(incomplete.map(|(other, _)| Risk::Incomplete(*other)));
             let against_removal = match self.members[id].replicas {
@@ -193,7 +196,7 @@ impl Survey {
         };
         let mut gaps = [of_groups, self.store_gap(id).into_iter().collect()].concat();
         let is_short = |row: &BTreeSet<StoreId>| {
-            row.len() < REPLICAS.min(self.members.len()) && !row.contains(&id)
+            row.len() < self.copies.among(self.members.len()) && !row.contains(&id)
         };
         gaps.extend(self.rows().any(is_short).then_some(Gap::AwaitsRows));
         gaps.dedup();
@@ -246,7 +249,7 @@ impl Survey {
 
     /// The same for the worst of all rows: a member may still have the chunks of one that it has left.
     fn fewest_copies_without(&self, id: StoreId) -> usize {
-        self.rows().map(|row| self.copies_without(id, row)).min().unwrap_or(REPLICAS)
+        self.rows().map(|row| self.copies_without(id, row)).min().unwrap_or(usize::MAX)
     }
 
     /// The groups in which `id` votes, and for whose voters `is_enough` fails.
@@ -262,10 +265,24 @@ impl Survey {
         self.groups.iter().filter(is_at_risk).map(|(group, _)| Risk::Group(*group)).collect()
     }
 
+    /// The number of a group's `voters` beside `id` whose replicas are complete.
+    fn voters_without(&self, id: StoreId, group: GroupId, voters: &BTreeSet<StoreId>) -> usize {
+        voters.iter().filter(|it| **it != id && self.replica_gap(**it, group).is_none()).count()
+    }
+
+    /// What would lack more than one copy without `id`. Too few voters for five copies do not keep a disk from being replaced.
+    fn risks_of_loss(&self, id: StoreId) -> Vec<Risk> {
+        let voting = self.members.values().filter(|it| !it.is_learner).count();
+        let needed = self.copies.among(voting).max(REPLICAS) - 1;
+        let mut risks = self
+            .groups_at_risk(id, |group, voters| self.voters_without(id, group, voters) >= needed);
+        risks.extend((self.fewest_copies_without(id) < needed).then_some(Risk::Chunks));
+        risks
+    }
+
     fn risks_of_stop(&self, id: StoreId) -> Vec<Risk> {
         let mut risks = self.groups_at_risk(id, |group, voters| {
-            let is_left = |it: &&StoreId| **it != id && self.replica_gap(**it, group).is_none();
-            voters.iter().filter(is_left).count() > voters.len() / 2
+            self.voters_without(id, group, voters) > voters.len() / 2
         });
         let lacks_majority = |row: &BTreeSet<StoreId>| {
             row.contains(&id) && self.copies_without(id, row) <= row.len() / 2

@@ -6,12 +6,12 @@
 //!
 //! # Invariants
 //! - A change of a row has no effect if the row was changed since it was read.
-//! - A repair changes only rows that lack a holder or name a removed member, and all of them at once: writers need full rows.
+//! - A repair changes only rows of the wrong length or with a removed member, and all of them at once: writers need full rows.
 //! - A plan moves at most [`SLOTS_MOVING_MAX`] rows at a time.
 
+use crate::GroupRecords;
 use crate::record::{read_stores, write_stores};
 use crate::records::{PutIfUnchanged, damaged};
-use crate::{GroupRecords, REPLICAS};
 use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,12 +144,12 @@ impl SlotTable {
         records: &GroupRecords,
         members: &BTreeSet<StoreId>,
     ) -> impl Iterator<Item = (usize, Slot)> {
-        let has_space = open_members(records, members).len() >= REPLICAS.min(members.len());
+        let has_space = open_members(records, members).len() >= row_length(records, members);
         has_space.then(|| self.misplaced(records, members)).flatten().into_iter().flatten()
     }
 
-    /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few; `None` if
-    /// there is no such slot, or no better place for it.
+    /// The command that moves all slots that lack a holder, because a member is gone or away, or there were too few, and those
+    /// with more holders than the cluster has copies; `None` if there is no such slot, or no better place for it.
     #[must_use]
     pub fn next_repairs(
         &self,
@@ -157,14 +157,15 @@ impl SlotTable {
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
         let is_there = |it: &StoreId| members.contains(it) && !records.places().is_away(*it);
-        let needed = REPLICAS.min(members.len());
-        let lacks = |row: &Slot| row.holders.len() < needed || !row.holders.iter().all(is_there);
+        let needed = row_length(records, members);
+        let is_wrong =
+            |row: &Slot| row.holders.len() != needed || !row.holders.iter().all(is_there);
         // A plan takes longer than a look at every row.
-        if !self.rows.iter().any(lacks) {
+        if !self.rows.iter().any(is_wrong) {
             return None;
         }
         let misplaced = self.misplaced(records, members)?;
-        self.change(misplaced.filter(|(slot, _)| lacks(&self.rows[*slot])).collect())
+        self.change(misplaced.filter(|(slot, _)| is_wrong(&self.rows[*slot])).collect())
     }
 
     /// The slots that should be on other members, with their new rows; `None` without members.
@@ -200,12 +201,19 @@ impl SlotTable {
         if members.is_empty() {
             return None;
         }
-        let (open, needed) = (open_members(records, members), REPLICAS.min(members.len()));
+        let (open, needed) = (open_members(records, members), row_length(records, members));
         if open.len() < needed {
             return Some(vec![self.best_available(records, members); self.rows.len()]);
         }
-        let row = |row: &Slot| row.holders.iter().map(|store| NodeId(store.0)).collect();
-        let rows: Vec<Vec<NodeId>> = self.rows.iter().map(row).collect();
+        let row = |(slot, row): (usize, &Slot)| {
+            let mut nodes = Vec::from_iter(row.holders.iter().map(|store| NodeId(store.0)));
+            // The planner keeps the start of a long row. If that always had the lowest ids, their chunks would have to move.
+            if nodes.len() > records.places().copies().count() {
+                nodes.rotate_left(slot % row.holders.len());
+            }
+            nodes
+        };
+        let rows: Vec<Vec<NodeId>> = self.rows.iter().enumerate().map(row).collect();
         let old = synod_placement::SlotTable::from_rows(&rows);
         let new = synod_placement::plan(&old, &records.nodes(&open), needed);
         let members = |slot| new.nodes_of(slot).map(|node| StoreId(node.0)).collect();
@@ -225,8 +233,12 @@ impl SlotTable {
         ranked.sort_by_cached_key(|it| {
             (!places.is_open(*it), places.is_away(*it), Reverse(held(*it)))
         });
-        ranked.into_iter().take(REPLICAS).collect()
+        ranked.into_iter().take(row_length(records, members)).collect()
     }
+}
+
+fn row_length(records: &GroupRecords, members: &BTreeSet<StoreId>) -> usize {
+    records.places().copies().among(members.len())
 }
 
 fn open_members(records: &GroupRecords, members: &BTreeSet<StoreId>) -> Vec<StoreId> {
@@ -269,7 +281,7 @@ fn decode_row(fields: &mut Fields) -> Result<Slot, DecodeError> {
 mod tests {
     use super::*;
     use crate::records::tests::{Meta, members};
-    use crate::{set_away, set_draining};
+    use crate::{Copies, set_away, set_draining};
     use proptest::prelude::*;
 
     fn table(meta: &Meta) -> SlotTable {
@@ -349,6 +361,24 @@ mod tests {
             let holders: BTreeSet<StoreId> = stores.iter().copied().map(StoreId).collect();
             repair(&mut meta, &holders);
             assert!(table(&meta).rows.iter().all(|row| row.holders == holders), "{stores:?}");
+        }
+    }
+
+    #[test]
+    fn rows_follow_the_copies_and_few_chunks_move_in_vain() {
+        for count in 5..=9 {
+            let mut meta = created(count);
+            for (copies, added) in [(Copies::Five, 2 * FEW), (Copies::Three, 0)] {
+                let before = table(&meta).rows;
+                assert!(meta.apply(&copies.command()));
+                repair(&mut meta, &members(count));
+                let (after, share) = (table(&meta).rows, FEW * copies.count() / count as usize);
+                assert!(after.iter().all(|row| row.holders.len() == copies.count()));
+                assert!((1..=count).all(|store| held(&meta, store).abs_diff(share) <= 1));
+                let new =
+                    after.iter().zip(&before).flat_map(|(new, old)| &new.holders - &old.holders);
+                assert!(new.count() <= added + FEW / 8, "{count} members, {copies:?}");
+            }
         }
     }
 

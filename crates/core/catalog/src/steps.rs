@@ -35,16 +35,18 @@ pub fn keeps_quorum(
 }
 
 /// Whether a group that is on a few members can do without `removed`: as many voters must work as it should have. So a move
-/// waits while one is down, but not a member that leaves the cluster. `members` are those of the cluster.
+/// waits while one is down, but not a member that leaves the cluster. `members` are those of the cluster, and `hosts` counts
+/// those that should have the group.
 pub fn keeps_copies(
     members: &BTreeSet<StoreId>,
+    hosts: usize,
     voters: &BTreeSet<StoreId>,
     removed: StoreId,
     reachable: &impl Fn(StoreId) -> bool,
 ) -> bool {
     let gives_up = members.contains(&removed) && voters.contains(&removed) && reachable(removed);
     let left = voters.iter().filter(|store| **store != removed && reachable(**store)).count();
-    !gives_up || left >= REPLICAS.min(members.len())
+    !gives_up || left >= hosts.max(REPLICAS).min(members.len())
 }
 
 /// Returns the next step. `reachable` has the stores that the group's leader reaches, itself
@@ -198,7 +200,7 @@ mod tests {
         let stores = |ids: &[u64]| ids.iter().copied().map(StoreId).collect();
         let members = stores(&[1, 2, 3, 4]);
         let keeps = |voters: &[u64], down: u64, removed: u64| {
-            keeps_copies(&members, &stores(voters), StoreId(removed), &|it| it != StoreId(down))
+            keeps_copies(&members, 3, &stores(voters), StoreId(removed), &|it| it != StoreId(down))
         };
         assert!(keeps(&[1, 2, 3, 4], 0, 4));
         assert!(!keeps(&[1, 2, 3, 4], 1, 4), "2 and 3 are two copies");
@@ -206,6 +208,9 @@ mod tests {
         assert!(keeps(&[1, 2, 3, 4], 4, 4), "it has no copy that anyone could use");
         assert!(keeps(&[1, 2], 0, 4), "it follows without a vote");
         assert!(keeps(&[1, 2, 5], 0, 5), "it leaves the cluster");
+        let six = stores(&[1, 2, 3, 4, 5, 6]);
+        let keeps = |hosts| keeps_copies(&six, hosts, &six, StoreId(6), &|it| it != StoreId(1));
+        assert!(keeps(3) && !keeps(5), "four others work");
     }
 
     #[test]

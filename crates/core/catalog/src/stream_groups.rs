@@ -1,5 +1,5 @@
 //! The groups of streams: the service group, which every member has, and the data groups with the partitions, which have three
-//! replicas each. `docs/format/groups.md` has the records.
+//! or five replicas each. `docs/format/groups.md` has the records.
 //!
 //! Topics name their data groups by id, so a data group that has run keeps its id for good, also across a restore.
 
@@ -46,7 +46,7 @@ impl StreamGroups {
     /// Decides on the data groups that the cluster lacks; `None` if it lacks none. `members` may have replicas, and `reachable`
     /// are those of them that can be reached.
     ///
-    /// A majority of three replicas suffices to found a group. It gets the third one by a repair.
+    /// A majority of its replicas suffices to found a group. It gets the others later.
     ///
     /// # Errors
     /// The state cannot be read. See [`NoNewGroup`] for the inner error.
@@ -85,12 +85,13 @@ fn new_record(
     reachable: &BTreeSet<StoreId>,
 ) -> Result<GroupRecord, NoNewGroup> {
     records.check_count()?;
-    let needed = members.len().min(REPLICAS) / 2 + 1;
+    let copies = records.places().copies();
+    let needed = copies.among(members.len()) / 2 + 1;
     if reachable.len() < needed {
         return Err(NoNewGroup::MembersAway);
     }
-    // Each of three members will be a host, so one that is down can lead once it is back.
-    let candidates = if members.len() <= REPLICAS { members } else { reachable };
+    // If every member will be a host, one that is down can lead once it is back.
+    let candidates = if members.len() <= copies.count() { members } else { reachable };
     let leads = |store: &StoreId| {
         let is_led =
             |group: &&GroupId| records.get(**group).and_then(|it| it.leader) == Some(*store);

@@ -15,7 +15,7 @@ use synod_access::{
     TimeChange, TimeRefusal, Transactions,
 };
 use synod_auth::{Caller, Change};
-use synod_catalog::REPLICAS;
+use synod_catalog::{Copies, REPLICAS};
 use synod_consensus::{GroupId, Membership, Protocol, StoreId};
 use synod_mvcc::{
     Applied, Command, LeaseId, LeaseQuestion, LeaseTime, Reader, Renewals, TransactionId,
@@ -25,7 +25,7 @@ use tracing::warn;
 
 impl NodeHandle {
     /// Whether a group counts on this node's vote and does not have it yet. Operators wait for that before they take the next
-    /// member down. A key space that moves here has enough votes elsewhere.
+    /// member down. A key space that moves here, or grows to five copies, has enough votes elsewhere.
     fn has_yet_to_vote(&self) -> bool {
         let votes = |membership: &Membership| membership.has_full_vote(self.store());
         let mut others = self.host().status().memberships();
@@ -278,6 +278,14 @@ impl Administration for NodeHandle {
 
     fn plan_placement(&self, begins: bool) -> CallFuture<PlacementPlan> {
         self.host().explained(in_task(self.clone().make_plan(begins)))
+    }
+
+    fn copies(&self) -> Result<Copies, Failure> {
+        self.read_copies()
+    }
+
+    fn set_copies(&self, copies: Copies) -> CallFuture<()> {
+        self.host().explained(in_task(self.clone().change_copies(copies)))
     }
 
     fn drain_member(&self, member: u64, drains: bool) -> CallFuture<()> {

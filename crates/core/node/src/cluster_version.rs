@@ -52,6 +52,7 @@ pub enum ClusterVersion {
     /// - `GroupMessage::StateDamaged`, and the engines that replace damaged ones.
     /// - The commands of partitions that resume a producer and age the marks of dropped topics, and appends above 2 MiB.
     /// - Engines with extents.
+    /// - The number of copies in group 0 (`groups/copies.rs`).
     /// - Compaction by key and Kafka's transactions, with their commands, records and rights.
     /// - The expiry of committed offsets, and the settings of topics that older releases would not follow.
     /// - The settings and sizes of buckets, the versions and properties of objects, and the right to manage files.

@@ -1,5 +1,6 @@
 //! Groups that are created while the cluster runs. `synod-catalog` decides; the node carries it out.
 
+mod copies;
 mod create;
 mod follow;
 mod locate;

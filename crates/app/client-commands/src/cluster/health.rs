@@ -127,6 +127,7 @@ fn document(health: &HealthResponse) -> Value {
         "healthy": health.findings.is_empty(),
         "version": health.cluster_version,
         "consensus": health.consensus,
+        "copies": health.copies.as_ref().map(super::copies::object),
         "findings": health.findings.iter().map(finding).collect::<Value>(),
         "members": health.members.iter().map(member_object).collect::<Value>(),
         "groups": health.groups.iter().map(group).collect::<Value>(),

@@ -23,7 +23,8 @@ pub(super) async fn plan(endpoints: &Endpoints) -> Result<Report, Problem> {
 }
 
 pub(super) async fn apply(endpoints: &Endpoints) -> Result<Report, Problem> {
-    let ask = |channel| async move { ClusterClient::new(channel).apply(ApplyRequest {}).await };
+    let ask =
+        |channel| async move { ClusterClient::new(channel).apply(ApplyRequest::default()).await };
     let plan = call(endpoints, Kind::Repeatable, ask).await?;
     eprintln!("{}", summary(&plan, true));
     Ok(report(&plan))

@@ -11,8 +11,8 @@ use synod_cli::text::readable;
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 A member is complete if it has every replica and every chunk of files that it should have. It may
-stop if the others then still serve everything. It may be destroyed if all data also keeps two
-copies, and all other members are complete. What is not known counts as unsafe.
+stop if the others then still serve everything. It may be destroyed if all data also keeps all its
+copies but one, and all other members are complete. What is not known counts as unsafe.
 
 Exit code 1: it may not be destroyed; with --stop, it may not stop.
 

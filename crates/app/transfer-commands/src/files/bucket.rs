@@ -13,9 +13,9 @@ use synod_client::Kind;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
-Sizes are bytes, as clients see them; on the disks they take three times that. The total, which the
-quota limits, includes old versions and open uploads. S3's tools set policies, lifecycle rules, object
-lock and encryption.
+Sizes are bytes, as clients see them; on the disks they take three or five times that. The total,
+which the quota limits, includes old versions and open uploads. S3's tools set policies, lifecycle
+rules, object lock and encryption.
 
 Examples:
   synod files bucket

@@ -10,6 +10,7 @@ use std::time::Duration;
 #[cfg(doc)]
 use synod_auth::Denied;
 use synod_auth::Need;
+use synod_catalog::Copies;
 use synod_consensus::GroupId;
 use synod_mvcc::{KeyRange, Reader};
 
@@ -149,6 +150,23 @@ impl Access {
     pub async fn drain_member(&self, member: u64, drains: bool) -> Result<(), Failure> {
         self.require_root().await?;
         self.administration()?.drain_member(member, drains).await
+    }
+
+    /// See [`Administration::copies`]. It needs no right: protocols tell every client their replication factor.
+    ///
+    /// # Errors
+    /// Group 0 cannot be read, or this is the port of a team.
+    pub fn copies(&self) -> Result<Copies, Failure> {
+        self.administration()?.copies()
+    }
+
+    /// See [`Administration::set_copies`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn set_copies(&self, copies: Copies) -> Result<(), Failure> {
+        self.require_root().await?;
+        self.administration()?.set_copies(copies).await
     }
 
     /// See [`Administration::events`].

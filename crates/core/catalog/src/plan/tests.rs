@@ -1,6 +1,6 @@
 use super::*;
 use crate::records::tests::{Meta, members};
-use crate::{PlaceSettings, Replicas, set_draining};
+use crate::{Copies, PlaceSettings, Replicas, set_draining};
 use proptest::prelude::*;
 
 fn records(meta: &Meta) -> GroupRecords {
@@ -158,5 +158,82 @@ proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(raw: Vec<u8>) {
         let _ = Plan::decode(Bytes::from(raw));
+    }
+}
+
+/// Changes the setting, and lets the groups follow. Each either only gains or only loses hosts.
+fn resize(
+    meta: &mut Meta,
+    copies: Copies,
+    members: &BTreeSet<StoreId>,
+    usable: &BTreeSet<StoreId>,
+) {
+    assert!(meta.apply(&copies.command()));
+    let before = records(meta);
+    loop {
+        while let Some(step) = records(meta).next_resize(members, usable) {
+            assert!(meta.apply(&step));
+        }
+        let now = records(meta);
+        let moving: Vec<_> = now.iter().filter(|(_, record)| record.is_moving()).collect();
+        assert!(moving.len() <= MOVES_MAX);
+        let Some(&(group, record)) = moving.first() else { return };
+        let [old, new] = [before.get(group).unwrap(), record].map(|it| it.hosts.clone().unwrap());
+        assert!(old.is_subset(&new) || new.is_subset(&old));
+        assert!(
+            meta.apply(
+                &now.replace(group, &GroupRecord { settled: LogIndex(9), ..record.clone() })
+            )
+        );
+    }
+}
+
+#[test]
+fn a_member_that_is_down_gets_no_copy_and_loses_its_own_first() {
+    let (mut meta, all) = (Meta::new(), members(5));
+    let held = |meta: &Meta| Vec::from_iter(counts(&records(meta), &all).iter().map(|it| it.0));
+    create(&mut meta, 4, &members(3));
+    resize(&mut meta, Copies::Five, &all, &members(4));
+    assert_eq!(held(&meta), [4, 4, 4, 4, 0]);
+    assert!(!records(&meta).are_resized(&all));
+    resize(&mut meta, Copies::Three, &all, &(&all - &members(1)));
+    assert_eq!(held(&meta), [0, 4, 4, 4, 0]);
+}
+
+#[test]
+fn a_plan_for_another_number_of_copies_is_given_up() {
+    for (old, new) in [(Copies::Three, Copies::Five), (Copies::Five, Copies::Three)] {
+        let mut meta = Meta::new();
+        assert!(meta.apply(&old.command()));
+        create(&mut meta, 4, &members(5));
+        let plan = records(&meta).plan(&members(8)).unwrap();
+        assert_ne!(plan.next_step(&records(&meta), &members(8)), Some(Plan::end()));
+        assert!(meta.apply(&new.command()));
+        assert_eq!(plan.next_step(&records(&meta), &members(8)), Some(Plan::end()));
+    }
+}
+
+proptest! {
+    #[test]
+    fn groups_follow_the_copies_and_survive_the_loss_of_a_zone(
+        count in 5u64..12,
+        zones in 3u64..6,
+        groups in 1usize..12,
+    ) {
+        let (mut meta, all) = (Meta::new(), members(count));
+        (1..=count).for_each(|store| publish(&mut meta, store, &(store % zones).to_string(), 1));
+        create(&mut meta, groups, &all);
+        for copies in [Copies::Five, Copies::Three] {
+            resize(&mut meta, copies, &all, &all);
+            create(&mut meta, 1, &all);
+            let now = records(&meta);
+            prop_assert!(now.are_resized(&all));
+            let planned = now.plan(&all).unwrap().0.into_values().map(|it| it.hosts);
+            for hosts in now.on_few().map(|(_, hosts)| hosts.clone()).chain(planned) {
+                prop_assert_eq!(hosts.len(), copies.count());
+                let outside = |zone| hosts.iter().filter(|it| it.0 % zones != zone).count();
+                prop_assert!((0..zones).all(|zone| outside(zone) >= copies.majority()));
+            }
+        }
     }
 }

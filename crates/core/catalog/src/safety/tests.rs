@@ -26,7 +26,15 @@ fn cluster(count: u64) -> Survey {
             rows: [ids(1..=count.min(3))].into(),
             notes: all.iter().map(|id| (*id, ROWS)).collect(),
         }),
+        copies: Copies::Three,
     }
+}
+
+/// Complete members that all have the group and the row, in a cluster that should have five copies.
+fn with_five_copies(count: u64) -> Survey {
+    let mut survey = Survey { copies: Copies::Five, ..cluster(count) };
+    survey.chunks.as_mut().unwrap().rows = [ids(1..=count)].into();
+    survey
 }
 
 impl Survey {
@@ -174,4 +182,37 @@ fn both_halves_of_a_joint_membership_need_their_majority() {
     survey.group().outgoing = ids([1, 2]);
     assert_eq!(survey.of(1).against_stop, [Risk::Group(KEYS)]);
     assert_eq!(survey.of(3).against_stop, []);
+}
+
+#[test]
+fn with_five_copies_any_two_members_may_stop_and_no_third() {
+    for (flaw, gap, risks) in FLAWS {
+        let mut survey = with_five_copies(5);
+        assert_eq!(survey.copy_counts().fewest(), 5);
+        flaw(&mut survey, 1);
+        assert_eq!(survey.of(1).against_destruction, [], "{gap:?}");
+        assert_eq!(survey.of(2).against_stop, [], "{gap:?}");
+        flaw(&mut survey, 2);
+        assert_eq!(survey.of(3).against_stop, risks, "{gap:?}");
+        assert_eq!(survey.copy_counts().fewest(), 3, "{gap:?}");
+    }
+}
+
+#[test]
+fn no_member_is_destroyed_before_its_data_has_five_copies() {
+    let mut survey = Survey { copies: Copies::Five, ..cluster(5) };
+    assert_eq!((survey.of(4).gaps, survey.copy_counts().chunks), (vec![Gap::AwaitsRows], Some(3)));
+    survey = with_five_copies(5);
+    (survey.group().hosts, survey.group().voters) = (ids(1..=4), ids(1..=4));
+    let against_destruction = vec![Risk::Group(KEYS)];
+    assert_eq!(survey.of(1), Verdict { against_destruction, ..Verdict::default() });
+    (survey.group().voters, survey.group().outgoing) = (ids(1..=5), ids(1..=4));
+    assert_eq!(survey.copy_counts().fewest(), 4, "the change may still be undone");
+}
+
+#[test]
+fn too_few_members_for_five_copies_can_be_replaced() {
+    for count in [3, 4] {
+        assert_eq!(with_five_copies(count).of(1), Verdict::default());
+    }
 }

@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use synod_access::{Backend, Context, Failure, LackOfSpace, Refused};
 use synod_catalog::{
-    GroupRecord, GroupRecords, GroupState, LabelledGroup, NoNewGroup, Places, REPLICAS, Replicas,
-    Service,
+    GroupRecord, GroupRecords, GroupState, LabelledGroup, NoNewGroup, Places, Replicas, Service,
 };
 use synod_consensus::{GroupId, Instant, StoreId};
 use synod_mvcc::Command;
@@ -163,15 +162,19 @@ impl NodeHandle {
             self.roster().map_err(unreadable)?.members.into_keys().collect();
         // Each group asks after each change of group 0, so this must not read the records of all.
         let places = Places::read(&self.host().status().meta().reader()).map_err(unreadable)?;
-        let is_there = |host: &StoreId| members.contains(host) && !places.is_away(*host);
-        if hosts.len() == REPLICAS && hosts.iter().all(is_there) {
+        if !places.needs_repair(&hosts, &members) {
             return Ok(None);
         }
+        Ok(self.group_records()?.repair(group, &members, &self.usable_members()?, in_group))
+    }
+
+    /// The members that can be reached, and have the space for another replica.
+    pub(super) fn usable_members(&self) -> Result<BTreeSet<StoreId>, Failure> {
         let (_, mut reachable) = self.voters(Replicas::Few)?;
         // A new replica would fill the rest of such a disk, and stop its node.
         reachable
             .retain(|store| matches!(self.lack_of_space(*store), None | Some(LackOfSpace::Quota)));
-        Ok(self.group_records()?.repair(group, &members, &reachable, in_group))
+        Ok(reachable)
     }
 
     /// Begins to create the group of a service if it has none, once the cluster's version allows it. Returns whether it had one.

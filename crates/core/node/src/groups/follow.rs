@@ -158,7 +158,8 @@ impl NodeHandle {
             }
         }
         let is_forgotten = self.forget_deleted_group().await?;
-        Ok(self.carry_out_plan().await? && services && is_founded && is_forgotten)
+        let is_resized = self.resize_group().await?;
+        Ok(self.carry_out_plan().await? && is_resized && services && is_founded && is_forgotten)
     }
 
     /// Removes the record and the users of one deleted group. Returns whether there was none.

@@ -16,7 +16,7 @@ use synod_mvcc::{ReadError, Reader};
 
 const META: Context = Context::new(GroupId::META);
 
-fn refused(reason: PlanRefusal) -> Failure {
+pub(super) fn refused(reason: PlanRefusal) -> Failure {
     Failure::Refused(Refused::Plan(reason))
 }
 

@@ -177,7 +177,7 @@ impl NodeHandle {
         // A member leaves group 0 last: while it leads another group, it learns there that it must go.
         let needed = |store| match group {
             GroupId::META => reaches(store) && self.is_in_another_group(store),
-            _ => !keeps_copies(&members, &membership.voters, store, &reaches),
+            _ => !keeps_copies(&members, wanted.len(), &membership.voters, store, &reaches),
         };
         let step = next_step(&wanted, &membership, &reaches, &needed);
         if step != Step::Settled || self.group_record(group)?.is_none_or(|it| it.hosts.is_none()) {

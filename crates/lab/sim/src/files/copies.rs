@@ -1,7 +1,7 @@
 //! Counts the copies of every committed chunk, by reading them from the stores after each change.
 //!
 //! A member that is down or lost counts with what it had. So two copies mean that the chunk survives the loss of any one
-//! member. A chunk that had bit rot may have one fewer. Members that the operator has destroyed never have the only copies.
+//! member, and three that of any two. A chunk that had bit rot may have one fewer. Members that the operator has destroyed never have the only copies.
 
 use super::gateway::CHUNK_BYTES;
 use super::log::Group;
@@ -11,7 +11,6 @@ use super::world::World;
 use crate::violation::Property;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_catalog::REPLICAS;
 use synod_chunk_store::{Blocks, ChunkName, IndexEntry};
 use synod_consensus::StoreId;
 use synod_files_rules::{Blob, ChunkId, PieceId, Placement, State, md5};
@@ -110,7 +109,8 @@ impl World {
         let (copies, placement) = (self.copies.borrow(), self.newest_placement());
         let others = Vec::from_iter(placement.members().iter().copied().filter(|it| *it != member));
         let mut committed = names.iter().filter(|name| copies.committed.contains_key(name));
-        let checked = committed.try_for_each(|name| copies.require(name, REPLICAS - 1, &others));
+        let needed = self.scenario.copies().among(placement.members().len()) - 1;
+        let checked = committed.try_for_each(|name| copies.require(name, needed, &others));
         self.check(
             Property::ChunkCopies,
             checked.map_err(|it| format!("without {member:?}, {it}")),
@@ -140,7 +140,10 @@ impl World {
         } else {
             copies.held.keys().copied().collect()
         };
-        self.check(Property::ChunkCopies, copies.require(&chunk.name, REPLICAS, &stores));
+        self.check(
+            Property::ChunkCopies,
+            copies.require(&chunk.name, self.scenario.copies().count(), &stores),
+        );
         if copies.confirmed.get(&(member, chunk.name)).is_some_and(|it| *it > version) {
             let detail =
                 format!("{member:?} frees chunk {}, which it has just confirmed", chunk.name);

@@ -40,7 +40,7 @@ pub(super) async fn inject(world: Rc<World>) {
     ];
     kinds.retain(|_| world.one_in(2));
     // Two copies survive one of these, but not both.
-    if members_min(&world) == REPLICAS && !world.scenario.destroys_members() {
+    if members_min(&world) >= REPLICAS && !world.scenario.destroys_members() {
         kinds.extend(world.pick([BitRot, BitRot, LossOfMember]));
     }
     world.sleep_ms(100, 500).await;

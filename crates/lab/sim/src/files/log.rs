@@ -3,12 +3,13 @@
 use super::history::RequestId;
 use super::node::{Error, Node};
 use super::operator;
+use super::scenario::FilesFault;
 use super::world::World;
 use crate::time::{Micros, SECOND};
 use crate::violation::Property;
 use std::rc::Rc;
 use std::sync::Arc;
-use synod_catalog::SlotTable;
+use synod_catalog::{Copies, SlotTable};
 use synod_consensus::{Ballot, Entry as LogEntry, EntryKind, GroupId, Origin};
 use synod_files_rules::{Entry, Placement, State};
 use synod_mvcc::{Applied, Command, KeySpace, LeaseId, Reader};
@@ -117,7 +118,9 @@ impl World {
         let meta = self.newest(Group::Meta);
         let table = SlotTable::read(&meta).expect("the state is readable");
         let table = table.expect("the first entry creates the table");
-        let placement = Rc::new(Placement::new(&table, operator::members_in(&meta)));
+        let copies = Copies::read(&meta).expect("the state is readable");
+        let copies = if self.injects(FilesFault::IgnoreCopies) { Copies::Three } else { copies };
+        let placement = Rc::new(Placement::new(&table, operator::members_in(&meta), copies));
         let before = self.placements.borrow().last().cloned();
         self.placements.borrow_mut().push(Rc::clone(&placement));
         let is_changed = before.as_ref().is_some_and(|it| it.members() != placement.members());

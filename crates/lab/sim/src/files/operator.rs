@@ -11,7 +11,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use synod_catalog::{
-    GroupRecords, Leaving, PutIfUnchanged, REPLICAS, SlotTable, ask_to_leave, forget_store,
+    Copies, GroupRecords, Leaving, PutIfUnchanged, SlotTable, ask_to_leave, forget_store,
     have_fetched, set_away, set_draining,
 };
 use synod_consensus::StoreId;
@@ -21,14 +21,14 @@ use synod_storage::{MemoryEngine, SimDisk};
 
 /// Two pages, so that rows have different versions.
 const SLOTS: usize = 128;
-/// Members are added up to this number: then two of them can be outside a row.
-const MEMBERS_WANTED: usize = REPLICAS + 2;
+/// Members are added until this many can be outside a row.
+const SPARE_MEMBERS: usize = 2;
 /// Stands for the records of the members. Its value has a byte for each.
 const MEMBERS_KEY: Bytes = Bytes::from_static(b"members");
 
 /// The number of members below which none is removed.
 pub(super) fn members_min(world: &World) -> usize {
-    world.scenario.stores.min(REPLICAS)
+    world.scenario.copies().among(world.scenario.stores)
 }
 
 pub(super) fn members_in(meta: &Reader) -> BTreeSet<StoreId> {
@@ -50,6 +50,9 @@ pub(super) fn bootstrap(world: &Rc<World>) {
     let members = (1..=world.scenario.stores as u64).map(StoreId).collect();
     let table = SlotTable::create(&GroupRecords::default(), &members, SLOTS);
     world.commit(Group::Meta, &table.expect("all members are open"), None);
+    if world.scenario.copies() == Copies::Five {
+        world.commit(Group::Meta, &Copies::Five.command(), None);
+    }
     let now = Now { time_ms: 0, write_id: 0, confirmed_ms: None };
     let commit = |decision| {
         let Ok(Decision::Propose(entry, ())) = decision else { panic!("no entry: {decision:?}") };
@@ -94,7 +97,9 @@ async fn change_members(world: Rc<World>) {
             world.commit(Group::Meta, &toggling(removal, &world.newest(Group::Meta), lost), None);
         } else if world.is_calm() || !world.settings.changes_members {
             continue;
-        } else if members.len() < MEMBERS_WANTED && !world.one_in(3) {
+        } else if members.len() < world.scenario.copies().count() + SPARE_MEMBERS
+            && !world.one_in(3)
+        {
             add_member(&world);
         } else if let (Some(node), Some(member)) = (world.pick(world.nodes()), world.pick(members))
             && world.one_in(2)
@@ -150,6 +155,10 @@ async fn move_rows(world: Rc<World>) {
                 world.commit(Group::Meta, &set(member, true), None);
                 reopenings.push(set(member, false));
             }
+        }
+        if world.scenario.changes_copies() && world.fails(3) {
+            let copies = if world.one_in(2) { Copies::Three } else { Copies::Five };
+            world.commit(Group::Meta, &copies.command(), None);
         }
         if let Some(command) = next_rows(&world) {
             world.delay().await;

@@ -8,8 +8,8 @@ use super::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use synod_catalog::{
-    GroupFacts, MemberFacts, PutIfUnchanged, ReplicaFacts, Replicated, StoreFacts, Survey, Verdict,
-    forget_store, has_store_notes,
+    Copies, GroupFacts, MemberFacts, PutIfUnchanged, ReplicaFacts, Replicated, StoreFacts, Survey,
+    Verdict, forget_store, has_store_notes,
 };
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_files_rules::{Finding, Span};
@@ -57,6 +57,7 @@ impl World {
             members: BTreeMap::new(),
             groups: GROUPS.map(group).into(),
             chunks: has_chunks.then(|| placement.layout(&meta).expect("the notes are valid")),
+            copies: Copies::read(&meta).expect("the state is readable"),
         };
         for member in placement.members() {
             self.sleep_ms(1, 60).await;

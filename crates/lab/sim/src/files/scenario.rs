@@ -2,6 +2,7 @@
 
 use crate::random::Random;
 use crate::scenario::Scenario;
+use synod_catalog::Copies;
 
 /// The parameters of a run with files. The rest is drawn from the seed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +28,19 @@ impl FilesScenario {
         self.seed % 8 == 7
     }
 
+    /// The fewest copies that the cluster is ever set to keep.
+    #[must_use]
+    pub fn copies(self) -> Copies {
+        let has_five = self.seed % 7 == 4 && self.stores >= Copies::Five.count();
+        if has_five { Copies::Five } else { Copies::Three }
+    }
+
+    /// Whether the operator switches between three and five copies.
+    #[must_use]
+    pub fn changes_copies(self) -> bool {
+        self.seed % 11 == 9 && self.copies() == Copies::Three
+    }
+
     /// Whether the bucket has versioning enabled.
     #[must_use]
     pub fn keeps_versions(self) -> bool {
@@ -47,6 +61,8 @@ pub enum FilesFault {
     StampTwice,
     /// A gateway commits a piece once one store has each chunk.
     CommitBeforeQuorum,
+    /// Nodes take two copies for a quorum, although the cluster keeps five.
+    IgnoreCopies,
     /// A store acknowledges chunks that it has not synced.
     AcknowledgeBeforeSync,
     /// A store confirms a copy, and then frees it by the row that it had asked with.

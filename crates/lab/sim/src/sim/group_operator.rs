@@ -10,7 +10,7 @@ use crate::violation::{Property, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_catalog::{
-    GroupRecord, GroupRecords, GroupState, Plan, REPLICAS, Replicas, Step, WantedMember,
+    Copies, GroupRecord, GroupRecords, GroupState, Plan, REPLICAS, Replicas, Step, WantedMember,
     keeps_copies, next_step, set_away, set_draining,
 };
 use synod_consensus::{Change, GroupId, Membership, StoreId};
@@ -25,6 +25,8 @@ const FOUNDING_MAX: u64 = 4 * SECOND;
 const REPAIR_AFTER: Duration = Duration::from_secs(3);
 /// One group in this many has a replica on every store.
 const EVERYWHERE_ODDS: u64 = 4;
+/// In the runs that change the number of copies, one act in this many does.
+const COPIES_ODDS: u64 = 10;
 
 impl Sim {
     /// Performs an act, and schedules the next one.
@@ -44,6 +46,7 @@ impl Sim {
         }
         self.note_absences(place, &records)?;
         self.carry_out_plan(place, &records)?;
+        self.change_copies(place, &records)?;
         if !self.faults_active {
             return self.end_draining(place, &records);
         }
@@ -99,6 +102,16 @@ impl Sim {
             compares.clear();
         }
         self.change_records(place, &command)
+    }
+
+    /// Switches between three and five copies in a quarter of the runs, and lets the groups follow.
+    fn change_copies(&mut self, place: StoreIndex, records: &GroupRecords) -> Checked {
+        if self.scenario.seed % 4 == 2 && self.faults_active && self.operator.one_in(COPIES_ODDS) {
+            let copies = *self.operator.pick(&[Copies::Three, Copies::Five, Copies::Five]);
+            self.change_records(place, &copies.command())?;
+        }
+        let (members, up) = self.cluster();
+        records.next_resize(&members, &up).map_or(Ok(()), |step| self.change_records(place, &step))
     }
 
     /// Notes who is away, if this store leads group 0.
@@ -163,7 +176,7 @@ impl Sim {
             let hosts = old.hosts.iter().flatten();
             let new = records.get(*group).filter(|new| new.state == GroupState::Running);
             old.is_moving()
-                && hosts.clone().count() == REPLICAS
+                && hosts.clone().count() >= REPLICAS
                 && hosts.clone().all(is_there)
                 && new.is_some_and(|new| new.is_moving() && new.hosts != old.hosts)
         });
@@ -216,7 +229,8 @@ impl Sim {
         }
         let wanted = wanted(record, &members);
         let reachable = |store| up.contains(&store);
-        let needed = |store| !keeps_copies(&members, &membership.voters, store, &reachable);
+        let needed =
+            |store| !keeps_copies(&members, wanted.len(), &membership.voters, store, &reachable);
         let mut step = next_step(&wanted, &membership, &reachable, &needed);
         let unwanted = membership.voters.iter().find(|it| !wanted.contains_key(it));
         if self.scenario.setup_fault == SetupFault::RemoveFirst
@@ -227,7 +241,7 @@ impl Sim {
         }
         match step {
             Step::Change(change) if self.prudent(group, &membership, change) => {
-                self.check_copies(&membership, change, (&members, &up))?;
+                self.check_copies(&membership, change, wanted.len(), (&members, &up))?;
                 self.change_membership(place, group, change)
             }
             Step::Settled if record.is_moving() => match settled_at {
@@ -248,13 +262,14 @@ impl Sim {
         &self,
         membership: &Membership,
         change: Change,
+        hosts: usize,
         (members, up): (&BTreeSet<StoreId>, &BTreeSet<StoreId>),
     ) -> Checked {
         let Change::Remove(store) = change else { return Ok(()) };
         let voters = &membership.voters;
         let left = voters.iter().filter(|it| **it != store && up.contains(it)).count();
         let gives_up = voters.contains(&store) && members.contains(&store) && up.contains(&store);
-        if !gives_up || left >= REPLICAS.min(members.len()) {
+        if !gives_up || left >= hosts.max(REPLICAS).min(members.len()) {
             return Ok(());
         }
         let detail = format!("{store:?} gives up its copy, and {left} of {membership:?} are left");

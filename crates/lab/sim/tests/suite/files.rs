@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_macros, reason = "the seed that caught a bug is worth reading")]
 
 use crate::{budget, seeds_from};
+use synod_catalog::Copies;
 use synod_sim::{FileCounters, FilesFault, FilesScenario, Property, Report, run_files};
 
 fn run_clean(scenario: FilesScenario) -> Report {
@@ -39,6 +40,20 @@ fn clusters_of_one_and_two_members_grow() {
     for seed in 0..budget(6, 200) {
         run_clean(FilesScenario { seed, stores: if seed % 2 == 0 { 1 } else { 2 }, fault: None });
     }
+}
+
+#[test]
+fn chunks_survive_with_five_copies_and_while_the_setting_changes() {
+    let scenarios = (0..).map(|seed| FilesScenario { seed, stores: 5, fault: None });
+    let scenarios = scenarios.filter(|it| it.copies() == Copies::Five || it.changes_copies());
+    for scenario in scenarios.take(budget(9, 300) as usize) {
+        run_clean(scenario);
+    }
+}
+
+#[test]
+fn injected_quorum_of_two_among_five_copies() {
+    is_caught(FilesFault::IgnoreCopies, Property::ChunkCopies, 4);
 }
 
 /// The scenarios in which the operator destroys members.

@@ -44,7 +44,12 @@ pub struct UpgradeResponse {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PlanRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ApplyRequest {}
+pub struct ApplyRequest {
+    /// 3 or 5: change the cluster's number of copies instead of making a plan. The response then has only its header. Members that
+    /// do not support cluster version 4 ignore this field.
+    #[prost(uint32, tag = "1")]
+    pub copies: u32,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PlanResponse {
     #[prost(message, optional, tag = "1")]

@@ -24,6 +24,22 @@ pub struct HealthResponse {
     /// `raft` or `paxos`.
     #[prost(string, tag = "6")]
     pub consensus: ::prost::alloc::string::String,
+    /// Absent if the asked member runs an older release.
+    #[prost(message, optional, tag = "7")]
+    pub copies: ::core::option::Option<Copies>,
+}
+/// How many copies the data should have, and how many it has.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Copies {
+    /// The cluster's setting: 3 or 5.
+    #[prost(uint32, tag = "1")]
+    pub wanted: u32,
+    /// The complete copies of the data that has the fewest.
+    #[prost(uint32, tag = "2")]
+    pub fewest: u32,
+    /// What differs from the setting, for people; empty if nothing does.
+    #[prost(string, repeated, tag = "3")]
+    pub pending: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Finding {

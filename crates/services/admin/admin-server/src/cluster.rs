@@ -2,7 +2,7 @@
 
 use crate::errors::not_upgradable;
 use synod_access::{
-    ClusterEvent, ClusterVersions, KeySpaceMove, MemberShare, MemberVersion, NodeView,
+    ClusterEvent, ClusterVersions, Copies, KeySpaceMove, MemberShare, MemberVersion, NodeView,
     PlacementPlan,
 };
 use synod_api::synod::cluster::v1 as pb;
@@ -65,7 +65,17 @@ impl pb::cluster_server::Cluster for Cluster {
         &self,
         request: Request<pb::ApplyRequest>,
     ) -> Result<Response<pb::PlanResponse>, Status> {
-        let (call, pb::ApplyRequest {}) = self.0.admit(request)?;
+        let (call, pb::ApplyRequest { copies }) = self.0.admit(request)?;
+        if copies != 0 {
+            let invalid = || {
+                Status::invalid_argument(format!(
+                    "synod: a cluster keeps 3 or 5 copies, not {copies}"
+                ))
+            };
+            let copies = Copies::of_count(copies.into()).ok_or_else(invalid)?;
+            call.access.set_copies(copies).await.map_err(failure)?;
+            return Ok(response(&call, PlacementPlan::default()));
+        }
         let plan = call.access.plan_placement(true).await.map_err(failure)?;
         Ok(response(&call, plan))
     }

@@ -11,6 +11,7 @@
 //! - Reports are collected only on request. Concurrent callers share one collection, except that each diagnosis has its own period.
 //! - Only the fields `client` and `key` of a finding name clients and keys, so that a bug report can leave them out.
 
+mod copies;
 mod findings;
 mod locks;
 mod machine;
@@ -72,6 +73,7 @@ impl pb::monitoring_server::Monitoring for Monitoring {
             groups: health.observation.group_states(),
             cluster_version: status.cluster_version,
             consensus: status.protocol.to_owned(),
+            copies: Some(health.observation.copies_message()),
         }))
     }
 

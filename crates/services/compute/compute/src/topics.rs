@@ -1,4 +1,4 @@
-//! Reads the partitions of topics for queries. A data group has three replicas, so a node may have to ask another one.
+//! Reads the partitions of topics for queries. A data group is on a few members, so a node may have to ask another one.
 
 use std::sync::Arc;
 

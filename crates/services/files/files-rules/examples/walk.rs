@@ -16,7 +16,7 @@ use std::ops::Bound::Included;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use synod_catalog::{GroupRecords, SlotTable};
+use synod_catalog::{Copies, GroupRecords, SlotTable};
 use synod_chunk_store::{Blocks, Chunk, ChunkReader, ChunkStore};
 use synod_consensus::{Ballot, EntryKind, GroupId, Origin, StoreId};
 use synod_files_rules::limits::COMPARED_CHUNKS_MAX;
@@ -92,7 +92,7 @@ fn placement() -> Result<Placement> {
     let table = SlotTable::create(&GroupRecords::default(), &members, SLOTS.into());
     apply(&mut meta, &table.expect("there are members"))?;
     let table = SlotTable::read(&meta.reader()).expect("it is readable").expect("it was created");
-    Ok(Placement::new(&table, members))
+    Ok(Placement::new(&table, members, Copies::Three))
 }
 
 fn load(directory: &Path, pieces: u64) -> Result<()> {

@@ -6,7 +6,7 @@
 //!   its own only while it knows no newer version. So no two members ever rely on each other's copy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use synod_catalog::{ChunkLayout, REPLICAS, SlotTable, StoreNote};
+use synod_catalog::{ChunkLayout, Copies, SlotTable, StoreNote};
 use synod_consensus::StoreId;
 use synod_mvcc::{ReadError, Reader, Revision};
 
@@ -15,6 +15,7 @@ use synod_mvcc::{ReadError, Reader, Revision};
 pub struct Placement {
     rows: Vec<Row>,
     members: BTreeSet<StoreId>,
+    copies: Copies,
     version: Revision,
 }
 
@@ -27,7 +28,7 @@ struct Row {
 impl Placement {
     /// `members` are those that have joined and were not removed.
     #[must_use]
-    pub fn new(table: &SlotTable, members: BTreeSet<StoreId>) -> Self {
+    pub fn new(table: &SlotTable, members: BTreeSet<StoreId>, copies: Copies) -> Self {
         let row = |slot| Row {
             holders: table.slot(slot).holders.intersection(&members).copied().collect(),
             version: table.version(slot),
@@ -36,6 +37,7 @@ impl Placement {
             rows: (0..table.slots()).map(row).collect(),
             version: table.newest_version(),
             members,
+            copies,
         }
     }
 
@@ -80,7 +82,7 @@ impl Placement {
     /// The number of copies that a chunk should have.
     #[must_use]
     pub fn copies(&self) -> usize {
-        REPLICAS.min(self.members.len())
+        self.copies.among(self.members.len())
     }
 
     /// The number of copies that a chunk needs before its piece is committed.
@@ -130,6 +132,6 @@ impl Placement {
     /// Whether a chunk is safe without a member that leaves, if so many others have confirmed their copies.
     #[must_use]
     pub fn may_leave(&self, confirmed: usize) -> bool {
-        confirmed >= self.members.len().saturating_sub(1).clamp(1, REPLICAS - 1)
+        confirmed >= self.members.len().saturating_sub(1).clamp(1, self.copies.majority())
     }
 }

@@ -6,7 +6,7 @@ use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use synod_access::{Access, AccessControl, ClusterClock, Context, GroupFinder, draw};
-use synod_catalog::SlotTable;
+use synod_catalog::{Copies, SlotTable};
 use synod_consensus::{GroupId, StoreId};
 use synod_files_rules::{Blob, FILES, Now, Placement, Refusal, State};
 use synod_mvcc::{Reader, Revision};
@@ -126,7 +126,8 @@ impl Cluster {
         }
         let table = SlotTable::read(&meta)?.ok_or(NO_TABLE)?;
         let joined = self.meta.members().into_iter().filter(|member| !member.name.is_empty());
-        let placement = Arc::new(Placement::new(&table, joined.map(|it| StoreId(it.id)).collect()));
+        let members = joined.map(|it| StoreId(it.id)).collect();
+        let placement = Arc::new(Placement::new(&table, members, Copies::read(&meta)?));
         // Members that cannot be read look like none, and one copy would be a quorum of those.
         if placement.members().is_empty() {
             return Err(STARTING);

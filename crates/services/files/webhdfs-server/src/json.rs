@@ -1,6 +1,6 @@
 //! The JSON objects of WebHDFS.
 
-use crate::limits::{BLOCK_BYTES, REPLICATION};
+use crate::limits::BLOCK_BYTES;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,7 +17,7 @@ pub(crate) const FILE_PERMISSION: u16 = 0o644;
 pub(crate) const DIRECTORY_PERMISSION: u16 = 0o755;
 
 /// A `FileStatus`. `suffix` is its name within the path of the request.
-pub(crate) fn status(suffix: &str, item: &Item) -> Value {
+pub(crate) fn status(suffix: &str, item: &Item, copies: u64) -> Value {
     let (attributes, permission) = match item {
         Item::File(object) => (&Attributes::of(object), FILE_PERMISSION),
         Item::Directory(directory) => (&directory.attributes, DIRECTORY_PERMISSION),
@@ -27,7 +27,7 @@ pub(crate) fn status(suffix: &str, item: &Item) -> Value {
     let (kind, length, block_bytes, replication, accessed_ms, children, id) = match item {
         Item::File(object) => {
             let id = u128::from_be_bytes(object.blob.0) as u64 >> 11;
-            ("FILE", object.size, BLOCK_BYTES, REPLICATION, modified_ms, 0, id)
+            ("FILE", object.size, BLOCK_BYTES, copies, modified_ms, 0, id)
         }
         Item::Directory(_) => ("DIRECTORY", 0, 0, 0, 0, -1, 0),
     };
@@ -48,35 +48,35 @@ pub(crate) fn status(suffix: &str, item: &Item) -> Value {
     })
 }
 
-pub(crate) fn statuses(items: &BTreeMap<String, Item>) -> impl Iterator<Item = Value> {
-    items.iter().map(|(name, item)| status(name, item))
+pub(crate) fn statuses(items: &BTreeMap<String, Item>, copies: u64) -> impl Iterator<Item = Value> {
+    items.iter().map(move |(name, item)| status(name, item, copies))
 }
 
 pub(crate) fn acl_status(item: &Item) -> Value {
-    let status = status("", item);
+    let status = status("", item, 0);
     let is_sticky = status["permission"].as_str().is_some_and(|it| it.len() == 4);
     json!({ "AclStatus": {
         "entries": [], "group": status["group"], "owner": status["owner"], "permission": status["permission"], "stickyBit": is_sticky,
     } })
 }
 
-pub(crate) fn content_summary(summary: Summary) -> Value {
+pub(crate) fn content_summary(summary: Summary, copies: u64) -> Value {
     json!({ "ContentSummary": {
         "directoryCount": summary.directories, "fileCount": summary.files, "length": summary.bytes, "ecPolicy": "",
-        "spaceConsumed": summary.bytes * REPLICATION, "quota": -1, "spaceQuota": -1, "typeQuota": {},
+        "spaceConsumed": summary.bytes * copies, "quota": -1, "spaceQuota": -1, "typeQuota": {},
     } })
 }
 
-pub(crate) fn quota_usage(summary: Summary) -> Value {
+pub(crate) fn quota_usage(summary: Summary, copies: u64) -> Value {
     json!({ "QuotaUsage": {
         "fileAndDirectoryCount": summary.files + summary.directories,
-        "spaceConsumed": summary.bytes * REPLICATION, "quota": -1, "spaceQuota": -1, "typeQuota": {},
+        "spaceConsumed": summary.bytes * copies, "quota": -1, "spaceQuota": -1, "typeQuota": {},
     } })
 }
 
-pub(crate) fn server_defaults() -> Value {
+pub(crate) fn server_defaults(copies: u64) -> Value {
     json!({ "FsServerDefaults": {
-        "blockSize": BLOCK_BYTES, "replication": REPLICATION, "trashInterval": 0, "encryptDataTransfer": false, "keyProviderUri": "",
+        "blockSize": BLOCK_BYTES, "replication": copies, "trashInterval": 0, "encryptDataTransfer": false, "keyProviderUri": "",
         "bytesPerChecksum": 512, "checksumType": 2, "fileBufferSize": 4096, "writePacketSize": 65536, "defaultStoragePolicyId": 7,
     } })
 }

@@ -11,6 +11,3 @@ pub(crate) const STREAM_IDLE_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// The size of the blocks that files appear to have, in bytes, as in HDFS. Jobs split their input by it.
 pub(crate) const BLOCK_BYTES: u64 = 128 << 20;
-
-/// The number of replicas that files appear to have: that of every cluster with three members or more.
-pub(crate) const REPLICATION: u64 = 3;

@@ -81,21 +81,21 @@ pub(crate) async fn list_batch(call: &Call<'_>) -> Result<Value> {
     let page = children(call, call.head.text("startafter").unwrap_or_default()).await?;
     // Clients only compare the number with 0.
     Ok(json!({ "DirectoryListing": {
-        "partialListing": { "FileStatuses": { "FileStatus": json::statuses(&page.items).collect::<Vec<_>>() } },
+        "partialListing": { "FileStatuses": { "FileStatus": json::statuses(&page.items, call.copies()).collect::<Vec<_>>() } },
         "remainingEntries": u8::from(page.is_truncated),
     } }))
 }
 
 /// A whole directory. Each page is read when the client has taken the one before it.
 pub(crate) async fn list(call: &Call<'_>) -> Result<Content> {
-    let first = children(call, "").await?;
+    let (first, copies) = (children(call, "").await?, call.copies());
     let Some(path) = call.head.existing()?.filter(|_| first.is_truncated) else {
         return Ok(Content::Json(
-            json!({ "FileStatuses": { "FileStatus": json::statuses(&first.items).collect::<Vec<_>>() } }),
+            json!({ "FileStatuses": { "FileStatus": json::statuses(&first.items, copies).collect::<Vec<_>>() } }),
         ));
     };
-    let text = |page: &Children| {
-        json::statuses(&page.items).map(|it| format!(",{it}")).collect::<String>()
+    let text = move |page: &Children| {
+        json::statuses(&page.items, copies).map(|it| format!(",{it}")).collect::<String>()
     };
     let last = |page: Children| page.items.into_keys().next_back().filter(|_| page.is_truncated);
     let start = format!(r#"{{"FileStatuses":{{"FileStatus":[{}"#, &text(&first)[1..]);

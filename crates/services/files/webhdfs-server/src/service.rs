@@ -96,6 +96,11 @@ impl Service {
 }
 
 impl Call<'_> {
+    /// The replication that files appear to have: the cluster's setting, even if it has fewer members.
+    pub(crate) fn copies(&self) -> u64 {
+        self.access.copies().unwrap_or_default().count() as u64
+    }
+
     async fn run(&self, body: &mut Body) -> Result<Content> {
         let value = match self.head.operation {
             Operation::Create => return write::create(self, body).await,
@@ -113,12 +118,14 @@ impl Call<'_> {
             }
             Operation::SetReplication => json!({ "boolean": write::set_replication(self).await? }),
             Operation::FileStatus => {
-                json!({ "FileStatus": json::status("", &read::item(self).await?) })
+                json!({ "FileStatus": json::status("", &read::item(self).await?, self.copies()) })
             }
             Operation::AclStatus => json::acl_status(&read::item(self).await?),
             Operation::ListBatch => read::list_batch(self).await?,
-            Operation::ContentSummary => json::content_summary(read::summary(self).await?),
-            Operation::QuotaUsage => json::quota_usage(read::summary(self).await?),
+            Operation::ContentSummary => {
+                json::content_summary(read::summary(self).await?, self.copies())
+            }
+            Operation::QuotaUsage => json::quota_usage(read::summary(self).await?, self.copies()),
             Operation::BlockLocations => {
                 json::block_locations(read::file_size(self).await?, read::range(self)?)
             }
@@ -134,7 +141,9 @@ impl Call<'_> {
                     .constant(json!({ "Path": format!("/user/{}/.Trash", self.user()) }))
                     .await;
             }
-            Operation::ServerDefaults => return self.constant(json::server_defaults()).await,
+            Operation::ServerDefaults => {
+                return self.constant(json::server_defaults(self.copies())).await;
+            }
             // As HDFS without Kerberos, so that jobs go on with the credentials that they have.
             Operation::DelegationToken => return self.constant(json!({ "Token": null })).await,
         };

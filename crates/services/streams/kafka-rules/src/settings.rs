@@ -146,10 +146,10 @@ impl Settings {
         changed.chain(is_large.then_some(BATCH_BYTES)).map(|it| it.name)
     }
 
-    /// What these settings would bring about in Kafka, and do not here.
-    pub fn shortfalls(&self) -> impl Iterator<Item = &'static str> + use<> {
-        let replicas = (self.number(&REPLICAS_MIN) > Some(2)).then_some(
-            "min.insync.replicas is above 2, but a message is acknowledged once a majority of its replicas has synced it",
+    /// What these settings would bring about in Kafka, and do not here, where a write waits for `quorum` replicas.
+    pub fn shortfalls(&self, quorum: usize) -> impl Iterator<Item = &'static str> + use<> {
+        let replicas = (self.number(&REPLICAS_MIN) > quorum.try_into().ok()).then_some(
+            "min.insync.replicas is above a majority of the replicas, but a message is acknowledged once a majority has synced it",
         );
         let codec = (self.value(&CODEC) != CODEC.default)
             .then_some("compression.type is set, but batches keep the codec of their producer");

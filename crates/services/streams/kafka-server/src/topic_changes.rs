@@ -127,15 +127,16 @@ impl Streams {
         let committed = user.update(&needs, FirstState::Confirmed, decide).await;
         let (topic, changed) = committed.map_err(failed)??;
         if let Some(topics) = changed {
-            warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic);
+            let quorum = user.copies().unwrap_or_default().majority();
+            warn_of_new_shortfalls(topics.by_name(name).map(|it| &it.settings), &topic, quorum);
         }
         Ok(topic)
     }
 }
 
-fn warn_of_new_shortfalls(before: Option<&Settings>, topic: &Topic) {
-    let known: Vec<_> = before.into_iter().flat_map(Settings::shortfalls).collect();
-    for text in topic.settings.shortfalls().filter(|it| !known.contains(it)) {
+fn warn_of_new_shortfalls(before: Option<&Settings>, topic: &Topic, quorum: usize) {
+    let known: Vec<_> = before.into_iter().flat_map(|it| it.shortfalls(quorum)).collect();
+    for text in topic.settings.shortfalls(quorum).filter(|it| !known.contains(it)) {
         warn!(topic = topic.name, "a setting of a topic has no effect: {text}");
     }
 }

@@ -1,4 +1,4 @@
-//! The metrics of the data directory's disk, of the cluster time and of backups.
+//! The metrics of the data directory's disk, of the cluster time, of copies and of backups.
 
 use super::machine::disk_bytes;
 use super::observation::last_backups;
@@ -12,6 +12,12 @@ pub(super) fn write_disk(text: &mut MetricsText, data_directory: &Path) {
     text.single("synod_disk_free_bytes", "gauge", help, free);
     let help = "Size of the disk that has the data directory.";
     text.single("synod_disk_size_bytes", "gauge", help, size);
+}
+
+pub(super) fn write_copies(text: &mut MetricsText, node: &Access) {
+    let Ok(copies) = node.copies() else { return };
+    let help = "How many copies of all data the cluster is set to keep.";
+    text.single("synod_cluster_copies", "gauge", help, copies.count() as u64);
 }
 
 pub(super) fn write_time(text: &mut MetricsText, node: &Access) {

@@ -103,6 +103,7 @@ impl Monitor {
         frontend.metrics.add_families(move |text| {
             metrics::write_disk(text, &directory);
             metrics::write_time(text, &node);
+            metrics::write_copies(text, &node);
             // If group 0 cannot be read, the other metrics matter all the more.
             let _ = metrics::write_backups(text, &node);
         });
@@ -314,6 +315,7 @@ impl Shared {
             backups: self.node.backup_records()?,
             is_restore_pending: self.files.is_restore_pending().unwrap_or(false),
             chunks,
+            copies: self.node.copies()?,
             committed: BTreeMap::new(),
         };
         observation.committed = observation.highest_commit_indexes();

@@ -5,7 +5,7 @@ use crate::time::milliseconds;
 use std::collections::BTreeMap;
 use synod_access::{BackupRecord, GroupContent, KnownGroup, KnownMember};
 use synod_api::synod::monitoring::v1 as pb;
-use synod_catalog::ChunkLayout;
+use synod_catalog::{ChunkLayout, Copies};
 use synod_consensus::StoreId;
 
 /// See the module's documentation.
@@ -22,6 +22,7 @@ pub(super) struct Observation {
     pub(super) is_restore_pending: bool,
     /// `None` if there are no chunks.
     pub(super) chunks: Option<ChunkLayout>,
+    pub(super) copies: Copies,
     /// For each group, the highest commit index in the first reports.
     pub(super) committed: BTreeMap<u64, u64>,
 }

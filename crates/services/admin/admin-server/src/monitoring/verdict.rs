@@ -37,13 +37,17 @@ fn replicas(state: &State) -> BTreeMap<GroupId, ReplicaFacts> {
 impl Observation {
     /// The verdict on each member that has joined.
     pub(super) fn verdicts(&self) -> BTreeMap<StoreId, Verdict> {
+        self.survey().verdicts()
+    }
+
+    pub(super) fn survey(&self) -> Survey {
         let joined = self.members.iter().filter(|member| member.known.has_joined);
-        let survey = Survey {
+        Survey {
             members: joined.map(|it| (StoreId(it.id()), self.member_facts(it))).collect(),
             groups: self.groups.iter().map(|it| (GroupId(it.id), self.group_facts(it))).collect(),
             chunks: self.chunks.clone(),
-        };
-        survey.verdicts()
+            copies: self.copies,
+        }
     }
 
     fn member_facts(&self, member: &ObservedMember) -> MemberFacts {

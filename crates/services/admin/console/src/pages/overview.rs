@@ -39,7 +39,7 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
         health.members.iter().map(member),
         "",
     );
-    let groups = Section::new("groups", "Groups").table(
+    let groups = copies(Section::new("groups", "Groups"), &health).table(
         &["Group", "Leader", "Term", "Replicas"],
         health.groups.iter().map(group),
         "",
@@ -161,6 +161,16 @@ fn data(member: &MemberState) -> Cell {
         Some(it) if !it.against_destruction.is_empty() => Cell::plain("complete, may stop"),
         Some(_) => Cell::plain("complete, may be replaced").tone(Tone::Good),
     }
+}
+
+/// What `synod cluster copies` prints.
+fn copies(section: Section, health: &HealthResponse) -> Section {
+    let Some(copies) = &health.copies else { return section };
+    let state = match copies.pending.as_slice() {
+        [] => "All data has them".to_owned(),
+        pending => format!("At present: {}", pending.join("; ")),
+    };
+    section.note(format!("The cluster is set to keep {} copies. {state}.", copies.wanted))
 }
 
 fn group(group: &GroupState) -> Vec<Cell> {

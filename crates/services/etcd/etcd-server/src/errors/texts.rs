@@ -91,7 +91,11 @@ pub fn unknown_alarm() -> Status {
 pub fn plan_refused(reason: PlanRefusal) -> Status {
     let code = match reason {
         PlanRefusal::NoMember => Code::NotFound,
-        PlanRefusal::OldCluster | PlanRefusal::NoPlan(_) => Code::FailedPrecondition,
+        PlanRefusal::OldCluster
+        | PlanRefusal::NoPlan(_)
+        | PlanRefusal::OldClusterForCopies
+        | PlanRefusal::TooFewVoters(_)
+        | PlanRefusal::TooFewPlaces(_) => Code::FailedPrecondition,
     };
     status(code, &format!("synod: {reason}"), true)
 }

@@ -2,7 +2,7 @@
 
 use crate::common::{Group, WRITER};
 use std::collections::{BTreeMap, BTreeSet};
-use synod_catalog::{GroupRecords, SlotTable};
+use synod_catalog::{Copies, GroupRecords, SlotTable};
 use synod_chunk_store::IndexEntry;
 use synod_consensus::StoreId;
 use synod_files_rules::limits::COMPARED_CHUNKS_MAX;
@@ -12,7 +12,7 @@ fn placement(members: u64) -> Placement {
     let (mut meta, members): (_, BTreeSet<_>) =
         (Group::empty(), (1..=members).map(StoreId).collect());
     meta.apply(&SlotTable::create(&GroupRecords::default(), &members, 64).unwrap());
-    Placement::new(&SlotTable::read(&meta.state().0).unwrap().unwrap(), members)
+    Placement::new(&SlotTable::read(&meta.state().0).unwrap().unwrap(), members, Copies::Three)
 }
 
 fn chunks(id: PieceId, piece: &Piece) -> impl Iterator<Item = IndexEntry> {

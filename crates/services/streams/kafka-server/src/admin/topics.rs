@@ -5,7 +5,6 @@ use crate::Call;
 use crate::errors::{fields, of_topics};
 use std::collections::BTreeMap;
 use synod_auth::TopicUse;
-use synod_catalog::REPLICAS;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::Topic;
@@ -71,7 +70,12 @@ pub(crate) async fn create_topics(
 }
 
 pub(super) fn replication_factor(call: &Call) -> i16 {
-    call.access.members().len().min(REPLICAS).try_into().unwrap_or(DEFAULT)
+    call.access
+        .copies()
+        .unwrap_or_default()
+        .among(call.access.members().len())
+        .try_into()
+        .unwrap_or(DEFAULT)
 }
 
 /// Every topic has the replicas of its groups, whatever smaller number or places a program asks for.
@@ -83,12 +87,12 @@ fn parse(call: &Call, asked: &CreatableTopic) -> Result<(i32, Settings), Error> 
     let settings = Settings::parse(
         asked.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap_or_default())),
     )?;
-    let replicas = asked.replication_factor;
-    if replicas != DEFAULT
-        && !usize::try_from(replicas).is_ok_and(|it| (1..=REPLICAS).contains(&it))
+    let (replicas, copies) =
+        (asked.replication_factor, call.access.copies().unwrap_or_default().count());
+    if replicas != DEFAULT && !usize::try_from(replicas).is_ok_and(|it| (1..=copies).contains(&it))
     {
         let text = format!(
-            "a replication factor of {replicas} is not possible: every partition has up to {REPLICAS} replicas"
+            "a replication factor of {replicas} is not possible: every partition has up to {copies} replicas; see `synod cluster copies`"
         );
         return Err(Error::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
     }

@@ -3,7 +3,7 @@
 use super::super::observation::{Observation, ObservedMember};
 use super::groups::is_of_team;
 use super::{Finding, list};
-use synod_catalog::{Gap, REPLICAS, Verdict};
+use synod_catalog::{Copies, Gap, REPLICAS, Verdict};
 use synod_consensus::{GroupId, StoreId};
 
 pub(super) fn verdicts(cluster: &Observation) -> Vec<Finding> {
@@ -12,7 +12,7 @@ pub(super) fn verdicts(cluster: &Observation) -> Vec<Finding> {
         cluster.members.iter().filter_map(|it| Some((it, verdicts.get(&StoreId(it.id()))?)));
     let judged: Vec<_> = judged.collect();
     if verdicts.values().all(|verdict| verdict.gaps.is_empty()) {
-        return needed(cluster, &judged).into_iter().collect();
+        return too_few_voters(cluster).into_iter().chain(needed(cluster, &judged)).collect();
     }
     judged.into_iter().filter_map(|(member, it)| incomplete(cluster, member, it)).collect()
 }
@@ -49,7 +49,7 @@ fn is_news(cluster: &Observation, member: &ObservedMember, gap: Gap) -> bool {
 
 /// Among members that are all complete, those that may not be destroyed. With fewer than three voters that is no news.
 fn needed(cluster: &Observation, judged: &[(&ObservedMember, &Verdict)]) -> Option<Finding> {
-    if judged.iter().filter(|(member, _)| !member.known.member.learner).count() < REPLICAS {
+    if cluster.voter_count() < REPLICAS {
         return None;
     }
     let needed = judged.iter().filter(|(_, verdict)| !verdict.against_destruction.is_empty());
@@ -57,8 +57,18 @@ fn needed(cluster: &Observation, judged: &[(&ObservedMember, &Verdict)]) -> Opti
     let names = list(needed.map(|(member, _)| member.name()))?;
     let reasons = cluster.explain_risks(&verdict.against_destruction).join("; ");
     let text = format!("The cluster cannot do without {names}: {reasons}.");
-    let remedy =
-        "It adds replicas by itself, if three members have capacity and space, and do not drain.";
+    let remedy = "It adds replicas by itself, if a member for each copy has capacity and space, and does not drain.";
     let finding = Finding::new("replicas-too-few", "", text);
     Some(finding.remedy(remedy, &["member", "check", &first.name()]))
+}
+
+/// A small cluster with the default setting is no news, but an operator who chose five copies relies on them.
+fn too_few_voters(cluster: &Observation) -> Option<Finding> {
+    let (voters, copies) = (cluster.voter_count(), cluster.copies.count());
+    let text = format!(
+        "The cluster should keep {copies} copies, but has {voters} of {copies} voting members."
+    );
+    let remedy = "Add members, or run `synod cluster copies 3`.";
+    let finding = Finding::new("members-too-few", "", text).remedy(remedy, &["cluster", "copies"]);
+    (cluster.copies != Copies::default() && voters < copies).then_some(finding)
 }

@@ -5,7 +5,7 @@ use super::super::reports::{
 use super::*;
 use std::time::{Duration, UNIX_EPOCH};
 use synod_access::{AlarmKind, BackupRecord, GroupContent, KnownGroup, KnownMember, Member};
-use synod_catalog::{ChunkLayout, GroupLabel};
+use synod_catalog::{ChunkLayout, Copies, GroupLabel};
 use synod_consensus::StoreId;
 use synod_files_server::FILES;
 use synod_kafka_rules::STREAMS;
@@ -40,6 +40,7 @@ pub(super) fn healthy() -> Observation {
         backups: vec![],
         is_restore_pending: false,
         chunks: None,
+        copies: Copies::Three,
         committed: [].into(),
     }
 }
@@ -165,6 +166,24 @@ fn a_healthy_cluster_has_no_findings_even_with_members_that_cannot_report() {
     assert_eq!(cluster.member_states()[1].role, "leader");
     assert!(!cluster.verdict(1).against_stop.is_empty(), "unknown is unsafe");
     assert_eq!(cluster.verdict(1).against_removal, [""; 0]);
+}
+
+#[test]
+fn a_cluster_is_not_healthy_before_it_has_its_five_copies() {
+    let mut cluster = healthy();
+    assert_eq!(cluster.copies_message(), pb::Copies { wanted: 3, fewest: 3, pending: vec![] });
+    cluster.copies = Copies::Five;
+    assert_eq!(cluster.copies_message().pending, ["too few copies of key space orders"]);
+    assert_eq!(cluster.kinds(), [("replicas-too-few", None)]);
+    let all = [1, 2, 3, 4, 5];
+    cluster.groups[ORDERS].hosts = all.into();
+    cluster.members = all.map(|id| member(id, &all, &cluster.groups)).into();
+    assert_eq!(cluster.copies_message(), pb::Copies { wanted: 5, fewest: 5, pending: vec![] });
+    assert_eq!(cluster.kinds(), []);
+    cluster.members[4].known.member.learner = true;
+    assert_eq!(cluster.kinds(), [("members-too-few", None)]);
+    cluster.copies = Copies::Three;
+    assert_eq!(cluster.copies_message().pending, ["too many copies of key space orders"]);
 }
 
 #[test]

@@ -1,0 +1,57 @@
+//! Changes the cluster's number of copies, and lets the groups follow while this node leads group 0.
+
+use super::plan::refused;
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use crate::members::unreadable;
+use synod_access::{Backend, Context, Failure, PlanRefusal};
+use synod_catalog::{Copies, Replicas};
+use synod_consensus::GroupId;
+use tracing::info;
+
+impl NodeHandle {
+    /// See [`synod_access::Administration::copies`].
+    pub(crate) fn read_copies(&self) -> Result<Copies, Failure> {
+        Copies::read(&self.host().status().meta().reader()).map_err(unreadable)
+    }
+
+    /// See [`synod_access::Administration::set_copies`].
+    pub(crate) async fn change_copies(self, copies: Copies) -> Result<(), Failure> {
+        self.linearize(&Context::new(GroupId::META)).await?;
+        if self.read_copies()? == copies {
+            return Ok(());
+        }
+        if copies == Copies::Five {
+            self.check_five_copies()?;
+        }
+        self.host().change_meta(&copies.command()).await?;
+        info!(copies = copies.count(), "the cluster's number of copies changed");
+        Ok(())
+    }
+
+    fn check_five_copies(&self) -> Result<(), Failure> {
+        if self.cluster_version() < ClusterVersion::V4 {
+            return Err(refused(PlanRefusal::OldClusterForCopies));
+        }
+        let voters = self.voters(Replicas::Everywhere)?.0.len();
+        if voters < Copies::Five.count() {
+            return Err(refused(PlanRefusal::TooFewVoters(voters)));
+        }
+        let (members, records) = (self.voters(Replicas::Few)?.0, self.group_records()?);
+        let open = members.iter().filter(|it| records.places().is_open(**it)).count();
+        if open < Copies::Five.count() {
+            return Err(refused(PlanRefusal::TooFewPlaces(open)));
+        }
+        Ok(())
+    }
+
+    /// Gives one group more or fewer hosts. Returns whether all have the right number.
+    pub(super) async fn resize_group(&self) -> Result<bool, Failure> {
+        let (members, records) = (self.voters(Replicas::Few)?.0, self.group_records()?);
+        if let Some(step) = records.next_resize(&members, &self.usable_members()?) {
+            // Without effect if the group's record has changed since.
+            self.host().change_meta(&step).await?;
+        }
+        Ok(records.are_resized(&members))
+    }
+}
