@@ -33,6 +33,10 @@ def tools() -> dict[str, pathlib.Path]:
     }
 
 
+def helm() -> pathlib.Path:
+    return conda_program(TOOLS, "helm", "4.2.0", "kubernetes-helm")
+
+
 def compose(image: Image, directory: pathlib.Path) -> list[Container]:
     project = json.loads(output_of([tools()["compose"], "--file", EXAMPLES / "compose.yaml", "config",
                                     "--format=json"]))
@@ -68,7 +72,7 @@ def control_plane(image: Image, directory: pathlib.Path) -> Iterator[dict[str, s
         "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}], "current-context": "c",
     }))
     variables = {"KUBECONFIG": str(config), "HOME": str(directory),
-                 "PATH": f"{tools()['kubectl'].parent}:/usr/bin:/bin"}
+                 "PATH": f"{tools()['kubectl'].parent}:{helm().parent}:/usr/bin:/bin"}
     store: Command = [image.root / "usr/bin/synod", "start", f"--data-dir={directory}/store"]
     server: Command = [
         tools()["server"], f"--etcd-servers=http://127.0.0.1:{STORE_PORT}", f"--cert-dir={directory}",
@@ -78,11 +82,18 @@ def control_plane(image: Image, directory: pathlib.Path) -> Iterator[dict[str, s
         "--service-account-issuer=check", f"--admission-control-config-file={directory}/admission",
     ]
     controllers: Command = [tools()["controllers"], f"--kubeconfig={config}", "--leader-elect=false",
-                            "--secure-port=0", "--controllers=statefulset,serviceaccount,disruption"]
+                            "--secure-port=0", "--controllers=statefulset,serviceaccount,disruption,job"]
     with started(store, directory / "store.log"), started(server, directory / "server.log", env=variables):
         eventually(lambda: output_of(["kubectl", "get", "--raw=/readyz"], environment=variables))
         with started(controllers, directory / "controllers.log", env=variables):
             yield variables
+
+
+def objects_by_kind(variables: dict[str, str]) -> dict[str, list[Any]]:
+    """Those of the namespace `synod`."""
+    kinds = "pods,services,secrets,configmaps,poddisruptionbudgets,statefulsets"
+    items = json.loads(output_of(["kubectl", "get", kinds, "--namespace=synod", "--output=json"], variables))["items"]
+    return {item["kind"]: [it for it in items if it["kind"] == item["kind"]] for item in items}
 
 
 def created_objects(image: Image, directory: pathlib.Path) -> dict[str, list[Any]]:
@@ -93,9 +104,7 @@ def created_objects(image: Image, directory: pathlib.Path) -> dict[str, list[Any
         output_of(["bash", "-euo", "pipefail", "-c", commands], cwd=directory, environment=variables)
 
         def get() -> dict[str, list[Any]]:
-            items = json.loads(output_of(["kubectl", "get", "pods,services,secrets,poddisruptionbudgets,statefulsets",
-                                         "--namespace=synod", "--output=json"], environment=variables))["items"]
-            found = {item["kind"]: [it for it in items if it["kind"] == item["kind"]] for item in items}
+            found = objects_by_kind(variables)
             [budget] = found["PodDisruptionBudget"]
             covered = (budget["status"]["expectedPods"], budget["status"]["desiredHealthy"])
             expect(len(found.get("Pod", [])) == 3 and covered == (3, 2), f"pods are missing, or not covered: {budget}")
@@ -123,12 +132,25 @@ def mount_volume(volume: Any, secrets: list[Any], group: int, place: pathlib.Pat
     place.chmod(0o2775)
     if "secret" in volume:
         [secret] = [it for it in secrets if it["metadata"]["name"] == volume["secret"]["secretName"]]
-        for name, content in secret["data"].items():
-            (place / name).write_bytes(base64.b64decode(content))
-            (place / name).chmod(volume["secret"]["defaultMode"])
+        for item in volume["secret"].get("items") or [{"key": it, "path": it} for it in secret["data"]]:
+            (place / item["path"]).write_bytes(base64.b64decode(secret["data"][item["key"]]))
+            (place / item["path"]).chmod(volume["secret"]["defaultMode"])
     else:
         (place / "lost+found").mkdir(0o700)
     return place
+
+
+def value_from(source: Any, pod: Any, objects: dict[str, list[Any]]) -> str | None:
+    """The value of a variable with `valueFrom`; None if it is optional, and missing."""
+    [(kind, reference)] = source.items()
+    if kind == "fieldRef":
+        return str(pod["metadata"][reference["fieldPath"].removeprefix("metadata.")])
+    is_secret = kind == "secretKeyRef"
+    candidates = objects["Secret" if is_secret else "ConfigMap"]
+    [data] = [it["data"] for it in candidates if it["metadata"]["name"] == reference["name"]]
+    if reference.get("optional") and reference["key"] not in data:
+        return None
+    return base64.b64decode(data[reference["key"]]).decode() if is_secret else str(data[reference["key"]])
 
 
 def container_of(pod: Any, objects: dict[str, list[Any]], image: Image, directory: pathlib.Path) -> Container:
@@ -146,14 +168,17 @@ def container_of(pod: Any, objects: dict[str, list[Any]], image: Image, director
         return Probe(port=port, path=get["path"])
 
     for it in container["env"]:
-        field = it.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
-        variables[it["name"]] = pod["metadata"][field.removeprefix("metadata.")] if field else expand(it["value"])
+        value = value_from(it["valueFrom"], pod, objects) if "valueFrom" in it else expand(it["value"])
+        if value is not None:
+            variables[it["name"]] = value
     volumes = {it["name"]: mount_volume(it, objects["Secret"], spec["securityContext"]["fsGroup"],
                                         directory / f"{name}-{it['name']}") for it in spec["volumes"]}
     mounts = {it["mountPath"]: volumes[it["name"]] for it in container["volumeMounts"]}
-    return Container(name, host_of(pod, objects["Service"]), [expand(it) for it in container["args"]], variables,
-                     mounts.pop("/data"), mounts, probe("readinessProbe"),
-                     [probe("startupProbe"), probe("livenessProbe")])
+    arguments, data = [expand(it) for it in container["args"]], mounts.pop("/data")
+    if job := pod["metadata"]["labels"].get("job-name"):
+        return Container(job, name, arguments, variables, data, mounts, Probe(), [])
+    return Container(name, host_of(pod, objects["Service"]), arguments, variables, data, mounts,
+                     probe("readinessProbe"), [probe("startupProbe"), probe("livenessProbe")])
 
 
 def kubernetes(image: Image, directory: pathlib.Path) -> list[Container]:

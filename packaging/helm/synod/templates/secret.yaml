@@ -1,0 +1,33 @@
+{{- if not .Values.existingSecret -}}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "synod.labels" . | nindent 4 }}
+  annotations:
+    # The volumes outlive the release, and still need root's password.
+    helm.sh/resource-policy: keep
+data:
+  {{- with lookup "v1" "Secret" .Release.Namespace .Release.Name }}
+  {{- toYaml .data | nindent 2 }}
+  {{- else }}
+  {{- /* Nothing renews these certificates, and the CAs' keys are not kept. */}}
+  {{- $days := 3650 }}
+  {{- $members := printf "*.%s" (include "synod.domain" .) }}
+  {{- $hosts := concat (list "localhost" .Release.Name (printf "%s.%s" .Release.Name .Release.Namespace)) .Values.extraHosts }}
+  {{- range list $members (include "synod.host" .) }}
+  {{- $hosts = concat $hosts (list . (printf "%s.%s" . $.Values.clusterDomain)) }}
+  {{- end }}
+  {{- $ca := genCA "synod-ca" $days }}
+  {{- $server := genSignedCert "synod" (list "127.0.0.1") $hosts $days $ca }}
+  {{- $peerCa := genCA "synod-peer-ca" $days }}
+  {{- $peer := genSignedCert "synod" nil (list $members) $days $peerCa }}
+  ca.pem: {{ b64enc $ca.Cert }}
+  server.pem: {{ b64enc $server.Cert }}
+  server.key: {{ b64enc $server.Key }}
+  peer-ca.pem: {{ b64enc $peerCa.Cert }}
+  peer.pem: {{ b64enc $peer.Cert }}
+  peer.key: {{ b64enc $peer.Key }}
+  root-password: {{ randAlphaNum 32 | b64enc }}
+  {{- end }}
+{{- end }}

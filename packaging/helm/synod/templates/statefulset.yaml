@@ -1,0 +1,113 @@
+{{- $host := printf "$(POD).%s" (include "synod.domain" .) -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "synod.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-members
+  replicas: {{ .Values.members }}
+  # No member is ready without a majority, so they must not wait for each other.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "synod.memberLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "synod.memberLabels" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "synod.pod" . | nindent 6 }}
+      {{- if .Values.onePerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "synod.memberLabels" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "synod.memberLabels" . | nindent 14 }}
+      containers:
+        - name: synod
+          {{- include "synod.container" . | nindent 10 }}
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MEMBERS
+              valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-members, key: members}}
+            - name: STATE
+              valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-members, key: state}}
+            # For `kubectl exec`.
+            {{- include "synod.login" . | nindent 12 }}
+          args:
+            - start
+            - --name=$(POD)
+            - --data-dir=/data/synod
+            - --initial-cluster=$(MEMBERS)
+            - --initial-cluster-state=$(STATE)
+            - --listen-peer-urls=https://0.0.0.0:2380
+            - --initial-advertise-peer-urls=https://{{ $host }}:2380
+            - --listen-client-urls=https://0.0.0.0:2379
+            - --advertise-client-urls=https://{{ $host }}:2379
+            {{- range $name, $port := .Values.ports }}
+            {{- if $port }}
+            - --listen-{{ $name }}-urls=https://0.0.0.0:{{ $port }}
+            {{- end }}
+            {{- end }}
+            {{- with .Values.ports.kafka }}
+            - --advertise-kafka-urls=https://{{ $host }}:{{ . }}
+            {{- end }}
+            - --cert-file=/etc/synod/server.pem
+            - --key-file=/etc/synod/server.key
+            - --peer-cert-file=/etc/synod/peer.pem
+            - --peer-key-file=/etc/synod/peer.key
+            - --peer-trusted-ca-file=/etc/synod/peer-ca.pem
+            - --root-password-file=/etc/synod/root-password
+            - --auto-compaction-retention={{ .Values.history }}
+            # This port serves only health checks and metrics; --insecure allows its http://.
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --insecure
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            {{- range $name, $port := include "synod.allPorts" . | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
+          # Allows ten minutes for the replay of the log, and for the other members of a new cluster.
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+          # Needs no quorum, so that the loss of a majority does not restart the others.
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Waits until the member has all its replicas and chunks. Rolling updates and evictions wait with it.
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: secrets, mountPath: /etc/synod, readOnly: true}
+      volumes:
+        - name: secrets
+          secret: {secretName: {{ include "synod.secret" . | quote }}, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

@@ -1,0 +1,71 @@
+# See docs/guides/kubernetes.md.
+
+image:
+  repository: localhost/synod
+  # By default, the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Such as [{name: registry}].
+  pullSecrets: []
+
+# The number of pods. In a cluster that runs, add or remove the member first.
+members: 3
+
+# Whether pods with empty volumes may create a cluster. Set it to false once the cluster runs: only then can a pod join.
+bootstrap: true
+
+# 3 or 5 runs `synod cluster copies` after each install and upgrade. 0 leaves the cluster's setting as it is.
+copies: 0
+
+# The ports beside 2379 (etcd's API, commands, sagas and the console), 2380 (peers) and 2381 (metrics). 0 closes one.
+ports:
+  zookeeper: 2181
+  s3: 9000
+  webhdfs: 9870
+  kafka: 9092
+  # Usually 5432. It needs the image synod-compute.
+  postgres: 0
+
+# The ports of `synod keyspace create`, for the Service.
+keySpacePorts: []
+
+# A Secret with ca.pem, server.pem, server.key, peer-ca.pem, peer.pem, peer.key and root-password. Without one, the first
+# install creates it.
+existingSecret: ""
+
+# For the certificate that the first install creates.
+clusterDomain: cluster.local
+extraHosts: []
+
+backup:
+  # Such as s3://offsite/synod. Runs `synod backup schedule` after each install and upgrade.
+  url: ""
+  # A Secret with recovery-key, AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_REGION.
+  secret: ""
+  # The key in that Secret with the CA certificates of an https:// store.
+  caKey: ""
+  every: 30s
+  keep: 30d
+
+storage:
+  size: 50Gi
+  # By default, the cluster's default class.
+  className: ""
+
+# A node takes three quarters of the memory limit as its budget.
+resources:
+  requests: {cpu: "1", memory: 3Gi}
+  limits: {memory: 3Gi}
+
+# Two members on one machine fail together. Set it to false only for tests.
+onePerMachine: true
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+# How much history of keys is kept; 0 keeps all of it until a client compacts.
+history: 1h
+
+# More flags of `synod start`. Other files of the cluster's Secret are in /etc/synod.
+extraArgs: []

@@ -1,0 +1,203 @@
+"""Installs the Helm chart at a real API server, and runs the pods that its controllers create."""
+
+import contextlib
+import dataclasses
+import json
+import pathlib
+import re
+import shutil
+import socket
+import ssl
+import subprocess
+import tempfile
+import tomllib
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need, need_root, wait_for
+from tests.harness.cluster import BUCKET, RESERVE_BYTES
+from tests.harness.network import HOSTS_MAX, Network
+from tests.harness.paths import ROOT
+from tests.harness.processes import output_of
+from tests.harness.run import Run
+from tests.harness.s3 import MIB, AccessKey, Content, Gateway
+from tests.packages.examples import container_of, control_plane, helm, objects_by_kind
+from tests.packages.runtime import Container, Image, Runtime
+
+CHART = ROOT / "packaging" / "helm" / "synod"
+# The release is not called `synod`, so that no template can rely on that.
+RELEASE, SERVICE = "main", "main.synod.svc"
+TEAM_PORT, FILES = 2400, 30
+
+
+@dataclasses.dataclass
+class Release:
+    """Does what a kubelet, the DNS and the Service would do for one release."""
+
+    runtime: Runtime
+    variables: dict[str, str]
+    network: Network
+
+    def call(self, *words: str | pathlib.Path) -> str:
+        return output_of([*words, "--namespace=synod"], self.variables)
+
+    def upgrade(self, *values: str) -> None:
+        # Helm would wait for the Jobs, which no kubelet runs.
+        self.call("helm", "upgrade", "--install", "--reuse-values", "--no-hooks", RELEASE, CHART,
+                  *(f"--set={it}" for it in values))
+
+    def get(self, kind: str) -> Any:
+        return json.loads(self.call("kubectl", "get", kind, RELEASE, "--output=json"))
+
+    def container(self, name: str) -> Container:
+        """That of a member or a Job, with an empty volume."""
+        def find() -> Container:
+            objects = objects_by_kind(self.variables)
+            for pod in objects.get("Pod", []):
+                if pod["metadata"]["name"].startswith(f"{RELEASE}-{name}"):
+                    place = pathlib.Path(tempfile.mkdtemp(dir=self.runtime.directory))
+                    place.chmod(0o755)
+                    return container_of(pod, objects, self.runtime.image, place)
+            raise Failed(f"there is no pod for {name}")
+
+        return eventually(find)
+
+    def start(self, *numbers: int) -> list[Container]:
+        members = [self.container(str(it)) for it in numbers]
+        for member in members:
+            self.runtime.start(member)
+        for member in members:
+            eventually(lambda: self.runtime.expect_ready(member))
+            self.runtime.expect_live(member)
+        self.runtime.hosts.setdefault(SERVICE, self.runtime.hosts[members[0].host])
+        return members
+
+    def run_job(self, name: str) -> None:
+        hooks = self.runtime.directory / "hooks.yaml"
+        hooks.write_text(self.call("helm", "get", "hooks", RELEASE))
+        self.call("kubectl", "apply", "--filename", hooks)
+        job = self.container(name)
+        self.runtime.start(job)
+        assert self.runtime.processes[job.name].wait(TIMEOUT_SECONDS) == 0
+
+
+def image_with(synod: str, root: pathlib.Path) -> Image:
+    """Stands in for the image, which needs a static build: the binary under test, with its libraries."""
+    libraries = re.findall(r"(/\S+) \(", subprocess.run(["ldd", synod], capture_output=True, text=True).stdout)
+    for source, target in [(synod, root / "usr/bin/synod"), *((it, root / it[1:]) for it in libraries)]:
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, target)
+    for name in ("data", "etc"):
+        (root / name).mkdir()
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    return Image(f"localhost/synod:{version}", {"User": "10001:10001", "Entrypoint": ["synod"], "WorkingDir": "/data",
+                                                "Env": ["PATH=/usr/bin", "TMPDIR=/data"]}, root)
+
+
+@contextlib.contextmanager
+def namespace(synod: str, directory: pathlib.Path) -> Iterator[Release]:
+    need_root()
+    need("bwrap")
+    directory.chmod(0o755)
+    image, network = image_with(synod, directory / "root"), Network()
+    with control_plane(image, directory / "control-plane") as variables, Runtime(image, network, directory) as runtime:
+        output_of(["kubectl", "create", "namespace", "synod"], variables)
+        yield Release(runtime, variables, network)
+
+
+@pytest.mark.parametrize("values", [
+    "members=3",
+    "members=5,copies=5,ports.postgres=5432,backup.url=s3://b/p,backup.secret=b,backup.caKey=ca.pem",
+    "members=1,existingSecret=own,ports.kafka=0,onePerMachine=false,storage.className=fast,priorityClassName=high",
+])
+def test_lint(values: str) -> None:
+    """Helm finds nothing wrong."""
+    output_of([helm(), "lint", "--strict", CHART, f"--set={values}"])
+
+
+@pytest.mark.parametrize(("values", "reason"), [
+    ("copies=5", "need five members"), ("copies=4", "/copies"), ("replicas=5", "'replicas' not allowed"),
+    ("backup.url=s3://b/p", "set `backup.secret`"), ("backup.url=/mnt", "/backup/url"), ("ports.kafak=1", "kafak"),
+])
+def test_wrong_values(values: str, reason: str) -> None:
+    """They are refused with the reason."""
+    ended = subprocess.run([helm(), "template", CHART, f"--set={values}"], capture_output=True, text=True)
+    assert ended.returncode != 0 and reason in ended.stderr, ended
+
+
+def test_cluster(synod: str, directory: pathlib.Path) -> None:
+    """A release serves every port, waits for the data of a lost volume, and grows to five copies without a restart."""
+    with namespace(synod, directory) as release:
+        runtime = release.runtime
+        release.upgrade(f"keySpacePorts={{{TEAM_PORT}}}", f"extraArgs={{--files-reserve-bytes={RESERVE_BYTES}}}")
+        first, _, lost = release.start(0, 1, 2)
+        secret, template = release.get("secret")["data"], release.get("statefulset")["spec"]["template"]
+
+        runtime.synod(first, "keyspace", "create", "team", f"--port={TEAM_PORT}")
+        ports = {it["name"]: it["port"] for it in release.get("service")["spec"]["ports"]}
+        assert ports.keys() == {"client", "zookeeper", "s3", "webhdfs", "kafka", f"keyspace-{TEAM_PORT}"}
+        eventually(lambda: runtime.synod(first, "put", "key", "value", f"--endpoints={first.host}:{TEAM_PORT}"))
+        tls = ssl.create_default_context(cafile=first.read_only_mounts["/etc/synod"] / "ca.pem")
+        for port in ports.values():
+            with socket.create_connection((runtime.address(SERVICE), port), TIMEOUT_SECONDS) as plain:
+                tls.wrap_socket(plain, server_hostname=SERVICE).close()
+
+        # This process cannot resolve the pods' names.
+        tls.check_hostname = False
+        key = json.loads(runtime.synod(first, "user", "key", "create", "root", "--output=json"))
+        s3 = Gateway(runtime.address(SERVICE), ports["s3"], AccessKey(key["access_key_id"], key["secret_access_key"]),
+                     tls)
+        eventually(lambda: s3.request("PUT", BUCKET).expect(200, "creating a bucket"))
+        for number in range(FILES):
+            s3.store(f"{BUCKET}/{number}", Content(str(number), MIB))
+
+        release.upgrade("bootstrap=false")
+        runtime.kill(lost)
+        eventually(lambda: runtime.synod(first, "member", "replace", lost.name))
+        [new] = release.start(2)
+        assert sum(it.stat().st_blocks * 512 for it in new.data.glob("synod/chunks/segments/*")) >= FILES * MIB
+
+        for number in (3, 4):
+            url = f"https://{RELEASE}-{number}.{RELEASE}-members.synod.svc:2380"
+            eventually(lambda: runtime.synod(first, "member", "add", f"{RELEASE}-{number}", url))
+            release.upgrade(f"members={number + 1}")
+            release.start(number)
+        release.upgrade("copies=5")
+        release.run_job("copies")
+        assert runtime.synod(first, "cluster", "copies", "--wait") == "5\t5\tcomplete\n"
+        assert (release.get("secret")["data"], release.get("statefulset")["spec"]["template"]) == (secret, template)
+
+        def covers_only_members() -> None:
+            budget = release.get("poddisruptionbudget")["status"]
+            expect((budget["expectedPods"], budget["desiredHealthy"]) == (5, 4), f"the budget is {budget}")
+
+        eventually(covers_only_members)
+        release.call("helm", "uninstall", RELEASE)
+        release.upgrade()
+        assert release.get("secret")["data"] == secret
+
+
+@pytest.mark.consensus("raft")
+def test_backups(run: Run) -> None:
+    """The Job schedules backups, which arrive in another Synod that has a CA of its own."""
+    with namespace(run.synod, run.directory) as release, run.nodes(network=release.network, has_tls=True) as store:
+        # The pods take the first hosts.
+        store.members = [name := f"n{HOSTS_MAX}"]
+        store.issue_for_node(name)
+        store.start(name)
+        store.await_files()
+        gateway = store.gateway(name)
+        secret = {"AWS_ENDPOINT_URL": gateway.url(), "AWS_ACCESS_KEY_ID": store.key.id,
+                  "AWS_SECRET_ACCESS_KEY": store.key.secret, "ca.pem": (store.directory / "ca.pem").read_text(),
+                  "recovery-key": output_of([run.synod, "backup", "new-key"])}
+        release.call("kubectl", "create", "secret", "generic", "backup",
+                     *(f"--from-literal={key}={value}" for key, value in secret.items()))
+        release.upgrade("members=1", f"backup.url=s3://{BUCKET}/synod", "backup.secret=backup", "backup.caKey=ca.pem",
+                        "backup.every=5s")
+        [member] = release.start(0)
+        release.run_job("backup")
+        before = set(gateway.names(BUCKET, "synod/"))
+        release.runtime.synod(member, "put", "greeting", "hello")
+        wait_for("the cluster makes a backup by itself", lambda: set(gateway.names(BUCKET, "synod/")) - before)
