@@ -1,0 +1,39 @@
+"""The files of a release, without its long build: `packaging/build` gets a script that runs the binary under test."""
+
+import os
+import pathlib
+import shlex
+import subprocess
+
+from tests.harness.checks import need
+from tests.harness.paths import ROOT
+from tests.harness.processes import output_of
+from tests.packages.examples import helm
+
+
+def build(target: pathlib.Path, script: str, umask: int = 0o022) -> subprocess.CompletedProcess[str]:
+    need("dpkg-deb")
+    target.mkdir()
+    binary = target / "synod"
+    binary.write_text(f"#!/bin/sh\n{script}\n")
+    binary.chmod(0o755)
+    return subprocess.run([ROOT / "packaging" / "build", "--only", "synod", "--binary", binary], umask=umask,
+                          env={**os.environ, "CARGO_TARGET_DIR": str(target)}, capture_output=True, text=True)
+
+
+def test_checksums(synod: str, directory: pathlib.Path) -> None:
+    """They cover the package, the tarball, the image and the chart, and a second build gives the same ones."""
+    for name, umask in (("first", 0o022), ("second", 0o077)):
+        ended = build(directory / name, f'exec {shlex.quote(synod)} "$@"', umask)
+        assert ended.returncode == 0, ended.stderr
+    first, second = (directory / it / "packages" for it in ("first", "second"))
+    checked = output_of(["sha256sum", "--check", "--strict", second / "SHA256SUMS"], cwd=first)
+    assert sorted(it.rsplit(".", 1)[1] for it in checked.splitlines()) == ["deb: OK", "gz: OK", "tar: OK", "tgz: OK"]
+    [chart] = first.glob("*.tgz")
+    output_of([helm(), "lint", "--strict", chart])
+
+
+def test_binary_of_another_version(directory: pathlib.Path) -> None:
+    """It is not packaged under this version."""
+    ended = build(directory / "old", "echo synod 0.1.0")
+    assert ended.returncode == 1 and "is not of version" in ended.stderr, ended
