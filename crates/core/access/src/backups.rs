@@ -5,7 +5,7 @@ use bytes::Bytes;
 use synod_auth::Accounts;
 use synod_catalog::Service;
 use synod_consensus::{GroupId, LogIndex, Protocol};
-use synod_mvcc::{CHUNK_BYTES_MAX, Reader, RevisionPolicy};
+use synod_mvcc::{CHUNK_BYTES_MAX, DeltaRequest, Fatal, Reader, RevisionPolicy};
 use tokio::sync::mpsc;
 
 /// The cluster that a backup is taken from.
@@ -47,11 +47,28 @@ pub struct KeySpaceExport {
 pub trait PinnedState: std::fmt::Debug + Send + Sync {
     /// Begins to read it. Read one state of a [`PinnedCluster`] at a time.
     fn chunks(self: Box<Self>) -> StateChunks;
+
+    /// Begins to read only what a backup lacks, as encoded [`synod_mvcc::DeltaPiece`]s. Needs cluster version 4.
+    fn delta(self: Box<Self>, request: DeltaRequest) -> StateChunks;
 }
 
 impl PinnedState for Reader {
     fn chunks(self: Box<Self>) -> StateChunks {
         chunks_of(*self)
+    }
+
+    /// Reads on a new thread, which inherits the caller's priority. If none can be started, the pieces end early.
+    fn delta(self: Box<Self>, request: DeltaRequest) -> StateChunks {
+        let (sender, pieces) = mpsc::channel(1);
+        let _ = std::thread::Builder::new().name("synod-delta".to_owned()).spawn(move || {
+            let sent = self.export_delta::<Option<Fatal>>(&request, &mut |piece| {
+                sender.blocking_send(Ok(piece.encode())).map_err(|_| None)
+            });
+            if let Err(Some(fatal)) = sent {
+                let _ = sender.blocking_send(Err(Failure::Fatal(fatal.to_string())));
+            }
+        });
+        pieces
     }
 }
 

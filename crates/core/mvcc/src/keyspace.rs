@@ -30,6 +30,7 @@ use crate::newest_cache::NewestCache;
 use crate::partitions::{BatchGarbage, RecentChanges};
 use crate::read::{Cursor, Remembered};
 use crate::ring::EventRing;
+use crate::snapshot::Journal;
 use crate::znodes::Tree;
 use crate::{
     Applied, Command, Fatal, KeySpaceFault, KeySpaceOptions, LeaseId, Reader, Revision,
@@ -59,6 +60,7 @@ pub struct KeySpace {
     uncounted: Vec<Bytes>,
     key_filter: KeyFilter,
     recent_partitions: Arc<RecentChanges>,
+    journal: Arc<Journal>,
     batch_garbage: BatchGarbage,
     options: KeySpaceOptions,
 }
@@ -140,6 +142,7 @@ impl KeySpace {
             uncounted,
             key_filter,
             recent_partitions: Arc::new(RecentChanges::after(state.applied)),
+            journal: Arc::new(Journal::after(state.applied)),
             batch_garbage,
             options,
         })
@@ -162,6 +165,7 @@ impl KeySpace {
             counts: Arc::clone(&self.counts),
             tree: self.tree.remembered(),
             partitions: Arc::clone(&self.recent_partitions),
+            journal: Arc::clone(&self.journal),
         };
         Reader::new(view, self.layout.clone(), self.state, remembered, looks)
     }

@@ -110,7 +110,7 @@ pub use limits::{
 pub use options::{KeySpaceFault, KeySpaceOptions};
 pub use partitions::{
     AbortedTransaction, Append, AppendOutcome, AppendRefusal, Compaction, DatedBatch, Marker,
-    PartitionCommand, PartitionReply, StoredBatch,
+    PartitionCommand, PartitionReply, SavedBatches, StoredBatch,
 };
 pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
@@ -120,8 +120,9 @@ pub use read::{EventAndPrevious, Keep, ReadError, ReadMeter, Reader, StateHash};
 pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{
-    CHUNK_BYTES_MAX, Dropped, Exported, HistoryError, HistoryWriter, ImportError, Importer,
-    KeySpaceStore, Removal, RevisionPolicy, SnapshotChunk, SnapshotState,
+    CHUNK_BYTES_MAX, DeltaPiece, DeltaRequest, Dropped, Exported, HistoryError, HistoryWriter,
+    ImportError, Importer, KeySpaceStore, RecordChange, Removal, RevisionPolicy, Section,
+    SnapshotChunk, SnapshotState,
 };
 pub use transactions::{
     Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Intent, IntentWrite,

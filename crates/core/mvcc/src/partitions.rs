@@ -18,6 +18,7 @@ mod layout;
 mod read;
 mod recent;
 mod reference_model;
+mod saved;
 
 pub(crate) use apply::PartitionChanges;
 pub(crate) use codec::{read_command, write_command};
@@ -32,3 +33,4 @@ pub(crate) use layout::{KINDS, is_batch};
 pub use read::StoredBatch;
 pub(crate) use recent::RecentChanges;
 pub(crate) use reference_model::PartitionModel;
+pub use saved::SavedBatches;

@@ -26,6 +26,7 @@ use crate::layout::{Layout, State};
 use crate::newest_cache::NewestCache;
 use crate::partitions::RecentChanges;
 use crate::ring::EventRing;
+use crate::snapshot::Journal;
 use crate::znodes::RememberedTree;
 use crate::{Fatal, KeyRange, KeySet, KeyValue, Range, RangeEnd, RangeReply, Refusal, Revision};
 use bytes::Bytes;
@@ -85,6 +86,7 @@ pub(crate) struct Remembered {
     pub(crate) counts: Arc<KeyCounts>,
     pub(crate) tree: RememberedTree,
     pub(crate) partitions: Arc<RecentChanges>,
+    pub(crate) journal: Arc<Journal>,
 }
 
 struct Inner {

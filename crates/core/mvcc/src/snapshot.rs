@@ -8,17 +8,21 @@
 //!   dropped at any time.
 
 mod chunk;
+mod delta;
 mod drop;
 mod export;
 mod history;
 mod import;
+mod journal;
 mod state;
 mod store;
 
 pub use chunk::{CHUNK_BYTES_MAX, SnapshotChunk};
+pub use delta::{DeltaPiece, DeltaRequest, RecordChange, Section};
 pub use drop::{Dropped, Removal};
 pub use export::Exported;
 pub use history::{HistoryError, HistoryWriter};
 pub use import::{ImportError, Importer};
+pub(crate) use journal::Journal;
 pub use state::{RevisionPolicy, SnapshotState};
 pub use store::KeySpaceStore;

@@ -137,6 +137,7 @@ impl KeySpace {
     ) -> Result<(), Fatal> {
         let Changes { mut state, mut batch, keys, revisions, .. } = changes;
         state.applied = index;
+        self.journal.note(index, &batch);
         batch.put_coalesced(self.layout.state(), state.encode());
         self.engine.write(batch)?;
         if state.compact_revision != self.state.compact_revision {

@@ -1,9 +1,10 @@
 //! The state record of a snapshot, which is its last record.
 
-use crate::layout::{Kind, State};
+use crate::layout::{Kind, Layout, PREFIX_BYTES, State};
 use crate::{Fatal, Revision, transactions};
 use bytes::Bytes;
-use synod_consensus::LogIndex;
+use synod_codec::{DecodeError, Reader, Writer};
+use synod_consensus::{GroupId, LogIndex};
 
 /// What the last record of a snapshot says about the whole state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,7 +38,7 @@ impl SnapshotState {
     /// # Errors
     /// It is no state record, or one of another version.
     pub fn of_record(key: &[u8], value: Bytes) -> Result<Self, Fatal> {
-        if key != [Kind::State as u8] {
+        if !Self::is_last(key) {
             return Err(Fatal::corrupt("a snapshot has no state record"));
         }
         State::decode(value).map(Self)
@@ -47,6 +48,30 @@ impl SnapshotState {
     #[must_use]
     pub fn record(&self) -> (Bytes, Bytes) {
         (Bytes::from_static(&[Kind::State as u8]), self.0.encode())
+    }
+
+    /// Writes the value of that record.
+    pub fn write(&self, out: &mut Writer) {
+        out.bytes(&self.0.encode());
+    }
+
+    /// Reads what [`SnapshotState::write`] has written.
+    pub fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        State::decode(input.bytes()?).map(Self).map_err(|_| DecodeError::Invalid("a state record"))
+    }
+
+    /// Whether this is the key of the last record.
+    #[must_use]
+    pub fn is_last(key: &[u8]) -> bool {
+        key == [Kind::State as u8]
+    }
+
+    /// What the records of all versions of the keys with this prefix begin with.
+    #[must_use]
+    pub fn versions_below(prefix: &[u8]) -> Vec<u8> {
+        let stem = Layout::new(GroupId::DEFAULT, 0).stem(prefix);
+        // Without the two bytes that end a key.
+        stem[PREFIX_BYTES..stem.len() - 2].to_vec()
     }
 
     /// The last entry applied to the state.

@@ -6,7 +6,7 @@ use crate::key_spaces::export::send_chunks;
 use crate::key_spaces::questions::{Question, decode_groups, encode_groups};
 use crate::limits::{
     ANSWER_TIMEOUT, EXPORT_STALL_TIMEOUT, PIN_KEEP_ALIVE_INTERVAL, PIN_TIMEOUT,
-    PINNED_CHUNK_TIMEOUT, QUESTION_BYTES_MAX, REPLICAS_MESSAGE_BYTES_MAX,
+    PINNED_CHUNK_TIMEOUT, REPLICAS_MESSAGE_BYTES_MAX,
 };
 use crate::message::{receive, send};
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use std::pin::pin;
 use synod_access::{Failure, InboundStream, PinnedState, StateChunks, Stream, Unknown, chunks_of};
 use synod_codec::{Reader, Writer};
 use synod_consensus::{GroupId, StoreId};
+use synod_mvcc::DeltaRequest;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
@@ -72,12 +73,18 @@ impl NodeHandle {
         encode_groups(&mut answer, &pinned.keys().copied().collect::<Vec<_>>());
         timeout(ANSWER_TIMEOUT, send(&mut stream, &answer.into_bytes())).await??;
         loop {
-            let request = receive(&mut stream, QUESTION_BYTES_MAX);
+            let request = receive(&mut stream, REPLICAS_MESSAGE_BYTES_MAX);
             let request = timeout(EXPORT_STALL_TIMEOUT, request).await??;
             if !request.is_empty() {
-                let group = GroupId(Reader::new(request).u64().map_err(io::Error::other)?);
+                let mut fields = Reader::new(request);
+                let group = GroupId(fields.u64().map_err(io::Error::other)?);
                 let state = pinned.remove(&group).ok_or(io::ErrorKind::NotFound)?;
-                send_chunks(chunks_of(state), &mut stream).await?;
+                let chunks = match fields.remaining() {
+                    0 => chunks_of(state),
+                    _ => Box::new(state)
+                        .delta(DeltaRequest::decode(fields.rest()).map_err(io::Error::other)?),
+                };
+                send_chunks(chunks, &mut stream).await?;
             }
         }
     }
@@ -87,13 +94,24 @@ impl NodeHandle {
 struct RemoteState {
     group: GroupId,
     /// The connection ends with the last of these.
-    host: Sender<(GroupId, ChunkSender)>,
+    host: Sender<(Bytes, ChunkSender)>,
 }
 
 impl PinnedState for RemoteState {
     fn chunks(self: Box<Self>) -> StateChunks {
+        self.fetch(&[])
+    }
+
+    fn delta(self: Box<Self>, request: DeltaRequest) -> StateChunks {
+        self.fetch(&request.encode())
+    }
+}
+
+impl RemoteState {
+    fn fetch(&self, saved: &[u8]) -> StateChunks {
+        let request = [&self.group.0.to_le_bytes(), saved].concat().into();
         let (sender, chunks) = mpsc::channel(1);
-        if self.host.try_send((self.group, sender.clone())).is_err() {
+        if self.host.try_send((request, sender.clone())).is_err() {
             sender.try_send(LOST).expect("the channel is new");
         }
         chunks
@@ -113,9 +131,9 @@ impl Connection {
         Self { stream, keep_alive }
     }
 
-    async fn run(mut self, mut fetches: Receiver<(GroupId, ChunkSender)>) {
-        while let Ok(Some((group, to))) = self.keeping_alive(fetches.recv()).await {
-            if self.fetch(group, &to).await.is_err() {
+    async fn run(mut self, mut fetches: Receiver<(Bytes, ChunkSender)>) {
+        while let Ok(Some((request, to))) = self.keeping_alive(fetches.recv()).await {
+            if self.fetch(request, &to).await.is_err() {
                 // Further states fail at once.
                 drop((self, fetches));
                 return drop(to.send(LOST).await);
@@ -123,8 +141,8 @@ impl Connection {
         }
     }
 
-    async fn fetch(&mut self, group: GroupId, to: &ChunkSender) -> io::Result<()> {
-        self.send(Bytes::copy_from_slice(&group.0.to_le_bytes())).await?;
+    async fn fetch(&mut self, request: Bytes, to: &ChunkSender) -> io::Result<()> {
+        self.send(request).await?;
         loop {
             let chunk = receive(&mut self.stream, REPLICAS_MESSAGE_BYTES_MAX);
             let chunk = timeout(PINNED_CHUNK_TIMEOUT, chunk).await??;

@@ -1,0 +1,88 @@
+//! The messages of a delta between nodes. `docs/format/peer.md` has the bytes.
+
+use super::{DeltaPiece, DeltaRequest, RecordChange, Section};
+use crate::codec::read_all;
+use crate::partitions::SavedBatches;
+use crate::{Revision, SnapshotState};
+use bytes::Bytes;
+use synod_codec::{DecodeError, Reader, Writer, checksum};
+use synod_consensus::LogIndex;
+
+const CHANGES: u8 = 4;
+const END: u8 = 5;
+
+impl DeltaRequest {
+    /// Its bytes.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        out.signed(self.revision.map_or(0, |it| it.0)).varint(self.applied.map_or(0, |it| it.0));
+        self.batches.write(&mut out);
+        out.into_bytes()
+    }
+
+    /// Decodes what [`DeltaRequest::encode`] returns.
+    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        let mut input = Reader::new(bytes);
+        Ok(Self {
+            revision: Some(Revision(input.signed()?)).filter(|it| it.0 > 0),
+            applied: Some(LogIndex(input.varint()?)).filter(|it| it.0 > 0),
+            batches: SavedBatches::read(&mut input)?,
+        })
+    }
+}
+
+impl DeltaPiece {
+    /// Its bytes, with a checksum.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        match self {
+            Self::Begin { section, is_whole } => _ = out.u8(*section as u8).bool(*is_whole),
+            Self::Changes(changes) => {
+                out.u8(CHANGES).varint(changes.len() as u64);
+                changes
+                    .iter()
+                    .for_each(|(key, value)| Self::write_change(&mut out, key, value.as_deref()));
+            }
+            Self::End(state) => state.write(out.u8(END)),
+        }
+        let sum = checksum(out.as_slice());
+        out.u32(sum);
+        out.into_bytes()
+    }
+
+    /// Decodes what [`DeltaPiece::encode`] returns.
+    pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
+        let (body, sum) = bytes.split_last_chunk().ok_or(DecodeError::Truncated)?;
+        if u32::from_le_bytes(*sum) != checksum(body) {
+            return Err(DecodeError::Invalid("the checksum does not match"));
+        }
+        let mut input = Reader::new(bytes.slice(..body.len()));
+        match input.u8()? {
+            CHANGES => read_all(&mut input, "changes", Self::read_change).map(Self::Changes),
+            END => SnapshotState::read(&mut input).map(Self::End),
+            tag => {
+                let section = [Section::History, Section::Records, Section::Batches]
+                    .into_iter()
+                    .find(|it| *it as u8 == tag);
+                let section =
+                    section.ok_or(DecodeError::UnknownTag("piece of a delta", tag.into()))?;
+                Ok(Self::Begin { section, is_whole: input.bool()? })
+            }
+        }
+    }
+
+    /// Writes one change. Backups store it in the same form.
+    pub fn write_change(out: &mut Writer, key: &[u8], value: Option<&[u8]>) {
+        out.bytes(key).bool(value.is_some());
+        if let Some(value) = value {
+            out.bytes(value);
+        }
+    }
+
+    /// Reads what [`DeltaPiece::write_change`] has written.
+    pub fn read_change(input: &mut Reader) -> Result<RecordChange, DecodeError> {
+        Ok((input.bytes()?, input.bool()?.then(|| input.bytes()).transpose()?))
+    }
+}
