@@ -21,6 +21,7 @@
 //! `tests/suite/` applies entries to a real key space: repeated, delayed, and in every order.
 
 mod backup;
+mod backup_delta;
 mod buckets;
 mod check;
 mod checksum;

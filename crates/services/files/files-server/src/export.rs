@@ -4,7 +4,7 @@ use crate::cluster::confirm;
 use crate::error::STARTING;
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use crate::shared::blocking;
-use crate::{Download, Error, Files, Hold, OpenObject};
+use crate::{Download, Error, Files, Hold, MasterKeys, OpenObject};
 use bytes::Bytes;
 use synod_access::Access;
 use synod_files_rules::{Action, Name, Object, Saved, State};
@@ -43,6 +43,25 @@ impl Files {
         Ok(Some(Export { files, access, hold, state, listed: Bytes::new() }))
     }
 
+    /// Begins to read the stored bytes of an object of `state`, behind `skipped` ones if it has pieces. No policy keeps them from a
+    /// backup. Without a [`Hold`], an object that was deleted long ago is refused as absent. For administrators.
+    pub async fn read_stored(
+        &self,
+        access: &Access,
+        state: &State,
+        (name, object): (Name, Object),
+        skipped: u64,
+    ) -> Result<Download, Error> {
+        let rights = (access, vec![Action::ROOT.anywhere()]);
+        OpenObject::new(self, rights, name, object, state)?.read_stored(skipped).await
+    }
+
+    /// This node's master keys, for an encrypted backup.
+    #[must_use]
+    pub fn master_keys(&self) -> &MasterKeys {
+        &self.shared.options.master_keys
+    }
+
     /// Needs no place for chunks, so a cluster that cannot store files can still be backed up.
     async fn has_saved_records(&self) -> Result<bool, Error> {
         let cluster = &self.shared.cluster;
@@ -78,10 +97,9 @@ impl Export {
         Ok(page)
     }
 
-    /// Begins to read the stored bytes of an object that was listed. No policy keeps them from a backup.
+    /// Begins to read the stored bytes of an object that was listed.
     pub async fn read(&self, name: Name, object: Object) -> Result<Download, Error> {
-        let rights = (&self.access, vec![Action::ROOT.anywhere()]);
-        OpenObject::new(&self.files, rights, name, object, &self.state)?.read_stored().await
+        self.files.read_stored(&self.access, &self.state, (name, object), 0).await
     }
 
     /// See [`Hold::has_lasted`].

@@ -172,10 +172,13 @@ impl OpenObject {
             .await
     }
 
-    /// Begins to read all bytes as they are stored, which needs no key.
-    pub(crate) async fn read_stored(self) -> Result<Download, Error> {
+    /// Begins to read the bytes as they are stored, which needs no key. Only an object in pieces can have `skipped` ones.
+    pub(crate) async fn read_stored(self, mut skipped: u64) -> Result<Download, Error> {
         let whole = |(id, has): (PieceId, Range<u64>)| {
-            (id, 0..self.object.stored_size_of(has.end - has.start))
+            let size = self.object.stored_size_of(has.end - has.start);
+            let start = skipped.min(size);
+            skipped -= start;
+            (id, start..size)
         };
         let pieces =
             self.object.pieces().map(whole).filter(|(_, bytes)| !bytes.is_empty()).collect();

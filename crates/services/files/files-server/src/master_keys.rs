@@ -37,6 +37,12 @@ impl MasterKeys {
         if keys.is_empty() { Err(format!("it has no key; {ADVICE}")) } else { Ok(Self(keys)) }
     }
 
+    /// The text that [`MasterKeys::parse`] takes; empty without keys.
+    #[must_use]
+    pub fn reveal(&self) -> String {
+        self.0.iter().map(|key| key.0.map(|byte| format!("{byte:02x}")).concat() + "\n").collect()
+    }
+
     /// Whether one of them has this [id](Key::id).
     #[must_use]
     pub fn has(&self, id: u64) -> bool {
