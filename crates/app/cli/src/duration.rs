@@ -36,6 +36,16 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(seconds).ok().filter(|_| !text.is_empty()).ok_or_else(wrong)
 }
 
+/// Like [`parse_duration`], but it may begin with days, as in `30d` or `1d12h`.
+pub fn parse_days(text: &str) -> Result<Duration, String> {
+    let Some((days, rest)) = text.split_once('d') else { return parse_duration(text) };
+    let hours = days
+        .parse::<f64>()
+        .ok()
+        .and_then(|days| parse_duration(&format!("{}h{rest}", days * 24.0)).ok());
+    hours.map_or_else(|| parse_duration(text), Ok)
+}
+
 /// Parses a positive number of seconds, without a unit.
 pub fn seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| format!("`{text}` is not a number of seconds"))?;

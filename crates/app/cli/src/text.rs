@@ -64,6 +64,22 @@ pub fn time(milliseconds: u64) -> String {
     format!("{:.3}", time.unwrap_or(Timestamp::MAX))
 }
 
+/// Parses a time with its zone, or a duration before now. Returns milliseconds since 1970.
+pub fn parse_time_ms(text: &str) -> Result<u64, String> {
+    let time_ms = match text.parse::<Timestamp>() {
+        Ok(time) => u64::try_from(time.as_millisecond()).ok(),
+        // A bare number may be meant as seconds since 1970.
+        Err(_) if text.parse::<f64>().is_ok() => None,
+        Err(_) => crate::duration::parse_days(text).ok().and_then(|ago| {
+            synod_clock::machine_time().checked_sub(ago)?.as_millis().try_into().ok()
+        }),
+    };
+    time_ms.ok_or_else(|| {
+        "write a time with its zone, such as 2026-03-01T09:30:00Z, or how long ago, such as 15m or 48h"
+            .into()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 /// Whether connections are encrypted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -87,6 +88,21 @@ impl fmt::Display for HostPort {
             write!(f, "{scheme}://{}:{}", self.host, self.port)
         }
     }
+}
+
+/// Refuses a URL where a path of this machine is needed.
+pub fn local_path(path: PathBuf) -> Result<PathBuf, &'static str> {
+    let is_scheme = |text: &str| {
+        text.starts_with(|it: char| it.is_ascii_alphabetic())
+            && text.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it))
+    };
+    if path.to_string_lossy().split_once("://").is_some_and(|(start, _)| is_scheme(start)) {
+        return Err(
+            "this is a URL, but only a path on this machine works here: use a local or mounted \
+                    one. For a path that really has this name, put ./ before it",
+        );
+    }
+    Ok(path)
 }
 
 #[cfg(test)]

@@ -2,19 +2,24 @@
 
 mod create;
 mod export;
+mod location;
 mod master_secret;
 mod restore;
+mod schedule;
 mod upload;
 
 use clap::Subcommand;
 use create::Create;
+use location::{Location, StoreFlags};
 use restore::Restore;
 use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
+use synod_backup::repository::{RecoveryKey, Store};
 use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
 use synod_catalog::Service;
 use synod_cli::Global;
+use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 
@@ -29,29 +34,46 @@ Example:
 /// Notes for the help of `synod backup verify`.
 const VERIFY_HELP: &str = "\
 Exit code 1 if anything is damaged or missing, also a key space or an object that a backup lacks.
-Without Synod, `sha256sum --check NAME.backup`, run in the directory, checks the data, too; use
+In a directory, `sha256sum --check NAME.backup` checks the data without Synod; use
 NAME.manifest where there is one. That leaves out the bytes of objects in file-data/, whose names
 begin with their SHA-256.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
 pub enum Backup {
-    /// Back up everything that the cluster stores
+    /// Have the cluster back itself up to an S3-compatible store, every 30 s
+    #[command(after_help = schedule::HELP)]
+    Schedule(Box<schedule::Schedule>),
+    /// Show the scheduled backups; exit code 1 unless a recent one exists and nothing fails
+    Status,
+    /// Make the next scheduled backup now, and wait for it
+    Run,
+    /// End the scheduled backups; the store keeps those that it has
+    Unschedule,
+    /// Print a new recovery key, for `schedule --recovery-key-file`; needs no cluster
+    NewKey,
+    /// Back up everything that the cluster stores to a directory, once
     #[command(after_help = create::HELP)]
     Create(Create),
-    /// List the backups in a directory with revision, size, origin and key spaces, the oldest first
+    /// List the backups, the oldest first; those in a directory with revision, size, origin and key spaces
     List {
-        /// The directory of `synod backup create`
-        directory: PathBuf,
+        /// The directory of `synod backup create`, or s3://BUCKET/PREFIX
+        #[arg(value_parser = Location::parser())]
+        location: Location,
+        #[command(flatten)]
+        store: StoreFlags,
     },
-    /// Read every byte of the backups in a directory, and name the files that are damaged
+    /// Read every byte of the backups, and name the files that are damaged
     #[command(after_help = VERIFY_HELP)]
     Verify {
-        /// The directory of `synod backup create`
-        directory: PathBuf,
+        /// The directory of `synod backup create`, or s3://BUCKET/PREFIX
+        #[arg(value_parser = Location::parser())]
+        location: Location,
         /// Only this backup [default: all]
         #[arg(long, value_name = "NAME")]
         backup: Option<String>,
+        #[command(flatten)]
+        store: StoreFlags,
     },
     /// Remove old backups from a directory, and the data that no other backup has
     #[command(after_help = REMOVE_HELP)]
@@ -62,7 +84,7 @@ pub enum Backup {
         #[arg(long, value_name = "COUNT")]
         keep: NonZero<usize>,
     },
-    /// Create the data directory of a new cluster from a backup, or a key space or files in a running cluster
+    /// Create the data directory of a new cluster from a backup, or restore a part into a running cluster
     #[command(after_help = restore::HELP)]
     Restore(Box<Restore>),
 }
@@ -75,8 +97,21 @@ impl Backup {
     ) -> Result<Report, Problem> {
         match self {
             Self::Create(create) => create.run(global, services).await,
-            Self::List { directory } => list(&BackupDirectory::at(directory)),
-            Self::Verify { directory, backup } => verify(&BackupDirectory::at(directory), backup),
+            Self::Schedule(schedule) => schedule.run(global).await,
+            Self::Status => schedule::status(&Cluster::new(global)?).await,
+            Self::Run => schedule::run_now(&Cluster::new(global)?).await,
+            Self::Unschedule => schedule::unschedule(&Cluster::new(global)?).await,
+            Self::NewKey => Ok(schedule::new_key()),
+            Self::List { location: Location::Local(path), .. } => list(&BackupDirectory::at(path)),
+            Self::List { location: Location::Store(bucket), store } => {
+                list_points(&store.open(&bucket)?)
+            }
+            Self::Verify { location: Location::Local(path), backup, .. } => {
+                verify(&BackupDirectory::at(path), backup)
+            }
+            Self::Verify { location: Location::Store(bucket), backup, store } => {
+                verify_points(&store.open(&bucket)?, &store.needed_key()?, backup)
+            }
             Self::Remove { directory, keep } => remove(&BackupDirectory::at(directory), keep),
             Self::Restore(restore) => restore.run(global, services).await,
         }
@@ -239,17 +274,53 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
         directory.newest_cluster().map_err(refused)?;
     }
     let mut verifier = Verifier::default();
-    let mut rows = Vec::new();
-    let mut objects: Vec<Value> = Vec::new();
-    let mut negative = false;
-    for name in names {
-        let problems: Vec<String> = match directory.open(&name) {
-            Ok(backup) => {
-                let damage = verifier.verify(&backup);
-                damage.iter().map(ToString::to_string).chain(lacks(backup.manifest())).collect()
-            }
-            Err(error) => vec![error.to_string()],
-        };
+    let mut problems_of = |name: &str| match directory.open(name) {
+        Ok(backup) => {
+            let damage = verifier.verify(&backup);
+            damage.iter().map(ToString::to_string).chain(lacks(backup.manifest())).collect()
+        }
+        Err(error) => vec![error.to_string()],
+    };
+    Ok(verified(names.into_iter().map(|name| (name.clone(), problems_of(&name)))))
+}
+
+fn list_points(store: &Store) -> Result<Report, Problem> {
+    let points = store.points().map_err(refused)?;
+    let rows: Vec<_> =
+        points.iter().map(|it| vec![it.to_string(), format!("{:x}", it.cluster)]).collect();
+    let json = rows
+        .iter()
+        .zip(&points)
+        .map(|(row, it)| json!({ "backup": row[0], "cluster": row[1], "time_ms": it.time_ms }))
+        .collect();
+    Ok(Report {
+        plain: lines(&rows),
+        columns: vec!["backup", "cluster"],
+        json,
+        rows,
+        ..Report::default()
+    })
+}
+
+fn verify_points(
+    store: &Store,
+    key: &RecoveryKey,
+    only: Option<String>,
+) -> Result<Report, Problem> {
+    let mut points = store.points().map_err(refused)?;
+    let oldest = points.first().map(ToString::to_string);
+    points.retain(|it| only.as_ref().is_none_or(|name| it.to_string() == *name));
+    if points.is_empty() {
+        return Err(refused(BackupError::NoPoint { path: store.location().into(), oldest }));
+    }
+    let results = store.verify(key, &points).map_err(refused)?;
+    Ok(verified(results.into_iter().map(|(name, problems)| (name.to_string(), problems))))
+}
+
+/// The report of backups, each with its problems.
+fn verified(results: impl Iterator<Item = (String, Vec<String>)>) -> Report {
+    let (mut rows, mut objects, mut negative) = (Vec::new(), Vec::<Value>::new(), false);
+    for (name, problems) in results {
         negative |= !problems.is_empty();
         if problems.is_empty() {
             rows.push(vec![name.clone(), "good".to_owned()]);
@@ -257,14 +328,14 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
         rows.extend(problems.iter().map(|problem| vec![name.clone(), problem.clone()]));
         objects.push(json!({ "backup": name, "problems": problems }));
     }
-    Ok(Report {
+    Report {
         plain: lines(&rows),
         columns: vec!["backup", "result"],
         json: objects.into(),
         rows,
         negative,
         ..Report::default()
-    })
+    }
 }
 
 fn remove(directory: &BackupDirectory, keep: NonZero<usize>) -> Result<Report, Problem> {

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{AccessControl, Backend, Context};
 use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, RunningServices};
+use synod_backup_server::ScheduledBackups;
 use synod_cli::signals::StopRequests;
 use synod_consensus::GroupId;
 use synod_files_server::Files;
@@ -124,7 +125,9 @@ pub(crate) async fn serve_clients(
         streams: plan.streams,
         kafka_addresses,
     };
-    let services = plan.services.iter().map(|it| (it.start)(&parts, &mut frontend)).collect();
+    let mut services: Vec<_> =
+        plan.services.iter().map(|it| (it.start)(&parts, &mut frontend)).collect();
+    services.push(Arc::new(ScheduledBackups::new(&frontend.access_control, parts.files.clone())));
     for task in RunningServices::install(&mut frontend, services) {
         tasks.spawn(task);
     }

@@ -3,7 +3,7 @@
 
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{Arg, Command};
-use std::path::PathBuf;
+use synod_cli::url::local_path;
 
 /// Adds the check to every argument of the type `PathBuf`, also in all subcommands.
 pub(crate) fn refuse_urls(command: Command) -> Command {
@@ -14,21 +14,7 @@ fn checked(argument: Arg) -> Arg {
     if argument.get_value_parser().type_id() != ValueParser::path_buf().type_id() {
         return argument;
     }
-    argument.value_parser(PathBufValueParser::new().try_map(local))
-}
-
-fn local(path: PathBuf) -> Result<PathBuf, &'static str> {
-    let is_scheme = |text: &str| {
-        text.starts_with(|it: char| it.is_ascii_alphabetic())
-            && text.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it))
-    };
-    if path.to_string_lossy().split_once("://").is_some_and(|(start, _)| is_scheme(start)) {
-        return Err(
-            "this is a URL, but only a path on this machine works here: use a local or mounted \
-                    one. For a path that really has this name, put ./ before it",
-        );
-    }
-    Ok(path)
+    argument.value_parser(PathBufValueParser::new().try_map(local_path))
 }
 
 #[cfg(test)]
@@ -51,7 +37,9 @@ mod tests {
             "doctor --bundle PATH",
             "start --data-dir PATH",
         ] {
-            for url in ["s3://offsite/synod", "file:///mnt/backups"] {
+            let reads_stores =
+                ["backup list PATH", "backup verify PATH", "backup restore PATH"].contains(&line);
+            for url in &["s3://offsite/synod", "file:///mnt/backups"][usize::from(reads_stores)..] {
                 let error = parse(&line.replace("PATH", url)).unwrap_err();
                 assert!(error.contains("this is a URL"), "{line}: {error}");
             }

@@ -15,7 +15,7 @@ use synod_kafka_wire::records::Codec;
 
 /// How to reach the brokers.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct BrokerFlags {
+pub struct BrokerFlags {
     /// Addresses for Kafka's clients, of Synod or Kafka [default: ask --endpoints for them]
     #[arg(long, env = "SYNOD_BOOTSTRAP_SERVER", value_delimiter = ',', value_name = "HOST:PORT")]
     bootstrap_server: Vec<String>,
@@ -74,11 +74,8 @@ pub fn codec() -> impl TypedValueParser<Value = Codec> {
 }
 
 impl BrokerFlags {
-    pub(crate) async fn client(
-        &self,
-        cluster: &Cluster,
-        global: &Global,
-    ) -> Result<Client, Problem> {
+    /// A client of the brokers, which is not connected yet.
+    pub async fn client(&self, cluster: &Cluster, global: &Global) -> Result<Client, Problem> {
         let tls = global.tls.load()?;
         let mut user = cluster.user();
         let bootstrap = if self.bootstrap_server.is_empty() {

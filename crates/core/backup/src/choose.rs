@@ -14,6 +14,15 @@ impl BackupDirectory {
             Some(backup) => Some(backup),
             None => self.newest(|manifest| Some(manifest.first()))?,
         };
+        if chosen.is_none()
+            && self.until.is_some()
+            && let Some(oldest) = self.list()?.into_iter().next()
+        {
+            return Err(BackupError::NoPoint {
+                path: self.path().to_owned(),
+                oldest: Some(oldest),
+            });
+        }
         chosen.ok_or_else(|| BackupError::NotFound { path: self.manifest_path("*") })
     }
 
@@ -50,7 +59,8 @@ impl BackupDirectory {
                     continue;
                 }
             };
-            let Some(part) = wanted(&backup.manifest) else { continue };
+            let is_early = self.until.as_ref().is_none_or(|until| backup.manifest.time <= *until);
+            let Some(part) = wanted(&backup.manifest).filter(|_| is_early) else { continue };
             if let Some(older) = &newest
                 && let Some(before) = wanted(&older.manifest)
                 && !continues((&backup.manifest, part), (&older.manifest, before))

@@ -3,10 +3,12 @@
 use crate::chunk::sha256;
 use crate::files::{io_error, read};
 use crate::manifest_text::{Labels, ManifestError};
+use crate::repository::OpenPoint;
 use crate::{BackupError, Manifest};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// How the name of the file ends that makes a backup count.
 const MANIFEST_SUFFIX: &str = ".backup";
@@ -21,6 +23,8 @@ pub(crate) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 #[derive(Clone, Debug)]
 pub struct BackupDirectory {
     path: PathBuf,
+    /// Backups that began after this time are not chosen.
+    pub(crate) until: Option<String>,
 }
 
 /// A complete backup, if nothing has damaged it since.
@@ -29,13 +33,21 @@ pub struct Backup {
     pub(crate) directory: PathBuf,
     pub(crate) name: String,
     pub(crate) manifest: Manifest,
+    /// Set if it is in a store. The manifest then names no chunks.
+    pub(crate) point: Option<Arc<OpenPoint>>,
 }
 
 impl BackupDirectory {
     /// The directory at this path, which need not exist yet.
     #[must_use]
     pub fn at(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into() }
+        Self { path: path.into(), until: None }
+    }
+
+    /// The same directory, whose newest backup is the last one that began by this time, in milliseconds since 1970.
+    #[must_use]
+    pub fn until(self, time_ms: Option<u64>) -> Self {
+        Self { until: time_ms.map(|it| crate::time::utc(it / 1000)), ..self }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -76,7 +88,7 @@ impl BackupDirectory {
                 return Err(damaged("it belongs to another backup"));
             }
         }
-        Ok(Backup { directory: self.path.clone(), name, manifest })
+        Ok(Backup { directory: self.path.clone(), name, manifest, point: None })
     }
 
     pub(crate) fn whole_manifest_path(&self, name: &str) -> PathBuf {

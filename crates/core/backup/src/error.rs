@@ -4,6 +4,7 @@ use crate::directory::MANIFEST_BYTES_MAX;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use synod_codec::DecodeError;
 
 /// Why a backup cannot be written or read.
 #[derive(Debug)]
@@ -65,6 +66,48 @@ pub enum BackupError {
     },
     /// The records to be written are not in ascending order.
     OutOfOrder,
+    /// A store refuses a request, or does not respond.
+    Store {
+        /// The operation, such as "read".
+        operation: &'static str,
+        /// The object or folder.
+        path: PathBuf,
+        /// The reason.
+        cause: String,
+    },
+    /// A point is encrypted with another recovery key.
+    OtherKey {
+        /// The point.
+        path: PathBuf,
+        /// The id of its key.
+        needed: u64,
+        /// The id of the key that was tried.
+        given: u64,
+    },
+    /// A store has no point of this name or time.
+    NoPoint {
+        /// The location.
+        path: PathBuf,
+        /// The oldest one that it has.
+        oldest: Option<String>,
+    },
+    /// The newest point of a cluster is from a writer that began after this one.
+    LaterWriter {
+        /// The cluster's folder.
+        path: PathBuf,
+        /// The term of that writer.
+        term: u32,
+    },
+    /// Bytes that are as they were written cannot be understood.
+    Malformed(DecodeError),
+    /// The cluster cannot supply what is to be saved, for this reason.
+    Source(String),
+}
+
+impl From<DecodeError> for BackupError {
+    fn from(error: DecodeError) -> Self {
+        Self::Malformed(error)
+    }
 }
 
 impl fmt::Display for BackupError {
@@ -111,6 +154,32 @@ impl fmt::Display for BackupError {
                 "another process writes or removes backups in {}: try again when it has ended",
                 path.display()
             ),
+            Self::Store { operation, path, cause } => {
+                write!(f, "cannot {operation} {}: {cause}", path.display())
+            }
+            Self::OtherKey { path, needed, given } => write!(
+                f,
+                "{} needs the recovery key with the id {needed:016x}, but this key has the id {given:016x}",
+                path.display()
+            ),
+            Self::NoPoint { path, oldest: None } => {
+                write!(f, "{} has no backups: check the bucket and the prefix", path.display())
+            }
+            Self::NoPoint { path, oldest: Some(oldest) } => write!(
+                f,
+                "{} has no such backup. The oldest is {oldest}; `synod backup list` shows all",
+                path.display()
+            ),
+            Self::LaterWriter { path, term } => write!(
+                f,
+                "{} has backups from a later state of this cluster (term {term}). If this is a copy of its disks, schedule another location",
+                path.display()
+            ),
+            Self::Malformed(error) => write!(
+                f,
+                "the backup cannot be understood ({error}): use the release that wrote it, or a newer one"
+            ),
+            Self::Source(cause) => f.write_str(cause),
             Self::OutOfOrder => write!(f, "the records did not arrive in order; repeat the backup"),
         }
     }

@@ -4,12 +4,15 @@
 //! the chunks in which an earlier one has stored them.
 
 mod earlier;
+mod pack;
 mod read;
 mod record;
 mod write;
 
+pub(crate) use pack::{Packer, Sink};
 pub use read::{FileBytes, FilesDamage};
 pub use record::FileRecord;
+pub(crate) use record::{Content, Extent};
 pub use write::{FilesWriter, ObjectWriter};
 
 /// Identifies the bytes of an object within its cluster.
@@ -17,7 +20,7 @@ pub type BlobId = [u8; 16];
 
 /// Objects below this size share chunks of about this size, in bytes: each chunk costs a file and a sync. A shared chunk stays
 /// while any of its objects is needed, so it is small.
-const SHARED_CHUNK_BYTES: u64 = 1 << 20;
+pub(crate) const SHARED_CHUNK_BYTES: u64 = 1 << 20;
 
 /// The size of the chunks of a larger object, in bytes. It limits the memory of a backup and of a restore.
 const OWN_CHUNK_BYTES: usize = 8 << 20;

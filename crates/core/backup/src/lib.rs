@@ -6,6 +6,7 @@
 //! - [`Backup::records`] reads a part, and a [`Verifier`] checks every byte of a backup.
 //! - [`BackupWriter::files`] adds the buckets and objects of a cluster, and [`Backup::file_records`] reads them.
 //! - [`BackupDirectory::remove_old`] removes backups that are no longer needed.
+//! - [`repository`] keeps encrypted, incremental backups in an S3 store instead. They are read as a [`Backup`], too.
 //!
 //! The records are cut into chunks where their keys say so. So a change leaves most chunks as they
 //! are, and a chunk that an earlier backup has is not stored again.
@@ -19,7 +20,7 @@
 //! - Memory is bounded by the size of a chunk, however large the parts are. For files it grows with the number of objects.
 //!
 //! # Boundaries
-//! It stores records, and neither talks to a cluster nor knows what a record means.
+//! It stores records, and does not talk to a cluster. Of their meaning, it knows only the offsets of batches.
 //!
 //! # Tests
 //! `tests/` damages, shortens and removes files. A golden sample shows that old backups stay readable.
@@ -37,6 +38,7 @@ mod manifest_text;
 mod name;
 mod read;
 mod remove;
+pub mod repository;
 mod time;
 mod write;
 

@@ -7,7 +7,7 @@ use std::fmt;
 pub(crate) const CLUSTER_GROUP: u64 = 1;
 
 /// The manifest of a backup.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Manifest {
     /// When the backup was begun, such as `2026-12-21T00:07:33Z`.
     pub time: String,
@@ -78,6 +78,15 @@ pub struct FilesPart {
 }
 
 impl FilesPart {
+    /// Notes that a record needs cluster version 4, and the master key that its bytes need.
+    pub fn note_version_4(&mut self, master_key: Option<u64>) {
+        self.needs_version_4 = true;
+        if let Some((id, Err(at))) = master_key.map(|id| (id, self.master_keys.binary_search(&id)))
+        {
+            self.master_keys.insert(at, id);
+        }
+    }
+
     pub(crate) fn records(&self) -> u64 {
         [self.objects, self.lost, self.definitions]
             .into_iter()

@@ -5,8 +5,8 @@ use crate::files::read;
 use crate::{Backup, BackupError, Part, Record};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::{Path, PathBuf};
-use std::vec;
+use std::path::Path;
+use std::sync::Arc;
 
 /// Checks backups, and reads a chunk that several of them have only once.
 #[derive(Debug, Default)]
@@ -65,8 +65,28 @@ impl Backup {
     /// The records of a part, in order. Each chunk is checked before its records are returned.
     #[must_use]
     pub fn records(&self, part: &Part) -> Records {
-        let (directory, chunks) = (self.directory.clone(), part.chunks.clone().into_iter());
-        Records { directory, chunks, chunk: vec::IntoIter::default() }
+        self.some_records(part, |_| true)
+    }
+
+    /// The records of a part whose keys are wanted. The batches of a partition are wanted all, or none.
+    pub fn some_records(
+        &self,
+        part: &Part,
+        is_wanted: impl Fn(&[u8]) -> bool + Send + Sync + 'static,
+    ) -> Records {
+        let (directory, group, is_wanted) =
+            (self.directory.clone(), part.source.group, Arc::new(is_wanted));
+        let in_directory = part.chunks.clone().into_iter().flat_map(move |name| {
+            or_error(read_records(&directory, &name).map(|it| it.into_iter().map(Ok)))
+        });
+        let in_store = self.point.clone().zip(Some(Arc::clone(&is_wanted))).into_iter();
+        let in_store =
+            in_store.flat_map(move |(point, is_wanted)| or_error(point.records(group, is_wanted)));
+        Records(Box::new(
+            in_directory
+                .chain(in_store)
+                .filter(move |it| it.as_ref().map_or(true, |(key, _)| is_wanted(key))),
+        ))
     }
 
     /// The records of a part's users and roles; empty if there were none.
@@ -74,36 +94,35 @@ impl Backup {
     /// # Errors
     /// They are damaged.
     pub fn accounts(&self, part: &Part) -> Result<Vec<Record>, BackupError> {
+        if let Some(point) = &self.point {
+            return point.accounts(part.source.group);
+        }
         let name = part.accounts.as_ref();
         name.map_or(Ok(Vec::new()), |name| read_records(&self.directory, name))
     }
 }
 
+/// Selects records by their keys.
+pub(crate) type Wanted = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
+
 /// The records of a part. Ends after an error.
-#[derive(Debug)]
-pub struct Records {
-    directory: PathBuf,
-    chunks: vec::IntoIter<ChunkName>,
-    chunk: vec::IntoIter<Record>,
-}
+pub struct Records(Box<dyn Iterator<Item = Result<Record, BackupError>> + Send>);
 
 impl Iterator for Records {
     type Item = Result<Record, BackupError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some(record) = self.chunk.next() {
-                return Some(Ok(record));
-            }
-            match read_records(&self.directory, &self.chunks.next()?) {
-                Ok(records) => self.chunk = records.into_iter(),
-                Err(error) => {
-                    self.chunks = vec::IntoIter::default();
-                    return Some(Err(error));
-                }
-            }
-        }
+        Some(self.0.next()?.inspect_err(|_| self.0 = Box::new(std::iter::empty())))
     }
+}
+
+/// The items, or one error in their place.
+pub(crate) fn or_error<T>(
+    items: Result<impl Iterator<Item = Result<T, BackupError>>, BackupError>,
+) -> impl Iterator<Item = Result<T, BackupError>> {
+    let (items, error) =
+        items.map_or_else(|error| (None, Some(Err(error))), |items| (Some(items), None));
+    items.into_iter().flatten().chain(error)
 }
 
 pub(crate) fn read_records(directory: &Path, name: &ChunkName) -> Result<Vec<Record>, BackupError> {

@@ -313,7 +313,10 @@ impl BackupWriter {
             name = name::after(Some(&name), &manifest.time);
         }
         sync_with_parent(directory.path())?;
-        Ok((Backup { directory: directory.path().to_owned(), name, manifest }, new_bytes))
+        Ok((
+            Backup { directory: directory.path().to_owned(), name, manifest, point: None },
+            new_bytes,
+        ))
     }
 }
 

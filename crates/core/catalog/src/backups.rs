@@ -42,6 +42,12 @@ impl BackupRecord {
         self.origin.strip_prefix("key space ")
     }
 
+    /// Whether the cluster has made it by its schedule.
+    #[must_use]
+    pub fn is_scheduled(&self) -> bool {
+        self.directory.starts_with("s3://")
+    }
+
     fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         out.u8(RECORD_VERSION).u64(self.time_milliseconds).u64(self.bytes);
@@ -100,9 +106,15 @@ impl BackupRecords {
         if self.iter().any(|old| BackupRecord { time_milliseconds, ..old.clone() } == *new) {
             return None;
         }
+        // Scheduled backups are so frequent that they would displace all others.
+        let replaced = self
+            .records
+            .iter()
+            .find(|(_, old)| new.is_scheduled() && old.directory == new.directory);
+        let key = replaced.map_or_else(|| self.next_key(), |(key, _)| key.clone());
         let change = PutIfUnchanged::default()
             .only_if_unchanged(KeyRange::prefix(PREFIX), self.revision)
-            .and_put(self.next_key(), new.encode());
+            .and_put(key, new.encode());
         Some(change.command())
     }
 

@@ -65,8 +65,8 @@ pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
 pub use node::Node;
 pub use restore::{
-    FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace, RestoredRecord,
-    RestoredService, RestoredState,
+    DetachedState, FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace,
+    RestoredRecord, RestoredService, RestoredState,
 };
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};

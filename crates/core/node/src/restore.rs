@@ -21,13 +21,14 @@ pub use error::RestoreError;
 pub use history::History;
 pub use service::RestoredService;
 pub(crate) use state::import_state;
-pub use state::{RestoredKeySpace, RestoredRecord, RestoredState};
+pub use state::{DetachedState, RestoredKeySpace, RestoredRecord, RestoredState};
 pub(crate) use unfinished::check_not_restoring;
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord, RestoredFrom};
 use crate::cluster_version::ClusterVersion;
 use crate::data::{LOST_AND_FOUND, has_chunks};
 use crate::identity::{IDENTITY_FILE, Identity, IdentityFile};
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -39,7 +40,7 @@ use synod_catalog::set_restore_pending;
 use synod_consensus::{Ballot, GroupId, LogIndex, Protocol, SnapshotMeta, StoreId};
 use synod_group_host::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY, LOG_DIRECTORY};
 use synod_group_host::{Engines, random};
-use synod_mvcc::KeySpace;
+use synod_mvcc::{Command, KeySpace, Put};
 use synod_pacer::Pacer;
 use synod_storage::{
     DirectoryLock, Disk, Generation, Log, LogIdentity, LogOptions, LsmOptions, RealDisk, Record,
@@ -71,6 +72,8 @@ pub struct FirstMember {
     pub awaits_files: bool,
     /// Whether the cluster begins without files that the old one had. It reports a pending restore then.
     pub lacks_files: bool,
+    /// Further keys of group 0, with their values.
+    pub records: Vec<(Bytes, Bytes)>,
 }
 
 /// A directory that is being filled.
@@ -142,6 +145,9 @@ impl FirstMember {
         let mut filling = Filling { store, engines, meta, applied: BTreeMap::new() };
         import(&mut filling)?;
         filling.write_accounts(Realm::Cluster, &self.accounts)?;
+        for (key, value) in self.records.iter().cloned() {
+            history::apply(&mut filling.meta, &Command::Put(Put { key, value, ..Put::default() }))?;
+        }
         if self.lacks_files {
             history::apply(&mut filling.meta, &set_restore_pending(true))?;
         }

@@ -1,18 +1,25 @@
 //! `synod backup restore`.
 
+mod choose;
 mod files;
 mod files_offline;
 mod files_online;
 mod key_space;
+mod keys;
+mod part;
+mod secrets;
 mod services;
+mod topic;
 
 use super::{lacks, lines, origin, refused, saved};
+use crate::backup::location::{Location, StoreFlags};
 use crate::backup::master_secret::read_master_secret;
 use crate::etcd_data;
-use clap::{ArgAction, Args};
+use clap::{ArgAction, ArgGroup, Args};
 use files::{Only, Verified};
+use secrets::Secrets;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
 use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
@@ -21,6 +28,7 @@ use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::process::create_private_files;
+use synod_cli::text::parse_time_ms;
 use synod_cli::url::HostPort;
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_etcd_file::{FileError, Member};
@@ -32,14 +40,17 @@ use synod_node::{
     ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
 };
 use synod_server::{check_name, has_etcd_member, read_master_keys};
+use synod_transfer_commands::brokers::BrokerFlags;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 Works offline. The new cluster has this one member, and a new id; `synod member add` adds others. It
 has the keys, versions and leases of the backup, the users with their passwords and roles, and the
 key spaces with their ports, quotas and users. Leases start with their whole time to live. Restore
-on one node only: every restore is a cluster of its own. Access keys are kept only with
---key-secret-file, and encrypted objects need --files-key-file.
+on one node only: every restore is a cluster of its own. From a directory, access keys are kept only
+with --key-secret-file, and encrypted objects need --files-key-file. A backup in a store has these keys.
+If its cluster began with `synod init`, the command also sets this machine up, and starts the node:
+  sudo -E synod backup restore s3://offsite/synod --recovery-key-file key.txt
 
 Topics keep their messages, and consumer groups their offsets.
 
@@ -67,6 +78,11 @@ can cut a commit over several key spaces in half.
   synod backup restore /mnt/backups --keyspace orders
   synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
 
+Keys, objects or a topic are restored into the running cluster, too, under their name or another:
+  synod backup restore s3://offsite/synod --at 2h --prefix config/ --as old-config/
+  synod backup restore s3://offsite/synod --at 2h --files --only photos/ann/ --as rescued/ann/
+  synod backup restore s3://offsite/synod --at 2026-12-31T09:00:00Z --topic orders --as old-orders
+
 The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after
 a crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards,
 clients can continue their watches with --bump-revision 0:
@@ -91,20 +107,47 @@ const OF_NEW_CLUSTER: [&str; 10] = [
     "key_secret_file",
 ];
 
+/// The flags that have no meaning for a prefix or a topic, besides those.
+const OF_OTHER_PARTS: [&str; 6] = [
+    "files",
+    "port",
+    "bump_revision",
+    "mark_compacted",
+    "skip_damaged_files",
+    "skip_encrypted_files",
+];
+
 /// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
 #[derive(Args, Clone, Debug)]
+#[command(group(ArgGroup::new("renamed").args(["keyspace", "only", "prefix", "topic"])))]
 pub struct Restore {
-    /// The directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
+    /// s3://BUCKET/PREFIX, the directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
     /// directory of a stopped etcd
-    source: PathBuf,
+    #[arg(value_parser = Location::parser())]
+    source: Location,
     /// The backup, as shown by `synod backup list` [default: the newest of the cluster, or with the key space]
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
+    /// Take the last backup up to this time, such as 2026-12-31T09:00:00Z, or 2h for two hours ago
+    #[arg(long, value_name = "TIME", value_parser = parse_time_ms, conflicts_with = "backup")]
+    at: Option<u64>,
+    /// Restore only the absent keys with this prefix, into the running cluster
+    #[arg(long, value_name = "PREFIX", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
+    prefix: Option<String>,
+    /// With --prefix: take the keys from this key space. They go to the one whose port --endpoints are
+    #[arg(long, value_name = "NAME", requires = "prefix", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic"])]
+    from_keyspace: Option<String>,
+    /// With --prefix: also replace the keys that exist
+    #[arg(long, requires = "prefix", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic"])]
+    overwrite: bool,
+    /// Restore only this topic, into the running cluster
+    #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
+    topic: Option<String>,
     /// Restore only this key space, into the running cluster
     #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER)]
     keyspace: Option<String>,
-    /// Name of the restored key space [default: the one that it had]
-    #[arg(long = "as", value_name = "NAME", requires = "keyspace", conflicts_with_all = OF_NEW_CLUSTER)]
+    /// Name of the restored key space, topic, prefix, or BUCKET[/PREFIX] [default: the one that it had]
+    #[arg(long = "as", value_name = "NAME", requires = "renamed", conflicts_with_all = OF_NEW_CLUSTER)]
     new_name: Option<String>,
     /// Port of the restored key space [default: the one that it had]
     #[arg(long, value_name = "PORT", requires = "keyspace", value_parser = clap::value_parser!(u16).range(1..))]
@@ -112,7 +155,7 @@ pub struct Restore {
     port: Option<u16>,
     /// Restore only the files, into the running cluster
     #[arg(long, conflicts_with_all = OF_NEW_CLUSTER)]
-    #[arg(conflicts_with_all = ["keyspace", "new_name", "port", "bump_revision", "mark_compacted"])]
+    #[arg(conflicts_with_all = ["keyspace", "port", "bump_revision", "mark_compacted"])]
     files: bool,
     /// Restore the absent objects of this bucket and prefix, also those that were deleted
     #[arg(long, value_name = "BUCKET[/PREFIX]", requires = "files", value_parser = Only::parse)]
@@ -127,7 +170,8 @@ pub struct Restore {
     /// Omit the objects that are encrypted with a master key, and exit with 4
     #[arg(long, conflicts_with_all = ["keyspace", "keys_first", "files_key_file"])]
     skip_encrypted_files: bool,
-    /// The nodes' --files-key-file, if the backup has encrypted objects
+    /// The nodes' --files-key-file, if the backup has encrypted objects. A backup in a store has the keys,
+    /// and writes them here unless the file exists [default: DATA-DIR.files-key]
     #[arg(long, value_name = "FILE")]
     files_key_file: Option<PathBuf>,
     /// Key spaces to omit from the new cluster, such as damaged ones
@@ -166,18 +210,24 @@ pub struct Restore {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", action = ArgAction::Set)]
     mark_compacted: Option<bool>,
+    #[command(flatten, next_help_heading = "Options for --topic")]
+    brokers: BrokerFlags,
+    #[command(flatten)]
+    store: StoreFlags,
 }
 
 impl Restore {
     pub(super) async fn run(
-        self,
+        mut self,
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
-        match &self.keyspace {
-            Some(name) => self.restore_key_space(name, global).await,
-            None if self.files => self.restore_files(global).await,
-            None => self.restore_cluster(services).await,
+        match (&self.keyspace, &self.prefix, &self.topic) {
+            (_, Some(prefix), _) => self.restore_keys(prefix, global).await,
+            (_, _, Some(topic)) => self.restore_topic(topic, global).await,
+            (Some(name), ..) => self.restore_key_space(name, global).await,
+            _ if self.files => self.restore_files(global).await,
+            _ => self.restore_cluster(services).await,
         }
     }
 
@@ -186,7 +236,7 @@ impl Restore {
         RevisionPolicy { skipped: self.bump_revision, compact }
     }
 
-    async fn restore_cluster(&self, services: &[&'static Service]) -> Result<Report, Problem> {
+    async fn restore_cluster(&mut self, services: &[&'static Service]) -> Result<Report, Problem> {
         check_name("name", &self.name).map_err(Problem::Usage)?;
         let flag = "initial-advertise-peer-urls";
         let parse = |url: &String| HostPort::parse(flag, url.trim());
@@ -208,14 +258,29 @@ impl Restore {
             restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
             awaits_files: false,
             lacks_files: false,
+            records: Vec::new(),
         };
         let policy = self.policy();
         create_private_files();
-        let is_of_etcd = self.source.is_file() || has_etcd_member(&self.source);
-        let Restored { name, cluster: restored, exit_code } = if is_of_etcd {
-            self.restore_etcd(member.clone(), policy)?
-        } else {
-            self.restore_backup(member.clone(), policy, services).await?
+        let Restored { name, cluster: restored, exit_code } = match &self.source {
+            Location::Local(path) if path.is_file() || has_etcd_member(path) => {
+                self.restore_etcd(path, member.clone(), policy)?
+            }
+            _ => {
+                let backup = self.choose(BackupDirectory::newest_cluster)?;
+                let secrets = Secrets::of(&backup)?;
+                if let Some(keys) = secrets
+                    .files_keys()
+                    .filter(|_| !self.files_key_file.as_ref().is_some_and(|it| it.exists()))
+                {
+                    secrets::write_files_keys(
+                        self.files_key_file
+                            .get_or_insert(member.data_directory.with_added_extension("files-key")),
+                        keys,
+                    )?;
+                }
+                self.restore_backup((backup, &secrets), member.clone(), policy, services).await?
+            }
         };
         let urls: Vec<String> = urls.iter().map(HostPort::to_string).collect();
         eprintln!(
@@ -243,19 +308,15 @@ impl Restore {
 
     async fn restore_backup(
         &self,
+        (backup, secrets): (Backup, &Secrets),
         mut member: FirstMember,
         policy: RevisionPolicy,
         services: &[&'static Service],
     ) -> Result<Restored, Problem> {
-        let directory = BackupDirectory::at(&self.source);
-        let backup = self
-            .backup
-            .as_ref()
-            .map_or_else(|| directory.newest_cluster(), |name| directory.open(name));
-        let backup = backup.map_err(refused)?;
         let manifest = backup.manifest();
         member.accounts = accounts(&backup, manifest.first())?;
-        self.add_master_secret(&mut member.accounts)?;
+        member.records = secrets.records();
+        self.add_master_secret(&mut member.accounts, secrets)?;
         member.restored_from = RestoredFrom {
             backup: backup.fingerprint(),
             cluster: ClusterId(manifest.origin().id_for_clients()),
@@ -309,6 +370,11 @@ impl Restore {
         }
         self.describe(&backup, services);
         eprintln!("nothing in the new cluster expires until you run `synod cluster clock accept`");
+        if let Location::Store(_) = self.source {
+            eprintln!(
+                "it makes no backups until you run `synod backup schedule`; the recovery key stays the same"
+            );
+        }
         Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
     }
 
@@ -316,6 +382,7 @@ impl Restore {
     fn misses_groups(&self, backup: &Backup) -> bool {
         let manifest = backup.manifest();
         manifest.services.iter().any(|it| !it.missing.is_empty() && !self.skips(&it.name))
+            || !backup.stale_parts().is_empty()
             || manifest.missing.iter().any(|it| !self.skip_keyspaces.contains(&it.key_space))
     }
 
@@ -355,8 +422,14 @@ impl Restore {
         }
     }
 
-    fn add_master_secret(&self, accounts: &mut Accounts) -> Result<(), Problem> {
-        let Some(file) = &self.key_secret_file else { return Ok(()) };
+    fn add_master_secret(&self, accounts: &mut Accounts, secrets: &Secrets) -> Result<(), Problem> {
+        let Some(file) = &self.key_secret_file else {
+            if let Some(secret) = secrets.master_secret() {
+                // It was read together with these accounts, so it matches their keys.
+                let _ = accounts.restore_master_secret(secret);
+            }
+            return Ok(());
+        };
         if accounts.restore_master_secret(read_master_secret(file)?) {
             return Ok(());
         }
@@ -423,7 +496,7 @@ impl Restore {
             eprintln!(
                 "the cluster has no files yet. Once it runs: synod backup restore {} --files --backup {}\n\
                  To do without them: synod files abandon-restore",
-                self.source.display(),
+                self.source,
                 if manifest.files.is_some() { backup.name() } else { "NAME" }
             );
         }
@@ -431,8 +504,7 @@ impl Restore {
             eprintln!(
                 "WARNING: the backup {lack}. Once the cluster runs, `synod backup restore {} --keyspace {}` \
                  takes it from the newest backup that has it",
-                self.source.display(),
-                missing.key_space
+                self.source, missing.key_space
             );
         }
     }
@@ -440,19 +512,24 @@ impl Restore {
     /// Restores a snapshot or a data directory of an etcd.
     fn restore_etcd(
         &self,
+        source: &Path,
         mut member: FirstMember,
         policy: RevisionPolicy,
     ) -> Result<Restored, Problem> {
-        let name = self.source.display().to_string();
-        if self.backup.is_some() || self.key_secret_file.is_some() {
-            let flag = if self.backup.is_some() { "--backup" } else { "--key-secret-file" };
+        let name = source.display().to_string();
+        let flags = [
+            ("--backup", self.backup.is_some()),
+            ("--at", self.at.is_some()),
+            ("--key-secret-file", self.key_secret_file.is_some()),
+        ];
+        if let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) {
             return Err(Problem::Usage(format!(
                 "{flag} is for directories of `synod backup create`, and {name} is the data of an etcd"
             )));
         }
         let unreadable = |error: FileError| Problem::Refused(format!("{name}: {error}"));
         let Member { mut database, writes, accounts_changes } =
-            etcd_data::open(&self.source).map_err(unreadable)?;
+            etcd_data::open(source).map_err(unreadable)?;
         let accounts = database.accounts().map_err(unreadable)?;
         member.accounts = accounts_of_etcd(accounts, accounts_changes).map_err(unreadable)?;
         let history = etcd_data::history(&mut database, writes).map_err(unreadable)?;

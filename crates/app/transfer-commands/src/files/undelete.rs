@@ -3,12 +3,11 @@
 use super::location::Location;
 use super::remote::{Client, Remote};
 use clap::Args;
-use jiff::Timestamp;
 use serde_json::json;
 use synod_api::synod::files::v1 as pb;
-use synod_cli::duration::parse_duration;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
+use synod_cli::text::parse_time_ms;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
@@ -29,21 +28,6 @@ pub struct Undelete {
     /// A time with its zone, or how long ago
     #[arg(long, value_name = "TIME", value_parser = parse_time_ms)]
     at: u64,
-}
-
-fn parse_time_ms(text: &str) -> Result<u64, String> {
-    let time_ms = match text.parse::<Timestamp>() {
-        Ok(time) => u64::try_from(time.as_millisecond()).ok(),
-        // A bare number may be meant as seconds since 1970.
-        Err(_) if text.parse::<f64>().is_ok() => None,
-        Err(_) => parse_duration(text).ok().and_then(|ago| {
-            synod_clock::machine_time().checked_sub(ago)?.as_millis().try_into().ok()
-        }),
-    };
-    time_ms.ok_or_else(|| {
-        "write a time with its zone, such as 2026-03-01T09:30:00Z, or how long ago, such as 15m or 48h"
-            .into()
-    })
 }
 
 impl Undelete {

@@ -2,11 +2,13 @@
 
 use super::FileRecord;
 use super::record::Extent;
-use crate::read::{damaged, read_chunk, read_records};
+use crate::read::{damaged, or_error, read_chunk, read_records};
+use crate::repository::OpenPoint;
 use crate::{Backup, BackupError, ChunkName, Verifier};
 use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The number of shared chunks that a reader keeps, each below 2 MiB. Neighbouring objects are spread over the chunks of as
 /// many backups as have added some of them.
@@ -16,6 +18,7 @@ const CACHED_CHUNKS_MAX: usize = 64;
 #[derive(Debug)]
 pub struct FileBytes {
     directory: PathBuf,
+    point: Option<Arc<OpenPoint>>,
     /// The most recently used one first.
     cached: VecDeque<(ChunkName, Bytes)>,
 }
@@ -29,6 +32,26 @@ pub struct FilesDamage {
 }
 
 impl FilesDamage {
+    fn in_store(point: &OpenPoint, is_wanted: &dyn Fn(&[u8]) -> bool) -> Self {
+        let (mut damage, mut chunks) = (Self::default(), BTreeSet::new());
+        for record in point.file_records() {
+            match record {
+                Ok(record) => chunks.extend(
+                    record.extents().iter().filter(|_| is_wanted(&record.key)).map(|it| it.chunk),
+                ),
+                Err(error) => damage.errors.push(error),
+            }
+        }
+        match point.check(chunks) {
+            Ok(found) => {
+                damage.chunks.extend(found.iter().map(|it| it.0));
+                damage.errors.extend(found.into_iter().map(|it| it.1));
+            }
+            Err(error) => damage.errors.push(error),
+        }
+        damage
+    }
+
     /// Whether bytes of this object are damaged.
     #[must_use]
     pub fn affects(&self, record: &FileRecord) -> bool {
@@ -39,18 +62,20 @@ impl FilesDamage {
 impl Backup {
     /// The buckets and objects, in order. A damaged chunk of the index yields one error instead of its records.
     pub fn file_records(&self) -> impl Iterator<Item = Result<FileRecord, BackupError>> + '_ {
-        self.manifest.files.iter().flat_map(|files| &files.chunks).flat_map(|name| {
-            match self.file_records_in(name) {
-                Ok(records) => records.into_iter().map(Ok).collect(),
-                Err(error) => vec![Err(error)],
-            }
-        })
+        let chunks = self.manifest.files.iter().flat_map(|files| &files.chunks);
+        let in_directory = chunks
+            .flat_map(|name| or_error(self.file_records_in(name).map(|it| it.into_iter().map(Ok))));
+        in_directory.chain(self.point.iter().flat_map(|point| point.file_records()))
     }
 
     /// A reader of the bytes of its objects.
     #[must_use]
     pub fn file_bytes(&self) -> FileBytes {
-        FileBytes { directory: self.directory.clone(), cached: VecDeque::new() }
+        FileBytes {
+            directory: self.directory.clone(),
+            point: self.point.clone(),
+            cached: VecDeque::new(),
+        }
     }
 
     /// The chunks that the records in a chunk of the index refer to.
@@ -76,6 +101,9 @@ impl FileBytes {
     }
 
     fn read(&mut self, extent: &Extent) -> Result<Bytes, BackupError> {
+        if let Some(point) = &self.point {
+            return point.read_extent(extent);
+        }
         let at = self.cached.iter().position(|(name, _)| *name == extent.chunk);
         let content = match at.and_then(|at| self.cached.remove(at)) {
             Some((_, content)) => content,
@@ -97,6 +125,9 @@ impl Verifier {
         backup: &Backup,
         is_wanted: impl Fn(&[u8]) -> bool,
     ) -> FilesDamage {
+        if let Some(point) = &backup.point {
+            return FilesDamage::in_store(point, &is_wanted);
+        }
         let (mut damage, mut records) = (FilesDamage::default(), 0);
         for record in backup.file_records() {
             records += 1;

@@ -18,11 +18,11 @@ pub struct FileRecord {
     pub key: Bytes,
     /// What the cluster has said of it.
     pub metadata: Bytes,
-    pub(super) content: Content,
+    pub(crate) content: Content,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Content {
+pub(crate) enum Content {
     Bucket,
     Object(BlobId, Vec<Extent>),
     /// An object that the cluster could not read.
@@ -33,10 +33,10 @@ pub(super) enum Content {
 
 /// Bytes of an object within a chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Extent {
-    pub(super) chunk: ChunkName,
-    pub(super) offset: u32,
-    pub(super) length: u32,
+pub(crate) struct Extent {
+    pub(crate) chunk: ChunkName,
+    pub(crate) offset: u32,
+    pub(crate) length: u32,
 }
 
 impl FileRecord {
@@ -46,14 +46,14 @@ impl FileRecord {
         self.content == Content::Lost
     }
 
-    pub(super) fn extents(&self) -> &[Extent] {
+    pub(crate) fn extents(&self) -> &[Extent] {
         match &self.content {
             Content::Object(_, extents) => extents,
             Content::Bucket | Content::Lost | Content::Definition => &[],
         }
     }
 
-    pub(super) fn encode(&self) -> Bytes {
+    pub(crate) fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         out.bytes(&self.metadata);
         match &self.content {
@@ -68,7 +68,7 @@ impl FileRecord {
         out.into_bytes()
     }
 
-    pub(super) fn decode((key, value): Record) -> Result<Self, DecodeError> {
+    pub(crate) fn decode((key, value): Record) -> Result<Self, DecodeError> {
         let mut fields = Reader::new(value);
         let metadata = fields.bytes()?;
         let content = match fields.u8()? {

@@ -12,7 +12,7 @@ use synod_access::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 14] = [
+pub(super) const ONLY_SHOWING: [&str; 15] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
@@ -21,6 +21,7 @@ pub(super) const ONLY_SHOWING: [&str; 14] = [
     "/etcdserverpb.Maintenance/HashKV",
     "/synod.access.v1.Access/ListKeys",
     "/synod.access.v1.Access/ListRights",
+    "/synod.backup.v1.ScheduledBackups/Show",
     "/synod.files.v1.Files/Lost",
     "/synod.files.v1.Files/Status",
     "/synod.monitoring.v1.BackupRecords/List",

@@ -5,15 +5,19 @@ use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, Res
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, WRITE_BUFFER_BYTES_DEFAULT};
 use bytes::Bytes;
 use std::error::Error;
+use std::path::Path;
 use std::sync::Arc;
 use synod_access::KeySpaceSettings;
 use synod_auth::{Accounts, Realm};
 use synod_catalog::{KeySpaceRecord, KeySpaces};
 use synod_consensus::{GroupId, LogIndex};
+use synod_group_host::Engines;
 use synod_mvcc::{
-    Fatal, ImportError, Importer, KeySpace, RevisionPolicy, SnapshotChunk, SnapshotState,
+    Command, Fatal, ImportError, Importer, KeySpace, Reader, RevisionPolicy, SnapshotChunk,
+    SnapshotState,
 };
-use synod_storage::Engine;
+use synod_pacer::Pacer;
+use synod_storage::{Engine, LsmOptions};
 
 /// A record of the key space, or why it cannot be read.
 pub type RestoredRecord<E> = Result<(Bytes, Bytes), E>;
@@ -134,6 +138,50 @@ pub(crate) fn import_state<E: Error + Send + Sync + 'static>(
     KeySpace::open(Arc::clone(engine), group, GENERATION).map_err(ImportError::NotAKeySpace)?;
     engine.flush().map_err(RestoreError::engine)?;
     Ok(applied)
+}
+
+/// A state of a backup outside of any cluster, from which a command copies a part.
+#[derive(Debug)]
+pub struct DetachedState(KeySpace);
+
+impl DetachedState {
+    /// Writes the state to an empty directory.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    pub fn import<E: Error + Send + Sync + 'static>(
+        directory: &Path,
+        RestoredState { records, applied }: RestoredState<impl Iterator<Item = RestoredRecord<E>>>,
+    ) -> Result<Self, RestoreError> {
+        let engines = Engines::open(directory, LsmOptions::default(), Pacer::default())
+            .map_err(RestoreError::engine)?;
+        engines.allow_blobs();
+        engines.allow_extents();
+        let group = GroupId::FIRST_CREATED;
+        let engine = engines.of(group).map_err(RestoreError::engine)?;
+        import_state(
+            &engine,
+            group,
+            records,
+            applied,
+            RevisionPolicy { skipped: 0, compact: true },
+        )?;
+        KeySpace::open(engine, group, GENERATION).map(Self).map_err(RestoreError::engine)
+    }
+
+    /// Changes it.
+    ///
+    /// # Errors
+    /// The engine failed.
+    pub fn apply(&mut self, command: &Command) -> Result<(), RestoreError> {
+        apply(&mut self.0, command)
+    }
+
+    /// Reads it.
+    #[must_use]
+    pub fn reader(&self) -> Reader {
+        self.0.reader()
+    }
 }
 
 /// Applies the policy to the state record.

@@ -55,6 +55,7 @@ pub(crate) fn first_member(env: &TestEnv, name: &str) -> FirstMember {
     FirstMember {
         awaits_files: false,
         lacks_files: false,
+        records: Vec::new(),
         name: name.to_owned(),
         data_directory: env.data(name),
         consensus: env.consensus,

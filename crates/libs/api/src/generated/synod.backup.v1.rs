@@ -1206,3 +1206,628 @@ pub mod backup_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// A place in an S3-compatible store.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackupStore {
+    #[prost(string, tag = "1")]
+    pub endpoint: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub region: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub bucket: ::prost::alloc::string::String,
+    /// Without a slash at either end; may be empty.
+    #[prost(string, tag = "4")]
+    pub prefix: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub access_key_id: ::prost::alloc::string::String,
+    /// Empty in responses.
+    #[prost(string, tag = "6")]
+    pub secret_access_key: ::prost::alloc::string::String,
+    /// Empty in responses, and for credentials that do not expire.
+    #[prost(string, tag = "7")]
+    pub session_token: ::prost::alloc::string::String,
+    /// CAs in PEM, which are trusted besides those of the machine.
+    #[prost(string, tag = "8")]
+    pub ca_certificates: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackupSchedule {
+    #[prost(message, optional, tag = "1")]
+    pub store: ::core::option::Option<BackupStore>,
+    /// From the start of one backup to that of the next.
+    #[prost(uint64, tag = "2")]
+    pub every_ms: u64,
+    /// How long every point stays.
+    #[prost(uint64, tag = "3")]
+    pub keep_all_ms: u64,
+    /// How long the first point of each day stays.
+    #[prost(uint64, tag = "4")]
+    pub keep_ms: u64,
+    /// The period in which all stored bytes are read once.
+    #[prost(uint64, tag = "5")]
+    pub verify_every_ms: u64,
+    /// The age of the newest complete point above which health warns.
+    #[prost(uint64, tag = "6")]
+    pub warn_after_ms: u64,
+}
+/// Times are those of the cluster, since 1970.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackupProgress {
+    /// The member that makes the backups; 0 until one has begun.
+    #[prost(uint64, tag = "1")]
+    pub runner: u64,
+    /// Rises whenever a member begins.
+    #[prost(uint32, tag = "2")]
+    pub term: u32,
+    /// The number of the last point.
+    #[prost(uint64, tag = "3")]
+    pub sequence: u64,
+    /// The revision of the schedule when the last attempt began.
+    #[prost(int64, tag = "4")]
+    pub served_revision: i64,
+    /// The name of the newest complete point; empty if there is none.
+    #[prost(string, tag = "5")]
+    pub point: ::prost::alloc::string::String,
+    /// Its time, or else when the store was chosen.
+    #[prost(uint64, tag = "6")]
+    pub point_ms: u64,
+    /// What the last point took, read from the cluster, and wrote to the store.
+    #[prost(uint64, tag = "7")]
+    pub duration_ms: u64,
+    #[prost(uint64, tag = "8")]
+    pub read_bytes: u64,
+    #[prost(uint64, tag = "9")]
+    pub written_bytes: u64,
+    /// The attempts since the newest complete point, and what went wrong in the last one.
+    #[prost(uint32, tag = "10")]
+    pub failures: u32,
+    #[prost(string, tag = "11")]
+    pub error: ::prost::alloc::string::String,
+    /// When the store was last pruned and verified, and what it had afterwards.
+    #[prost(uint64, tag = "12")]
+    pub maintained_ms: u64,
+    #[prost(uint64, tag = "13")]
+    pub points: u64,
+    #[prost(uint64, tag = "14")]
+    pub stored_bytes: u64,
+    #[prost(uint64, tag = "15")]
+    pub damaged_objects: u64,
+    /// Why that has failed since; empty if it has not.
+    #[prost(string, tag = "16")]
+    pub maintenance_error: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetScheduleRequest {
+    /// Without one, only a cluster that has no recovery key takes that of the request.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<BackupSchedule>,
+    /// 32 bytes; empty to keep the cluster's.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub recovery_key: ::prost::bytes::Bytes,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StopScheduleRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunScheduleRequest {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShowScheduleRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScheduleStatus {
+    /// Absent if no backups are scheduled.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<BackupSchedule>,
+    /// The revision of group 0 that last wrote the schedule.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+    #[prost(message, optional, tag = "3")]
+    pub progress: ::core::option::Option<BackupProgress>,
+    /// Identifies the recovery key; 0 if the cluster has none.
+    #[prost(fixed64, tag = "4")]
+    pub recovery_key_id: u64,
+    /// The cluster time.
+    #[prost(uint64, tag = "5")]
+    pub now_ms: u64,
+    /// The name of `progress.runner`.
+    #[prost(string, tag = "6")]
+    pub runner_name: ::prost::alloc::string::String,
+}
+/// Generated client implementations.
+pub mod scheduled_backups_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    #[derive(Debug, Clone)]
+    pub struct ScheduledBackupsClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> ScheduledBackupsClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ScheduledBackupsClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            ScheduledBackupsClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Tries the store, and then replaces the schedule. Can be repeated.
+        pub async fn set(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/Set",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.ScheduledBackups", "Set"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Ends the backups. The store keeps those that it has, and the cluster its recovery key.
+        pub async fn stop(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StopScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/Stop",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.ScheduledBackups", "Stop"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Asks for a backup now. It has ended once `progress.served_revision` reaches the `revision` of the response.
+        pub async fn run(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RunScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/Run",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.ScheduledBackups", "Run"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// What the member knows, also without a majority.
+        pub async fn show(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ShowScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/Show",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.backup.v1.ScheduledBackups", "Show"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod scheduled_backups_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with ScheduledBackupsServer.
+    #[async_trait]
+    pub trait ScheduledBackups: std::marker::Send + std::marker::Sync + 'static {
+        /// Tries the store, and then replaces the schedule. Can be repeated.
+        async fn set(
+            &self,
+            request: tonic::Request<super::SetScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+        /// Ends the backups. The store keeps those that it has, and the cluster its recovery key.
+        async fn stop(
+            &self,
+            request: tonic::Request<super::StopScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+        /// Asks for a backup now. It has ended once `progress.served_revision` reaches the `revision` of the response.
+        async fn run(
+            &self,
+            request: tonic::Request<super::RunScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+        /// What the member knows, also without a majority.
+        async fn show(
+            &self,
+            request: tonic::Request<super::ShowScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+    }
+    #[derive(Debug)]
+    pub struct ScheduledBackupsServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> ScheduledBackupsServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for ScheduledBackupsServer<T>
+    where
+        T: ScheduledBackups,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/synod.backup.v1.ScheduledBackups/Set" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::SetScheduleRequest>
+                    for SetSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::set(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.ScheduledBackups/Stop" => {
+                    #[allow(non_camel_case_types)]
+                    struct StopSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::StopScheduleRequest>
+                    for StopSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StopScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::stop(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StopSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.ScheduledBackups/Run" => {
+                    #[allow(non_camel_case_types)]
+                    struct RunSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::RunScheduleRequest>
+                    for RunSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RunScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::run(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RunSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.ScheduledBackups/Show" => {
+                    #[allow(non_camel_case_types)]
+                    struct ShowSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::ShowScheduleRequest>
+                    for ShowSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ShowScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::show(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ShowSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for ScheduledBackupsServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "synod.backup.v1.ScheduledBackups";
+    impl<T> tonic::server::NamedService for ScheduledBackupsServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}

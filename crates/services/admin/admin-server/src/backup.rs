@@ -7,6 +7,7 @@
 mod cluster;
 mod files;
 mod restore;
+pub(crate) mod scheduled;
 
 pub(crate) use files::FileBackup;
 

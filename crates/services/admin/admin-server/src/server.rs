@@ -1,7 +1,7 @@
 //! Serves the whole API of the client port: etcd's services and Synod's own.
 
 use crate::access::Access;
-use crate::backup::Backup;
+use crate::backup::{Backup, scheduled};
 use crate::backup_records::BackupRecords;
 use crate::broadcasts::Broadcasts;
 use crate::clock::Clock;
@@ -49,6 +49,7 @@ fn add_services(
         // The port of a team. These calls tell its clients where to go.
         None => {
             let routes = files::add_calls(routes, base, files.clone());
+            let routes = scheduled::add_calls(routes, base, None);
             streams::add_calls(sagas::add_calls(routes, base, None), base, None)
         }
     };

@@ -10,6 +10,10 @@ use synod_kafka_wire::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse}
 use synod_kafka_wire::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
 };
+use synod_kafka_wire::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
+};
 use synod_kafka_wire::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic,
 };
@@ -315,6 +319,41 @@ impl Client {
     /// If the broker refuses, or none responds.
     pub async fn delete_topic(&self, name: &str) -> Result<(), Error> {
         retrying!(self, self.try_delete_topic(name).await)
+    }
+
+    /// Changes settings of a topic. One without a value gets its default.
+    ///
+    /// # Errors
+    /// If no broker responds in time, or the broker refuses.
+    pub async fn change_settings(
+        &self,
+        topic: &str,
+        settings: &BTreeMap<&str, Option<&str>>,
+    ) -> Result<(), Error> {
+        retrying!(self, self.try_change_settings(topic, settings).await)
+    }
+
+    async fn try_change_settings(
+        &self,
+        topic: &str,
+        settings: &BTreeMap<&str, Option<&str>>,
+    ) -> Result<(), Error> {
+        // The operation 0 sets, and 1 deletes.
+        let configs = settings.iter().map(|(name, value)| AlterableConfig {
+            name: (*name).into(),
+            config_operation: value.is_none().into(),
+            value: value.map(str::to_owned),
+        });
+        let resources = vec![AlterConfigsResource {
+            resource_type: TOPIC_RESOURCE,
+            resource_name: topic.into(),
+            configs: configs.collect(),
+        }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let response: IncrementalAlterConfigsResponse =
+            self.any_broker().await?.call(request).await?;
+        let result = response.responses.first().ok_or_else(Error::incomplete)?;
+        Error::check(result.error_code, result.error_message.as_deref())
     }
 
     async fn try_delete_topic(&self, name: &str) -> Result<(), Error> {

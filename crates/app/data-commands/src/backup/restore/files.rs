@@ -3,9 +3,9 @@
 use crate::backup::file_name;
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Verifier};
+use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, Verifier};
 use synod_cli::problem::Problem;
-use synod_files_server::{RestoreItem, Saved};
+use synod_files_server::{Document, Name, RestoreItem, Saved, Settings};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 
@@ -39,6 +39,8 @@ impl Only {
 pub(super) struct Verified {
     backup: Backup,
     only: Option<Only>,
+    /// What replaces `only` in the names.
+    target: Option<Only>,
     damage: FilesDamage,
     skips_encrypted: bool,
     /// The ids of the master keys that the restored objects need.
@@ -65,10 +67,14 @@ impl Verified {
     ) -> Result<Self, Problem> {
         let is_wanted = |key: &[u8]| is_selected(only.as_ref(), key);
         let damage = Verifier::default().verify_files(backup, is_wanted);
+        if let Some(error) = damage.errors.iter().find(|it| matches!(it, BackupError::Store { .. }))
+        {
+            return Err(Problem::Refused(error.to_string()));
+        }
         if let (Some(first), false) = (damage.errors.first(), skips_damaged) {
             return Err(Problem::Refused(format!(
                 "{first}. `synod backup verify` lists all damage. Take the file from a copy of the \
-                 directory, choose another --backup, or restore the other files with --skip-damaged-files"
+                 backups, choose another --backup, or restore the other files with --skip-damaged-files"
             )));
         }
         damage.errors.iter().for_each(|error| eprintln!("WARNING: {error}"));
@@ -101,7 +107,64 @@ impl Verified {
         }
         let skips_encrypted = skips_encrypted && !master_keys.is_empty();
         let master_keys = master_keys.into_iter().filter(|_| !skips_encrypted).collect();
-        Ok(Self { backup: backup.clone(), only, damage, skips_encrypted, master_keys })
+        Ok(Self {
+            backup: backup.clone(),
+            only,
+            target: None,
+            damage,
+            skips_encrypted,
+            master_keys,
+        })
+    }
+
+    /// The same files under another bucket and prefix. Refuses names that would be invalid.
+    pub(super) fn renamed(self, target: Option<Only>) -> Result<Self, Problem> {
+        let files = Self { target, ..self };
+        if files.target.is_some() {
+            let mut selected = files
+                .backup
+                .file_records()
+                .flatten()
+                .filter(|it| is_selected(files.only.as_ref(), &it.key));
+            selected
+                .try_for_each(|it| files.at_target(&it).map(drop))
+                .map_err(crate::backup::refused)?;
+        }
+        Ok(files)
+    }
+
+    /// The key and the value that a selected record gets in the cluster.
+    fn at_target(&self, record: &FileRecord) -> Result<Record, BackupError> {
+        let Some((from, to)) = self.only.as_ref().zip(self.target.as_ref()) else {
+            return Ok((record.key.clone(), record.metadata.clone()));
+        };
+        let mut saved = Saved::decode(&record.key, record.metadata.clone())?;
+        match &mut saved {
+            // A copy is private, and expires nothing.
+            Saved::Bucket(bucket, documents) if from.bucket != to.bucket => {
+                let Settings { versioning, has_lock, encrypts, .. } = bucket.settings;
+                (bucket.name, bucket.settings) = (
+                    to.bucket.clone(),
+                    Settings { versioning, has_lock, encrypts, ..Settings::default() },
+                );
+                documents.retain(|kind, _| *kind == Document::Tags);
+            }
+            Saved::Object(name, _) => {
+                let invalid = |refusal| {
+                    BackupError::Source(format!(
+                        "--as gives {} no valid name: {refusal}",
+                        file_name(&record.key)
+                    ))
+                };
+                *name = Name::new(
+                    &to.bucket,
+                    &format!("{}{}", to.prefix, &name.key()[from.prefix.len()..]),
+                )
+                .map_err(invalid)?;
+            }
+            Saved::Bucket(..) | Saved::Definition(_) => {}
+        }
+        Ok((saved.key(), saved.value()))
     }
 
     /// The exit code of a restore that has ended: 4 if it has left out objects that are encrypted, damaged in the backup, or
@@ -132,8 +195,8 @@ impl Verified {
             if record.key <= *position || !self.is_restored(&record) {
                 continue;
             }
-            let _ = items
-                .blocking_send(RestoreItem::Record(record.key.clone(), record.metadata.clone()));
+            let (key, value) = self.at_target(&record)?;
+            let _ = items.blocking_send(RestoreItem::Record(key, value));
             for data in bytes.of(&record).take_while(|_| !items.is_closed()) {
                 let data = data?;
                 for piece in data.chunks(DATA_BYTES_MAX) {

@@ -1,9 +1,8 @@
 //! `synod backup restore --files`.
 
 use super::Restore;
-use super::files::Verified;
+use super::files::{Only, Verified};
 use crate::backup::create::cluster_id;
-use crate::backup::refused;
 use crate::backup::upload::until_silent;
 use serde_json::json;
 use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
@@ -30,6 +29,12 @@ const QUEUED_REQUESTS_MAX: usize = 16;
 impl Restore {
     /// Creates the files of a backup in the running cluster.
     pub(super) async fn restore_files(&self, global: &Global) -> Result<Report, Problem> {
+        let target = self
+            .new_name
+            .as_deref()
+            .map(Only::parse)
+            .transpose()
+            .map_err(|why| Problem::Usage(format!("--as: {why}")))?;
         let cluster = Cluster::new(global)?;
         let backup = self.backup_with_files(cluster_id(&cluster).await?)?;
         let verified = Verified::check(
@@ -37,6 +42,7 @@ impl Restore {
             self.only.clone(),
             [self.skip_damaged_files, self.skip_encrypted_files],
         )?;
+        let verified = verified.renamed(target)?;
         let (mut exit_code, id) =
             (verified.exit_code(), self.only.is_none().then(|| backup.fingerprint()));
         let RestoreFilesResponse { objects, bytes, skipped, .. } =
@@ -56,7 +62,7 @@ impl Restore {
                 ))
             })?;
         }
-        if self.leaves_lost_objects(&cluster).await? {
+        if self.new_name.is_none() && self.leaves_lost_objects(&cluster).await? {
             exit_code = Some(4);
         }
         let row =
@@ -95,9 +101,7 @@ impl Restore {
     }
 
     fn backup_with_files(&self, cluster: u64) -> Result<Backup, Problem> {
-        let directory = BackupDirectory::at(&self.source);
-        let named = self.backup.as_ref().map(|name| directory.open(name));
-        let backup = named.unwrap_or_else(|| directory.newest_with_files()).map_err(refused)?;
+        let backup = self.choose(BackupDirectory::newest_with_files)?;
         let (name, manifest) = (backup.name(), backup.manifest());
         if manifest.files.is_none() {
             let text =
@@ -105,7 +109,11 @@ impl Restore {
             return Err(Problem::Refused(text));
         }
         // It may have been made after an interrupted restore, and lack what that one has yet to write.
-        if manifest.cluster.id == cluster && self.backup.is_none() && self.only.is_none() {
+        if manifest.cluster.id == cluster
+            && self.backup.is_none()
+            && self.at.is_none()
+            && self.only.is_none()
+        {
             return Err(Problem::Usage(format!(
                 "the newest backup with files, {name}, is of this cluster itself: choose one with --backup"
             )));

@@ -1,11 +1,11 @@
 //! `synod backup restore --keyspace`.
 
 use super::Restore;
+use crate::backup::lines;
 use crate::backup::upload::upload;
-use crate::backup::{lines, refused};
 use serde_json::json;
 use synod_api::synod::backup::v1::{KeySpace, RestoreStart};
-use synod_backup::{Backup, BackupDirectory, Part};
+use synod_backup::{Backup, Part};
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
@@ -19,12 +19,7 @@ impl Restore {
         name: &str,
         global: &Global,
     ) -> Result<Report, Problem> {
-        let directory = BackupDirectory::at(&self.source);
-        let backup = self
-            .backup
-            .as_ref()
-            .map_or_else(|| directory.newest_with(name), |it| directory.open(it));
-        let backup = backup.map_err(refused)?;
+        let backup = self.choose(|directory| directory.newest_with(name))?;
         let part = part_of(&backup, name)?;
         let (new_name, policy) = (self.new_name.as_deref().unwrap_or(name), self.policy());
         let port = self.port.or(part.key_space.as_ref().map(|it| it.port)).ok_or_else(|| {
@@ -58,7 +53,7 @@ impl Restore {
 }
 
 /// The part with this key space. Older releases recorded no name, so the operator's counts.
-fn part_of<'a>(backup: &'a Backup, name: &str) -> Result<&'a Part, Problem> {
+pub(super) fn part_of<'a>(backup: &'a Backup, name: &str) -> Result<&'a Part, Problem> {
     let manifest = backup.manifest();
     let unnamed =
         Some(manifest.first()).filter(|it| it.name().is_none() && !manifest.origin().is_cluster());

@@ -276,6 +276,7 @@ async fn no_node_starts_before_an_interrupted_restore_of_the_first_backup_with_f
         restored_from: RestoredFrom { backup: backup.fingerprint(), cluster },
         awaits_files: true,
         lacks_files: false,
+        records: Vec::new(),
     };
     let applied = LogIndex(part.source.applied);
     let keys = RestoredState { records: backup.records(part), applied };

@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 35] = [
+const NAMES: [&str; 36] = [
     "ID",
     "id",
     "isLearner",
@@ -29,6 +29,7 @@ const NAMES: [&str; 35] = [
     "topic",
     "port",
     "quota_bytes",
+    "endpoint",
     "bucket",
     "prefix",
     "key_space",

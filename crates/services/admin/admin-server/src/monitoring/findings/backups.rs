@@ -27,7 +27,13 @@ pub(super) fn old(cluster: &Observation) -> Vec<Finding> {
         command.push(&record.directory);
         let (origin, days) = (&record.origin, age / DAY_MILLISECONDS);
         let text = format!("The last backup of the {origin} is {days} days old.");
-        let remedy = "Make a backup on the machine that has the directory, and check its schedule.";
+        let (remedy, command) = match record.is_scheduled() {
+            true => ("See why the scheduled backups have ended.", vec!["backup", "status"]),
+            false => (
+                "Make a backup on the machine that has the directory, and check its schedule.",
+                command,
+            ),
+        };
         let finding = Finding::new(KIND, origin, text).since(Some(due)).remedy(remedy, &command);
         (cluster.time_milliseconds > due).then_some(finding)
     };

@@ -1,0 +1,120 @@
+//! `synod backup restore --prefix`.
+
+use super::Restore;
+use super::key_space::part_of;
+use super::part::{LocalCopy, counts, unreadable};
+use bytes::Bytes;
+use synod_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use synod_api::etcdserverpb::kv_client::KvClient;
+use synod_api::etcdserverpb::{
+    Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, request_op::Request,
+    response_op::Response,
+};
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
+use synod_client::Kind;
+use synod_mvcc::{KeyRange, KeyValue, LeaseId, Range, SnapshotState, TREE_PREFIX};
+
+/// The keys of one transaction. With their conditions, they stay within etcd's limit of 128 operations.
+const KEYS_MAX: u64 = 64;
+
+/// The size of a transaction with several keys: less than any member accepts.
+const BYTES_MAX: usize = 128 << 10;
+
+impl Restore {
+    /// Puts the keys of a backup that have a prefix into the running cluster.
+    pub(super) async fn restore_keys(
+        &self,
+        prefix: &str,
+        global: &Global,
+    ) -> Result<Report, Problem> {
+        let (old, new) = (
+            text::bytes(prefix, global.hex)?,
+            text::bytes(self.new_name.as_deref().unwrap_or(prefix), global.hex)?,
+        );
+        let (cluster, key_space) = (Cluster::new(global)?, self.from_keyspace.as_deref());
+        let backup = self.choose(|directory| {
+            key_space.map_or_else(|| directory.newest_cluster(), |it| directory.newest_with(it))
+        })?;
+        let part = key_space.map_or(Ok(backup.manifest().first()), |it| part_of(&backup, it))?;
+        let versions = SnapshotState::versions_below(&old);
+        let copy = LocalCopy::of(&backup, part, move |key| key.starts_with(&versions))?;
+        let (mut range, [mut restored, mut existing, mut left_out]) =
+            (Range { limit: KEYS_MAX, ..Range::of(KeyRange::prefix(old.clone())) }, [0; 3]);
+        loop {
+            let mut keys = copy.state.reader().page(&range, BYTES_MAX).map_err(unreadable)?.keys;
+            // The key that ends a page can be as large as a whole request.
+            let has_others = keys.len() > 1;
+            keys.pop_if(|it| has_others && it.value.len() > BYTES_MAX);
+            let Some(last) = keys.last() else { break };
+            range.range.start = [&last.key[..], &[0]].concat().into();
+            keys.iter_mut().for_each(|it| it.key = [&new, &it.key[old.len()..]].concat().into());
+            // A lock or a registration must not come back without its owner, and a znode is more than its key.
+            left_out += keys
+                .extract_if(.., |it| {
+                    it.lease != LeaseId::NONE || it.key.starts_with(TREE_PREFIX.as_ref())
+                })
+                .count() as u64;
+            let count = keys.len() as u64;
+            let written = self.put_all(&cluster, keys).await.map_err(|problem| match restored {
+                0 => problem,
+                _ => Problem::Incomplete(format!(
+                    "{restored} keys are restored, but not all: {}. The same command continues",
+                    problem.reason()
+                )),
+            })?;
+            (restored, existing) = (restored + written, existing + count - written);
+        }
+        if restored + existing + left_out == 0 {
+            return Err(Problem::Refused(format!(
+                "the backup {} has no key that begins with {prefix:?}: check the prefix, or choose an older one with --at",
+                backup.name()
+            )));
+        }
+        if existing > 0 {
+            eprintln!("{existing} keys exist and are unchanged: --overwrite replaces them");
+        }
+        if left_out > 0 {
+            eprintln!(
+                "{left_out} keys are left out, because they had a lease or are znodes. --as copies the data of znodes to ordinary keys"
+            );
+        }
+        Ok(counts(&backup, [("restored", restored), ("skipped", existing + left_out)]))
+    }
+
+    /// Returns the number of keys that it has written.
+    async fn put_all(&self, cluster: &Cluster, keys: Vec<KeyValue>) -> Result<u64, Problem> {
+        let is_absent = |key: Bytes| Compare {
+            key,
+            target: CompareTarget::Version.into(),
+            target_union: Some(TargetUnion::Version(0)),
+            ..Compare::default()
+        };
+        let put = |KeyValue { key, value, .. }| {
+            let compare = Vec::from_iter((!self.overwrite).then(|| is_absent(key.clone())));
+            let success = vec![RequestOp {
+                request: Some(Request::RequestPut(PutRequest {
+                    key,
+                    value,
+                    ..PutRequest::default()
+                })),
+            }];
+            RequestOp {
+                request: Some(Request::RequestTxn(TxnRequest {
+                    compare,
+                    success,
+                    failure: Vec::new(),
+                })),
+            }
+        };
+        let request =
+            &TxnRequest { success: keys.into_iter().map(put).collect(), ..TxnRequest::default() };
+        let done = cluster
+            .call(Kind::Once, |channel| async { KvClient::new(channel).txn(request.clone()).await })
+            .await?;
+        let has_written = |it: &&ResponseOp| matches!(&it.response, Some(Response::ResponseTxn(txn)) if txn.succeeded);
+        Ok(done.responses.iter().filter(has_written).count() as u64)
+    }
+}

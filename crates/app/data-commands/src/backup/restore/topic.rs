@@ -1,0 +1,245 @@
+//! `synod backup restore --topic`: creates the topic, and produces its committed messages again.
+
+use super::part::{LocalCopy, counts, unreadable};
+use super::{Restore, not_restored};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use synod_api::synod::streams::v1::{CreateTopicRequest, Setting, streams_client::StreamsClient};
+use synod_backup::{Backup, BackupDirectory};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_client::Kind;
+use synod_consensus::GroupId;
+use synod_kafka_client::{Client, Producer, Receipt};
+use synod_kafka_rules::STREAMS;
+use synod_kafka_rules::limits::{BATCH_BYTES_MAX, DECOMPRESSED_BYTES_MAX};
+use synod_kafka_rules::topics::{Topic, Topics};
+use synod_kafka_rules::transactions::Ending;
+use synod_kafka_wire::records::{self, BatchBuilder, Codec};
+use synod_mvcc::{DatedBatch, Marker, PartitionCommand, Reader, SavedBatches};
+use synod_partitions::PartitionId;
+
+/// What is read at a time, in bytes.
+const READ_BYTES: usize = 4 << 20;
+
+/// The batches that are not acknowledged. The producer limits their bytes.
+const RECEIPTS_MAX: usize = 256;
+
+/// Small batches are joined up to this size, since a producer sends only a few at a time.
+const JOINED_BYTES_MAX: usize = 256 << 10;
+
+/// The settings of the topic while it is filled, with which it takes and keeps every message as it was.
+fn settings_to_fill() -> [(&'static str, String); 3] {
+    [
+        ("max.message.bytes", BATCH_BYTES_MAX.to_string()),
+        ("message.timestamp.after.max.ms", i64::MAX.to_string()),
+        ("retention.ms", "-1".to_owned()),
+    ]
+}
+
+impl Restore {
+    /// Creates a topic of a backup in the running cluster.
+    pub(super) async fn restore_topic(
+        &self,
+        name: &str,
+        global: &Global,
+    ) -> Result<Report, Problem> {
+        let (cluster, new_name) = (Cluster::new(global)?, self.new_name.as_deref().unwrap_or(name));
+        let client = self.brokers.client(&cluster, global).await?;
+        client.brokers().await?;
+        let backup = self.choose(BackupDirectory::newest_cluster)?;
+        let (topic, groups) = read_topic(&backup, name)?;
+        let settings = settings_to_fill().map(|(name, value)| Setting {
+            name: name.to_owned(),
+            value,
+            ..Setting::default()
+        });
+        let request = &CreateTopicRequest {
+            topic: new_name.to_owned(),
+            partitions: topic.partitions.len() as u32,
+            settings: settings.into(),
+        };
+        let created = cluster.call(Kind::Once, |channel| async {
+            StreamsClient::new(channel).create_topic(request.clone()).await
+        });
+        created.await.map_err(|problem| match problem {
+            Problem::Refused(text) => Problem::Refused(format!(
+                "{}. A restore creates its topic: --as gives it another name",
+                text.trim_end_matches('.')
+            )),
+            other => other,
+        })?;
+        let messages = fill(&client, new_name, &topic, &groups).await.map_err(|problem| {
+            Problem::Incomplete(format!(
+                "the topic {new_name} is not complete: {}. Delete it, and repeat the command",
+                problem.reason()
+            ))
+        })?;
+        Ok(counts(&backup, [("partitions", topic.partitions.len() as u64), ("messages", messages)]))
+    }
+}
+
+/// The topic, and its partitions in each data group. Their transactions have ended as they would after a restore of the cluster.
+fn read_topic(
+    backup: &Backup,
+    name: &str,
+) -> Result<(Topic, BTreeMap<GroupId, LocalCopy>), Problem> {
+    let lacks = |what: &str| {
+        Problem::Refused(format!(
+            "the backup {} has {what} {name}: choose an older one with --at or --backup",
+            backup.name()
+        ))
+    };
+    let saved = backup.manifest().service(STREAMS.name).ok_or_else(|| lacks("no topic"))?;
+    let service = LocalCopy::of(backup, &saved.part, |_| true)?;
+    let topics = Topics::read(&service.state.reader()).map_err(unreadable)?;
+    let topic = Topic::clone(topics.by_name(name).ok_or_else(|| lacks("no topic"))?);
+    let endings = Ending::all(&service.state.reader()).map_err(unreadable)?;
+    let (mut groups, id) = (BTreeMap::new(), topic.id);
+    for group in BTreeSet::from_iter(topic.partitions.clone()) {
+        let part = saved
+            .data
+            .iter()
+            .find(|it| it.source.group == group.0)
+            .ok_or_else(|| lacks("only some partitions of"))?;
+        let mut copy = LocalCopy::of(backup, part, move |key| SavedBatches::is_of_topic(key, id))?;
+        let (state, mut markers) = (copy.state.reader(), Vec::new());
+        for (partition, _) in state.partitions().map_err(unreadable)? {
+            for (producer, serial) in state.open_transactions(partition).map_err(unreadable)? {
+                let commits = endings.iter().any(|Ending { marker: it, .. }| {
+                    it.commits && (it.producer, it.serial) == (producer, serial)
+                });
+                markers.push(Marker { producer, serial, commits, partitions: vec![partition] });
+            }
+        }
+        copy.state
+            .apply(&PartitionCommand::EndTransactions { time_ms: 0, markers }.into())
+            .map_err(not_restored)?;
+        groups.insert(group, copy);
+    }
+    Ok((topic, groups))
+}
+
+/// Produces the messages, and then gives the topic its own settings. Returns the number of messages.
+async fn fill(
+    client: &Client,
+    name: &str,
+    topic: &Topic,
+    groups: &BTreeMap<GroupId, LocalCopy>,
+) -> Result<u64, Problem> {
+    let (mut messages, mut renumbered) = (0, 0);
+    for (index, group) in (0..).zip(&topic.partitions) {
+        let mut sender = Sender {
+            client,
+            topic: name,
+            partition: index,
+            producer: None,
+            batch: BatchBuilder::default(),
+            receipts: VecDeque::new(),
+            messages: 0,
+        };
+        let end = sender
+            .copy(
+                &groups[group].state.reader(),
+                PartitionId { topic: topic.id, index: index.cast_unsigned() },
+            )
+            .await?;
+        (messages, renumbered) = (
+            messages + sender.messages,
+            renumbered + u32::from(end.unsigned_abs() != sender.messages),
+        );
+    }
+    let mut settings = BTreeMap::from(settings_to_fill().map(|(name, _)| (name, None)));
+    settings.extend(
+        topic
+            .settings
+            .iter()
+            .filter(|(.., is_default)| !is_default)
+            .map(|(setting, value, _)| (setting.name, Some(value))),
+    );
+    client.change_settings(name, &settings).await?;
+    if renumbered > 0 {
+        eprintln!(
+            "the messages have new offsets in {renumbered} partitions, since the old ones did not begin at 0 or had gaps. Consumers can find their place by time"
+        );
+    }
+    Ok(messages)
+}
+
+/// Fills one partition.
+struct Sender<'a> {
+    client: &'a Client,
+    topic: &'a str,
+    partition: i32,
+    /// Batches keep their codec, which their consumers can read.
+    producer: Option<(Codec, Producer)>,
+    batch: BatchBuilder,
+    receipts: VecDeque<Receipt>,
+    messages: u64,
+}
+
+impl Sender<'_> {
+    /// Returns the end of the partition in the backup.
+    async fn copy(&mut self, state: &Reader, id: PartitionId) -> Result<i64, Problem> {
+        let partition = state.partition(id).map_err(unreadable)?;
+        let mut next = partition.start;
+        loop {
+            let batches =
+                state.dated_batches(id, next..partition.end, READ_BYTES).map_err(unreadable)?;
+            let Some(end) = batches.last().map(DatedBatch::end) else { break };
+            let aborted = state.aborted_transactions(id, next..end).map_err(unreadable)?;
+            for dated in batches.iter().filter(|it| !it.batch.is_marker()) {
+                let producer = dated
+                    .batch
+                    .sequence()
+                    .filter(|_| dated.batch.is_transactional())
+                    .map(|it| it.producer);
+                if !aborted.iter().any(|it| {
+                    Some(it.producer) == producer
+                        && (it.first_offset..it.marker_offset).contains(&dated.first_offset)
+                }) {
+                    self.add(dated, partition.start).await?;
+                }
+            }
+            next = end;
+        }
+        self.send(0).await.map(|()| partition.end)
+    }
+
+    async fn add(
+        &mut self,
+        DatedBatch { first_offset, batch, .. }: &DatedBatch,
+        start: i64,
+    ) -> Result<(), Problem> {
+        let records = records::read(batch.bytes(), DECOMPRESSED_BYTES_MAX).map_err(unreadable)?;
+        if self.producer.as_ref().is_none_or(|(codec, _)| *codec != records.codec()) {
+            self.send(0).await?;
+            self.producer =
+                Some((records.codec(), Producer::start(self.client, self.topic, records.codec())));
+        }
+        for record in records {
+            let record = record.map_err(unreadable)?;
+            if self.batch.bytes_with(&record) > JOINED_BYTES_MAX {
+                self.send(RECEIPTS_MAX).await?;
+            }
+            if first_offset + i64::from(record.offset_delta) >= start {
+                self.batch.push(&record);
+                self.messages += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the batch, and waits until at most so many are not acknowledged.
+    async fn send(&mut self, open_max: usize) -> Result<(), Problem> {
+        if let Some((_, producer)) = self.producer.as_ref().filter(|_| self.batch.count() > 0) {
+            self.receipts
+                .push_back(producer.send(self.partition, std::mem::take(&mut self.batch)).await);
+        }
+        for receipt in self.receipts.drain(..self.receipts.len().saturating_sub(open_max)) {
+            receipt.offset().await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,270 @@
+//! `synod backup schedule`, `unschedule`, `run`, `status` and `new-key`.
+
+use super::location::{Bucket, StoreFlags, open};
+use clap::Args;
+use serde_json::json;
+use std::time::Duration;
+use synod_api::synod::backup::v1::scheduled_backups_client::ScheduledBackupsClient as Client;
+use synod_api::synod::backup::v1::{self as pb, BackupSchedule, ScheduleStatus};
+use synod_backup::repository::RecoveryKey;
+use synod_backup_server::store_address;
+use synod_cli::connection::Cluster;
+use synod_cli::duration::parse_days;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_cli::{Global, text};
+use synod_client::Kind;
+
+/// Notes for the help.
+pub(super) const HELP: &str = "\
+The cluster then saves what has changed at each interval, deletes old backups, and verifies the rest.
+The command replaces an earlier schedule. The bucket must exist, and every member must reach it.
+
+Backups are encrypted with the cluster's recovery key. If it has none, the command prints a new one.
+Keep it away from the cluster: no backup can be restored without it.
+
+Example:
+  export AWS_ENDPOINT_URL=https://s3.example.com AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...
+  synod backup schedule s3://offsite/synod";
+
+/// How long every backup stays by default: mistakes of a Friday evening are found by Sunday.
+const KEEP_ALL_DEFAULT: Duration = Duration::from_secs(2 * 24 * 3600);
+
+/// What health allows by default beyond two intervals, for a failover or a large upload.
+const WARNING_MARGIN: Duration = Duration::from_secs(4 * 60);
+
+/// How long the member may take to try the store, with its retries.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// How often `run` asks whether its backup has ended.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Arguments of `synod backup schedule`.
+#[derive(Args, Clone, Debug)]
+pub struct Schedule {
+    /// Where the backups go
+    #[arg(value_name = "s3://BUCKET/PREFIX", value_parser = Bucket::parse)]
+    location: Bucket,
+    /// The interval of backups
+    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = parse_days)]
+    every: Duration,
+    /// How long the first backup of each day stays
+    #[arg(long, default_value = "30d", value_name = "DURATION", value_parser = parse_days)]
+    keep: Duration,
+    /// How long every backup stays [default: 2d, or --keep if that is less]
+    #[arg(long, value_name = "DURATION", value_parser = parse_days)]
+    keep_all: Option<Duration>,
+    /// The period in which the cluster reads all stored bytes once
+    #[arg(long, default_value = "30d", value_name = "DURATION", value_parser = parse_days)]
+    verify_every: Duration,
+    /// Health warns if the newest complete backup is older [default: two intervals and 4m]
+    #[arg(long, value_name = "DURATION", value_parser = parse_days)]
+    warn_after: Option<Duration>,
+    #[command(flatten)]
+    store: StoreFlags,
+}
+
+impl Schedule {
+    pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
+        let (store, given) = (self.store.address(&self.location)?, self.store.key()?);
+        open(&store)?;
+        if !store.session_token.is_empty() {
+            eprintln!(
+                "WARNING: AWS_SESSION_TOKEN is set, so the backups fail once these credentials expire. Use an access key that lasts"
+            );
+        }
+        let milliseconds = |duration: Duration| duration.as_millis().try_into().unwrap_or(u64::MAX);
+        let schedule = BackupSchedule {
+            store: Some(store),
+            every_ms: milliseconds(self.every),
+            keep_all_ms: milliseconds(self.keep_all.unwrap_or(self.keep.min(KEEP_ALL_DEFAULT))),
+            keep_ms: milliseconds(self.keep),
+            verify_every_ms: milliseconds(self.verify_every),
+            warn_after_ms: milliseconds(
+                self.warn_after
+                    .unwrap_or(self.every.saturating_mul(2).saturating_add(WARNING_MARGIN)),
+            ),
+        };
+        let cluster =
+            Cluster::new(&Global { timeout: global.timeout.max(PROBE_TIMEOUT), ..global.clone() })?;
+        let drawn = (given.is_none() && show(&cluster).await?.recovery_key_id == 0)
+            .then(RecoveryKey::generate);
+        let set = set(&cluster, Some(schedule), given.as_ref().or(drawn.as_ref())).await;
+        if let (Some(key), Err(Problem::Unknown(_) | Problem::Unavailable(_))) = (&drawn, &set) {
+            eprintln!(
+                "if `synod backup status` shows the key id {:016x}, the recovery key is {}",
+                key.id(),
+                key.reveal()
+            );
+        }
+        let report = report(set?, drawn.as_ref());
+        if drawn.is_some() {
+            eprintln!(
+                "keep the recovery key away from the cluster: it is not shown again, and no backup can be restored without it"
+            );
+        }
+        Ok(Report { negative: false, ..report })
+    }
+}
+
+async fn set(
+    cluster: &Cluster,
+    schedule: Option<BackupSchedule>,
+    key: Option<&RecoveryKey>,
+) -> Result<ScheduleStatus, Problem> {
+    let request = &pb::SetScheduleRequest {
+        schedule,
+        recovery_key: key.map(|it| it.0.to_vec().into()).unwrap_or_default(),
+    };
+    cluster
+        .call(Kind::Repeatable, |channel| async { Client::new(channel).set(request.clone()).await })
+        .await
+}
+
+async fn show(cluster: &Cluster) -> Result<ScheduleStatus, Problem> {
+    cluster
+        .call(Kind::Read, |channel| async {
+            Client::new(channel).show(pb::ShowScheduleRequest {}).await
+        })
+        .await
+}
+
+pub(super) async fn status(cluster: &Cluster) -> Result<Report, Problem> {
+    Ok(report(show(cluster).await?, None))
+}
+
+pub(super) async fn unschedule(cluster: &Cluster) -> Result<Report, Problem> {
+    cluster
+        .call(Kind::Repeatable, |channel| async {
+            Client::new(channel).stop(pb::StopScheduleRequest {}).await
+        })
+        .await?;
+    eprintln!("no more backups are made. Those in the store stay until you delete them");
+    Ok(Report::default())
+}
+
+pub(super) async fn run_now(cluster: &Cluster) -> Result<Report, Problem> {
+    let asked = cluster
+        .call(Kind::Repeatable, |channel| async {
+            Client::new(channel).run(pb::RunScheduleRequest {}).await
+        })
+        .await?;
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let status = show(cluster).await?;
+        match status.progress.as_ref().filter(|it| it.served_revision >= asked.revision) {
+            Some(progress) if progress.failures > 0 => {
+                return Err(Problem::Incomplete(format!(
+                    "the backup has failed: {}. The cluster keeps trying",
+                    progress.error
+                )));
+            }
+            Some(_) => return Ok(Report { negative: false, ..report(status, None) }),
+            None if status.schedule.is_none() => {
+                return Err(Problem::Refused("the backups were unscheduled meanwhile".to_owned()));
+            }
+            None => {}
+        }
+    }
+}
+
+pub(super) fn new_key() -> Report {
+    let key = RecoveryKey::generate().reveal();
+    Report {
+        plain: format!("{key}\n").into(),
+        columns: vec!["recovery key"],
+        json: json!({ "recovery_key": key }),
+        rows: vec![vec![key]],
+        ..Report::default()
+    }
+}
+
+/// A duration in the largest unit that it is a multiple of.
+fn duration(milliseconds: u64) -> String {
+    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)];
+    let (unit, size) =
+        units.into_iter().find(|(_, size)| milliseconds.is_multiple_of(*size)).unwrap_or(("ms", 1));
+    format!("{}{unit}", milliseconds / size)
+}
+
+/// It is negative unless a recent backup exists and nothing fails.
+fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
+    let (schedule, progress) =
+        (status.schedule.unwrap_or_default(), status.progress.unwrap_or_default());
+    let key_id = (status.recovery_key_id != 0).then(|| format!("{:016x}", status.recovery_key_id));
+    let Some(store) = &schedule.store else {
+        eprintln!("no backups are scheduled: run `synod backup schedule s3://BUCKET/PREFIX`");
+        return Report {
+            json: json!({ "location": null, "recovery_key_id": key_id }),
+            negative: true,
+            ..Report::default()
+        };
+    };
+    let (location, age_ms) =
+        (store_address(store).location(), status.now_ms.saturating_sub(progress.point_ms));
+    let pb::BackupProgress {
+        duration_ms,
+        read_bytes,
+        written_bytes,
+        points,
+        stored_bytes,
+        damaged_objects,
+        failures,
+        ..
+    } = progress;
+    let [point, runner, error, maintenance_error] =
+        [&progress.point, &status.runner_name, &progress.error, &progress.maintenance_error]
+            .map(|it| Some(it).filter(|it| !it.is_empty()));
+    let [every, keep_all, keep] =
+        [schedule.every_ms, schedule.keep_all_ms, schedule.keep_ms].map(duration);
+    let maintained = (progress.maintained_ms > 0).then(|| text::time(progress.maintained_ms));
+    let lines = [
+        ("location", Some(format!("{location} at {}", store.endpoint))),
+        (
+            "schedule",
+            Some(format!("every {every}; all stay for {keep_all}, and one a day for {keep}")),
+        ),
+        ("recovery key", drawn.map(RecoveryKey::reveal)),
+        ("key id", key_id.clone()),
+        ("member", runner.cloned()),
+        (
+            "newest backup",
+            Some(point.map_or("none yet; `synod backup run` waits for one".to_owned(), |it| {
+                format!("{it}, {} s old", age_ms / 1000)
+            })),
+        ),
+        (
+            "cost",
+            point.map(|_| {
+                format!("{duration_ms} ms, {read_bytes} bytes read, {written_bytes} bytes written")
+            }),
+        ),
+        (
+            "pruned and verified",
+            maintained.as_ref().map(|it| format!("{it}: {points} backups, {stored_bytes} bytes")),
+        ),
+        ("damaged objects", (damaged_objects > 0).then(|| damaged_objects.to_string())),
+        ("failure", error.map(|it| format!("{it} (attempts: {failures})"))),
+        ("failure of pruning", maintenance_error.cloned()),
+    ];
+    let rows: Vec<_> =
+        lines.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?])).collect();
+    Report {
+        plain: rows.iter().map(|row| row.join(": ") + "\n").collect::<String>().into(),
+        columns: vec!["name", "value"],
+        rows,
+        json: json!({
+            "location": location, "endpoint": store.endpoint, "every": every, "keep_all": keep_all, "keep": keep,
+            "recovery_key": drawn.map(RecoveryKey::reveal), "recovery_key_id": key_id, "member": runner,
+            "backup": point, "age_ms": point.map(|_| age_ms), "duration_ms": duration_ms,
+            "read_bytes": read_bytes, "written_bytes": written_bytes, "failures": failures, "error": error,
+            "pruned": maintained, "backups": points, "stored_bytes": stored_bytes,
+            "damaged_objects": damaged_objects, "pruning_error": maintenance_error,
+        }),
+        negative: point.is_none()
+            || age_ms > schedule.warn_after_ms
+            || error.or(maintenance_error).is_some()
+            || damaged_objects > 0,
+        exit_code: None,
+    }
+}

@@ -1,0 +1,40 @@
+//! Encrypted, incremental backups in an S3-compatible store. `docs/format/backup-store.md` has the format.
+//!
+//! A **point** is a backup of the whole cluster at one moment. It lists the **runs** of sorted changes whose overlay is each
+//! group's state. Runs consist of chunks, and may refer to further chunks with the bytes of objects and messages.
+//!
+//! - A [`Chain`] writes one point after another.
+//! - [`Store::points`] lists them, and [`Store::choose`] opens one as a [`crate::Backup`].
+//! - A [`Maintenance`] prunes and verifies, also while the chain goes on.
+//!
+//! # Invariants
+//! - A point is written after all its chunks, and deleted before any of them.
+//! - A point refers only to chunks of its parent, and to chunks with a higher sequence than the parent's. So a chunk that is not
+//!   newer than a point, and that this point does not refer to, is needed by no later one. Pruning needs no lock and no clock
+//!   of the store.
+//! - A point that a later one has passed over does not count: its writer was replaced, or never learned of its success.
+//! - Each cluster writes and deletes only in its own folder.
+//! - The store sees ids, times and sizes, but no name or value of a user.
+//!
+//! All calls block their thread.
+
+mod chain;
+mod chunks;
+mod group;
+mod index;
+mod key;
+mod maintenance;
+mod point;
+mod read;
+mod runs;
+mod store;
+mod uploads;
+
+pub use chain::{Chain, PointWriter};
+pub use index::{EarlierFiles, IndexWriter};
+pub use key::RecoveryKey;
+pub use maintenance::{Maintained, Maintenance, Retention};
+pub use point::PointName;
+pub use read::Choice;
+pub(crate) use read::OpenPoint;
+pub use store::{Store, StoreAddress};

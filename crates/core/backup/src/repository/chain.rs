@@ -1,0 +1,253 @@
+//! Writes the points of a cluster, each on top of the one before.
+
+use super::chunks::{Folder, unless_store_fails};
+use super::point::{FILES, Groups, Kind, Point, utc_ms};
+use super::runs::{RunWriter, Table};
+use super::uploads::Uploads;
+use super::{Maintained, Maintenance, PointName, RecoveryKey, Store};
+use crate::{BackupError, ChunkName, FilesPart, Manifest, Record, Source};
+use std::collections::{BTreeMap, BTreeSet};
+use synod_mvcc::SavedBatches;
+
+/// Once a point has renewed old bases of this size, the others wait for later points. So none is late by much.
+const RENEWED_BYTES_MAX: u64 = 64 << 20;
+
+/// The points of one cluster, for the member that writes them now.
+pub struct Chain {
+    pub(super) uploads: Uploads,
+    /// The sequence of the newest point, even if that cannot be read.
+    parent: u64,
+    /// That point, if the next one can build on it.
+    last: Option<(PointName, Option<FilesPart>)>,
+    /// Its groups, without the tables that were found damaged.
+    pub(super) earlier: Groups,
+    /// What their indexes have, as far as they were read.
+    pub(super) batches: BTreeMap<u64, SavedBatches>,
+}
+
+/// Writes one point. If it is dropped before [`PointWriter::finish`], there is none.
+pub struct PointWriter<'a> {
+    pub(super) chain: &'a mut Chain,
+    pub(super) time_ms: u64,
+    pub(super) groups: Groups,
+    pub(super) batches: BTreeMap<u64, SavedBatches>,
+    /// The point refers to none of these chunks.
+    pub(super) damaged: BTreeSet<ChunkName>,
+    pub(super) renewed_bytes: u64,
+    /// What it has read from the cluster.
+    pub read_bytes: u64,
+}
+
+impl Chain {
+    /// Continues the points of a cluster. No earlier writer may have had this `term` or a higher one. `recorded` is the sequence
+    /// of the last point that such a writer has reported; it must not prune beyond that.
+    ///
+    /// # Errors
+    /// The store fails, or has a point of a later writer.
+    pub fn open(
+        store: &Store,
+        key: &RecoveryKey,
+        cluster: u64,
+        term: u32,
+        recorded: u64,
+    ) -> Result<Self, BackupError> {
+        let (folder, sequence) = (Folder::new(store, key, cluster), u64::from(term) << 32);
+        let newest = store.points_of(cluster)?.valid.pop().filter(|it| it.sequence >= recorded);
+        let parent = newest.map_or(recorded, |it| it.sequence);
+        if parent >= sequence {
+            return Err(BackupError::LaterWriter {
+                path: store.path(&format!("{cluster:016x}")),
+                term: (parent >> 32) as u32,
+            });
+        }
+        let point =
+            newest.map(|name| unless_store_fails(Point::load(&folder, name))).transpose()?;
+        let (last, earlier) =
+            point.and_then(Result::ok).map(|it| ((it.name, it.manifest.files), it.groups)).unzip();
+        let (uploads, earlier) = (Uploads::new(folder, sequence), earlier.unwrap_or_default());
+        Ok(Self { uploads, parent, last, earlier, batches: BTreeMap::new() })
+    }
+
+    /// Refuses a key with which the points that a cluster has in a store cannot be read.
+    ///
+    /// # Errors
+    /// That, or the store fails.
+    pub fn check_key(store: &Store, key: &RecoveryKey, cluster: u64) -> Result<(), BackupError> {
+        let newest = store.points_of(cluster)?.valid.pop();
+        match newest.map(|name| Point::load(&Folder::new(store, key, cluster), name)) {
+            Some(Err(error @ (BackupError::OtherKey { .. } | BackupError::Store { .. }))) => {
+                Err(error)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Begins a point with states that were pinned before `time_ms`.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn begin(&mut self, time_ms: u64) -> Result<PointWriter<'_>, BackupError> {
+        self.uploads.begin_attempt();
+        if !self.uploads.folder.damaged().is_empty() {
+            self.forget_damaged_tables()?;
+        }
+        let damaged = self.uploads.folder.damaged().clone();
+        self.uploads.known.retain(|_, chunk| !damaged.contains(chunk));
+        Ok(PointWriter {
+            chain: self,
+            time_ms,
+            groups: Groups::default(),
+            batches: BTreeMap::new(),
+            damaged,
+            renewed_bytes: 0,
+            read_bytes: 0,
+        })
+    }
+
+    fn forget_damaged_tables(&mut self) -> Result<(), BackupError> {
+        let folder = &self.uploads.folder;
+        for (id, table) in self.earlier.tables.clone() {
+            for run in table.runs {
+                if !unless_store_fails(run.chunks(folder, false))?
+                    .is_ok_and(|it| it.is_disjoint(&folder.damaged()))
+                {
+                    self.earlier.tables.remove(&id);
+                }
+            }
+        }
+        self.batches.clear();
+        Ok(())
+    }
+
+    /// What the store has taken in the last attempt, whether or not that has led to a point.
+    #[must_use]
+    pub fn written_bytes(&self) -> u64 {
+        self.uploads.written_bytes
+    }
+
+    /// Prunes and verifies up to the newest point; `None` if there is none. Every later writer must know of that point.
+    #[must_use]
+    pub fn maintenance(&self) -> Option<Maintenance> {
+        let Folder { store, key, cluster, .. } = &*self.uploads.folder;
+        Some(Maintenance {
+            folder: Folder::new(store, key, *cluster),
+            newest: self.last.as_ref()?.0,
+        })
+    }
+
+    /// Has the next point store again what was found damaged.
+    pub fn repair(&mut self, found: &Maintained) {
+        self.uploads.folder.damaged().extend(&found.damaged_in_newest);
+        if found.lacks_newest {
+            (self.earlier, self.batches) = Default::default();
+            self.uploads.known.clear();
+        }
+    }
+}
+
+impl PointWriter<'_> {
+    /// The time for its manifest.
+    #[must_use]
+    pub fn time(&self) -> String {
+        utc_ms(self.time_ms)
+    }
+
+    /// Saves the users and roles of a group, or with group 0 the cluster's own keys and settings.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn accounts(&mut self, group: u64, mut records: Vec<Record>) -> Result<(), BackupError> {
+        self.allow_reuse((group, Kind::Accounts))?;
+        records.sort_unstable();
+        let (uploads, mut run) = (&mut self.chain.uploads, RunWriter::default());
+        for (key, value) in records {
+            self.read_bytes += (key.len() + value.len()) as u64;
+            run.add(uploads, key, Some(&value))?;
+        }
+        self.groups.tables.insert((group, Kind::Accounts), Table::of(run.finish(uploads)?, 0));
+        Ok(())
+    }
+
+    /// Takes the state of a group from the point before, if that has it.
+    pub fn keep_stale_group(&mut self, group: u64) -> Option<Source> {
+        let state = *self.chain.earlier.states.get(&group)?;
+        self.keep_stale(group, &[Kind::History, Kind::Records, Kind::Batches])?;
+        self.groups.states.insert(group, state);
+        Some(Source { group, applied: state.applied().0, revision: state.revision().0 })
+    }
+
+    /// Takes the files from the point before, if that has them.
+    pub fn keep_stale_files(&mut self) -> Option<FilesPart> {
+        self.keep_stale(FILES.0, &[FILES.1]).and(self.earlier_files_part())
+    }
+
+    /// What the point before says of its files, if this one can build on them.
+    #[must_use]
+    pub fn earlier_files_part(&self) -> Option<FilesPart> {
+        self.chain.earlier.tables.get(&FILES).and(self.chain.last.as_ref()?.1.clone())
+    }
+
+    fn keep_stale(&mut self, group: u64, kinds: &[Kind]) -> Option<()> {
+        let (earlier, time_ms) = (&self.chain.earlier, self.chain.last.as_ref()?.0.time_ms);
+        let tables = kinds
+            .iter()
+            .map(|kind| Some(((group, *kind), earlier.tables.get(&(group, *kind))?.clone())));
+        self.groups.tables.extend(tables.collect::<Option<Vec<_>>>()?);
+        self.groups.stale.insert(group, earlier.stale.get(&group).copied().unwrap_or(time_ms));
+        Some(())
+    }
+
+    /// Whether this point renews the base of a table for its age.
+    pub(super) fn renews(&mut self, table: &Table) -> bool {
+        let renews = table.is_old(self.time_ms) && self.renewed_bytes < RENEWED_BYTES_MAX;
+        self.renewed_bytes += if renews { table.bytes() } else { 0 };
+        renews
+    }
+
+    /// Lets a new base share the chunks that have not changed since the last one.
+    pub(super) fn allow_reuse(&mut self, table: (u64, Kind)) -> Result<(), BackupError> {
+        let Chain { uploads, earlier, .. } = &mut *self.chain;
+        if let Some(base) = earlier.runs(table).first() {
+            let chunks = base.chunks(&uploads.folder, false)?;
+            uploads.known.extend(chunks.into_iter().map(|chunk| (chunk.digest(), chunk)));
+        }
+        Ok(())
+    }
+
+    /// Waits until the store has all chunks.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn await_chunks(&mut self) -> Result<(), BackupError> {
+        self.chain.uploads.finish()
+    }
+
+    /// Makes the point count.
+    ///
+    /// # Errors
+    /// The store fails. The point may be listed until the next one passes over it.
+    pub fn finish(mut self, manifest: Manifest) -> Result<PointName, BackupError> {
+        self.await_chunks()?;
+        let Self { chain, time_ms, groups, batches, damaged, .. } = self;
+        let Uploads { folder, sequence, written_bytes, known, .. } = &mut chain.uploads;
+        let name = PointName {
+            cluster: folder.cluster,
+            sequence: *sequence,
+            parent: chain.parent,
+            time_ms,
+        };
+        let point = Point { name, manifest, groups };
+        let sealed = folder.key.seal(&name.object(), &point.encode());
+        let bytes = sealed.len() as u64;
+        folder.store.put(&name.object(), sealed).wait()?;
+        *written_bytes += bytes;
+        // Those that this point does not refer to may be pruned from now on.
+        known.clear();
+        if point.groups.stale.is_empty() {
+            folder.damaged().retain(|chunk| !damaged.contains(chunk));
+        }
+        (chain.parent, chain.last) = (name.sequence, Some((name, point.manifest.files)));
+        (chain.earlier, chain.batches) = (point.groups, batches);
+        Ok(name)
+    }
+}

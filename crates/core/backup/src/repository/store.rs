@@ -1,0 +1,324 @@
+//! A blocking client of an S3-compatible store. Requests run side by side on a thread of its own.
+
+use crate::BackupError;
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt};
+use object_store::aws::{AmazonS3Builder, Checksum};
+use object_store::path::Path;
+use object_store::prefix::PrefixStore;
+use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::time::Duration;
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// Retries after errors of the server or the network. With the library's backoff they take about five seconds.
+const RETRIES_MAX: usize = 6;
+
+/// How long the first attempt at a small object may take. A lost request then delays a point by less than its usual interval.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The attempts at an object whose requests time out. Each may take twice as long as the one before.
+const ATTEMPTS_MAX: u32 = 3;
+
+/// The speed that the first attempt at a large object must reach.
+const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
+
+/// The limit of any request, such as for a page of a listing: that of the last attempt at the largest chunk.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The length of a store's error in messages. It may be a whole web page.
+const CAUSE_CHARACTERS_MAX: usize = 400;
+
+/// Where a store is, and how to log in. Nothing is taken from the environment or from a metadata service.
+#[derive(Clone, Copy)]
+pub struct StoreAddress<'a> {
+    /// The server's URL.
+    pub endpoint: &'a str,
+    /// The region that requests are signed for.
+    pub region: &'a str,
+    /// The bucket, which must exist.
+    pub bucket: &'a str,
+    /// The folder in it; may be empty.
+    pub prefix: &'a str,
+    /// The id of the access key.
+    pub access_key_id: &'a str,
+    /// Its secret.
+    pub secret_access_key: &'a str,
+    /// Empty unless the key is temporary.
+    pub session_token: &'a str,
+    /// CAs in PEM, which are trusted besides those of the machine.
+    pub ca_certificates: &'a str,
+}
+
+impl StoreAddress<'_> {
+    /// `s3://BUCKET/PREFIX`.
+    #[must_use]
+    pub fn location(&self) -> String {
+        format!("s3://{}/{}", self.bucket, self.prefix).trim_end_matches('/').to_owned()
+    }
+
+    /// The library panics at text that does not fit into a URL or a header.
+    fn check(&self) -> Result<(), &'static str> {
+        let consists_of = |text: &str, others: &str| {
+            !text.is_empty()
+                && text.chars().all(|it| it.is_ascii_alphanumeric() || others.contains(it))
+        };
+        let server =
+            self.endpoint.strip_prefix("https://").or(self.endpoint.strip_prefix("http://"));
+        if !server.is_some_and(|it| consists_of(it, ".-_:[]/") && !it.starts_with('/'))
+            || url::Url::parse(self.endpoint).is_err()
+        {
+            return Err("write the endpoint as https://HOST or https://HOST:PORT");
+        }
+        if !consists_of(self.bucket, ".-_") || !consists_of(self.region, ".-_") {
+            return Err("write the bucket and the region with letters, digits, dots and dashes");
+        }
+        let is_printable = [self.access_key_id, self.session_token]
+            .concat()
+            .chars()
+            .all(|it| it.is_ascii_graphic());
+        if !is_printable || self.access_key_id.is_empty() || self.secret_access_key.is_empty() {
+            return Err("the access key is empty, or has spaces or control characters");
+        }
+        Ok(())
+    }
+
+    fn client(&self) -> object_store::Result<Arc<dyn ObjectStore>> {
+        let options = ClientOptions::new()
+            .with_allow_http(self.endpoint.starts_with("http://"))
+            .with_timeout(REQUEST_TIMEOUT);
+        let authorities = Certificate::from_pem_bundle(self.ca_certificates.as_bytes())?;
+        let mut builder = AmazonS3Builder::new()
+            .with_client_options(
+                authorities.into_iter().fold(options, ClientOptions::with_root_certificate),
+            )
+            .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
+            .with_endpoint(self.endpoint)
+            .with_region(self.region)
+            .with_bucket_name(self.bucket)
+            .with_access_key_id(self.access_key_id)
+            .with_secret_access_key(self.secret_access_key)
+            // Buckets with object lock take nothing without a checksum.
+            .with_checksum_algorithm(Checksum::SHA256);
+        if !self.session_token.is_empty() {
+            builder = builder.with_token(self.session_token);
+        }
+        Ok(Arc::new(PrefixStore::new(builder.build()?, Path::parse(self.prefix)?)))
+    }
+}
+
+/// A folder in a store. Clones share the connections.
+#[derive(Clone)]
+pub struct Store {
+    objects: Arc<dyn ObjectStore>,
+    location: Arc<str>,
+    handle: Handle,
+    thread: Arc<Thread>,
+}
+
+struct Thread(Mutex<Option<Runtime>>);
+
+impl Thread {
+    fn end(&self) {
+        let runtime = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        runtime.into_iter().for_each(Runtime::shutdown_background);
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+/// A request that has begun.
+pub(super) struct Pending<T> {
+    result: mpsc::Receiver<Result<T, String>>,
+    operation: &'static str,
+    path: PathBuf,
+}
+
+impl<T> Pending<T> {
+    pub(super) fn wait(self) -> Result<T, BackupError> {
+        let result =
+            self.result.recv().unwrap_or_else(|_| Err("the request was cancelled".to_owned()));
+        result.map_err(|cause| BackupError::Store {
+            operation: self.operation,
+            path: self.path,
+            cause,
+        })
+    }
+}
+
+impl std::fmt::Debug for Store {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.location)
+    }
+}
+
+impl Store {
+    /// Checks the address. Nothing is connected yet.
+    ///
+    /// # Errors
+    /// The address is malformed.
+    pub fn at(address: StoreAddress<'_>) -> Result<Self, BackupError> {
+        let unusable =
+            |cause| BackupError::Store { operation: "use", path: address.location().into(), cause };
+        address.check().map_err(|why| unusable(why.to_owned()))?;
+        Self::over(
+            address.client().map_err(|error| unusable(cause_of(&error)))?,
+            &address.location(),
+        )
+    }
+
+    /// Any implementation, which messages call `location`.
+    ///
+    /// # Errors
+    /// No thread can be started.
+    pub fn over(objects: Arc<dyn ObjectStore>, location: &str) -> Result<Self, BackupError> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("synod-backup-io")
+            .enable_all()
+            .build();
+        let runtime = runtime.map_err(crate::files::io_error("start a thread for", location))?;
+        let handle = runtime.handle().clone();
+        Ok(Self {
+            objects,
+            location: location.into(),
+            handle,
+            thread: Arc::new(Thread(Mutex::new(Some(runtime)))),
+        })
+    }
+
+    /// Makes all open and later requests fail.
+    pub fn close(&self) {
+        self.thread.end();
+    }
+
+    /// `s3://BUCKET/PREFIX`.
+    #[must_use]
+    pub fn location(&self) -> &str {
+        &self.location
+    }
+
+    /// Writes an object with a new name, and reads it back. Returns what `look` makes of that name while the object exists.
+    ///
+    /// # Errors
+    /// The store refuses to write, read or delete it.
+    pub fn probe<T>(&self, look: impl FnOnce(&str) -> T) -> Result<T, BackupError> {
+        let content = super::key::random();
+        let name = format!("probe-{}", crate::chunk::hexadecimal(&content[..8]));
+        self.put(&name, content.to_vec()).wait()?;
+        let (read, seen) = (self.get(&name, 0).wait(), look(&name));
+        self.delete(vec![name.clone()])?;
+        let cause = "the store does not return what was written to it".to_owned();
+        read?.filter(|it| it[..] == content).map(|_| seen).ok_or(BackupError::Store {
+            operation: "read",
+            path: self.path(&name),
+            cause,
+        })
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        format!("{}/{name}", self.location).into()
+    }
+
+    pub(super) fn put(&self, name: &str, content: Vec<u8>) -> Pending<()> {
+        let (objects, path, content) =
+            (Arc::clone(&self.objects), Path::from(name), Bytes::from(content));
+        self.begin("write", name, async move {
+            within_limits(content.len() as u64, || objects.put(&path, content.clone().into()))
+                .await
+                .map(drop)
+        })
+    }
+
+    /// Reads an object of about `bytes`; `None` if it does not exist.
+    pub(super) fn get(&self, name: &str, bytes: u64) -> Pending<Option<Bytes>> {
+        let (objects, path) = (Arc::clone(&self.objects), Path::from(name));
+        self.begin("read", name, async move {
+            let get = || async {
+                match objects.get(&path).await {
+                    Err(object_store::Error::NotFound { .. }) => Ok(None),
+                    found => found?.bytes().await.map(Some),
+                }
+            };
+            within_limits(bytes, get).await
+        })
+    }
+
+    /// What `read` makes of the name and size of each object in a folder, in any order.
+    pub(super) fn list<T: Send + 'static>(
+        &self,
+        folder: &str,
+        read: fn(&str, u64) -> Option<T>,
+    ) -> Result<Vec<T>, BackupError> {
+        let (objects, path) = (Arc::clone(&self.objects), Path::from(folder));
+        let listed = self.begin("list", folder, async move {
+            let found = objects
+                .list(Some(&path))
+                .try_filter_map(|it| std::future::ready(Ok(read(it.location.as_ref(), it.size))));
+            found.try_collect().await.map_err(|error| cause_of(&error))
+        });
+        listed.wait()
+    }
+
+    /// The folders at the top.
+    pub(super) fn folders(&self) -> Result<Vec<String>, BackupError> {
+        let objects = Arc::clone(&self.objects);
+        let listed = self.begin("list", "", async move {
+            within_limits(0, || objects.list_with_delimiter(None)).await
+        });
+        Ok(listed.wait()?.common_prefixes.into_iter().map(String::from).collect())
+    }
+
+    pub(super) fn delete(&self, names: Vec<String>) -> Result<(), BackupError> {
+        let (objects, paths) =
+            (Arc::clone(&self.objects), names.into_iter().map(|it| Ok(Path::from(it))));
+        let deleted = self.begin("delete objects in", "", async move {
+            let deleted = objects.delete_stream(futures::stream::iter(paths).boxed());
+            deleted
+                .try_for_each(|_| std::future::ready(Ok(())))
+                .await
+                .map_err(|error| cause_of(&error))
+        });
+        deleted.wait()
+    }
+
+    fn begin<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        name: &str,
+        request: impl Future<Output = Result<T, String>> + Send + 'static,
+    ) -> Pending<T> {
+        let (sender, result) = mpsc::channel();
+        self.handle.spawn(async move { drop(sender.send(request.await)) });
+        Pending { result, operation, path: self.path(name) }
+    }
+}
+
+async fn within_limits<T, F: Future<Output = object_store::Result<T>>>(
+    bytes: u64,
+    request: impl Fn() -> F,
+) -> Result<T, String> {
+    let limit = ATTEMPT_TIMEOUT + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
+    for attempt in 0..ATTEMPTS_MAX {
+        if let Ok(result) = tokio::time::timeout(limit * (1 << attempt), request()).await {
+            return result.map_err(|error| cause_of(&error));
+        }
+    }
+    Err(format!("the store did not respond in time, {ATTEMPTS_MAX} times"))
+}
+
+/// The innermost error has the store's response, or that of the operating system.
+fn cause_of(error: &object_store::Error) -> String {
+    let causes = std::iter::successors(Some(error as &dyn std::error::Error), |it| it.source());
+    let text = causes.last().expect("the error itself is the first").to_string();
+    let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
+    let response = element("Code")
+        .map(|code| format!("the store says {code}: {}", element("Message").unwrap_or_default()));
+    let shown = response.as_ref().unwrap_or(&text).trim_end_matches(['.', ':', ' ']);
+    shown.replace(char::is_control, " ").chars().take(CAUSE_CHARACTERS_MAX).collect()
+}

@@ -1,0 +1,61 @@
+//! Writes chunks side by side, each content once.
+
+use super::chunks::{Folder, REQUEST_BYTES_MAX, REQUESTS_MAX};
+use super::store::Pending;
+use crate::{BackupError, ChunkName};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// The chunks of the next point. It outlives an attempt that fails, so the next one does not upload them again.
+pub(super) struct Uploads {
+    pub(super) folder: Arc<Folder>,
+    pub(super) sequence: u64,
+    /// The chunks that the point may refer to, by their digests.
+    pub(super) known: BTreeMap<[u8; 24], ChunkName>,
+    /// What the store has taken in this attempt.
+    pub(super) written_bytes: u64,
+    open: VecDeque<(ChunkName, u64, Pending<()>)>,
+}
+
+impl Uploads {
+    pub(super) fn new(folder: Arc<Folder>, sequence: u64) -> Self {
+        Self { folder, sequence, known: BTreeMap::new(), written_bytes: 0, open: VecDeque::new() }
+    }
+
+    pub(super) fn begin_attempt(&mut self) {
+        self.sequence += 1;
+        self.written_bytes = 0;
+        self.open.clear();
+    }
+
+    /// The chunk exists once [`Uploads::finish`] has succeeded.
+    pub(super) fn store(&mut self, content: &[u8]) -> Result<ChunkName, BackupError> {
+        let digest = self.folder.key.digest(content);
+        let open = || self.open.iter().map(|it| &it.0).find(|it| it.digest() == digest);
+        if let Some(known) = self.known.get(&digest).or_else(open) {
+            return Ok(*known);
+        }
+        while self.open.len() >= REQUESTS_MAX
+            || self.open.iter().map(|it| it.1).sum::<u64>() >= REQUEST_BYTES_MAX
+        {
+            self.await_oldest()?;
+        }
+        let chunk = ChunkName::in_store(self.sequence, digest, content.len() as u64);
+        let name = self.folder.object_of(chunk.sha256());
+        let sealed = self.folder.key.seal(&name, content);
+        self.open.push_back((chunk, sealed.len() as u64, self.folder.store.put(&name, sealed)));
+        Ok(chunk)
+    }
+
+    pub(super) fn finish(&mut self) -> Result<(), BackupError> {
+        (0..self.open.len()).try_for_each(|_| self.await_oldest())
+    }
+
+    fn await_oldest(&mut self) -> Result<(), BackupError> {
+        let (chunk, bytes, response) = self.open.pop_front().expect("a request is open");
+        response.wait()?;
+        self.known.insert(chunk.digest(), chunk);
+        self.written_bytes += bytes;
+        Ok(())
+    }
+}

@@ -1,0 +1,44 @@
+//! Limits and intervals.
+
+use std::time::Duration;
+
+/// The shortest interval of backups. Each pauses the commits over several groups for some milliseconds.
+pub(crate) const EVERY_MS_MIN: u64 = 1000;
+
+/// The longest of any duration in a schedule: a century, far from an overflow.
+pub(crate) const DURATION_MS_MAX: u64 = 100 * 366 * 24 * 3600 * 1000;
+
+/// The most points that a schedule keeps in a row. Every maintenance reads them all.
+pub(crate) const POINTS_MAX: u64 = 200_000;
+
+/// The size of a schedule, which every member reads often. A machine's whole bundle of CAs has about half of it.
+pub(crate) const SCHEDULE_BYTES_MAX: usize = 512 << 10;
+
+/// How often members look whether the runner is alive, and the leader how old the newest point is.
+pub(crate) const SUPERVISION_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The wait after an attempt that has failed. It grows with each further one, up to the maximum.
+pub(crate) const RETRY_DELAY_MS: u64 = 2000;
+pub(crate) const RETRY_DELAY_MS_MAX: u64 = 30_000;
+
+/// After so many failures in a row, health warns. A single one is usual during an election.
+pub(crate) const FAILURES_TO_WARN: u32 = 3;
+
+/// After so many attempts that the store has taken nothing of, another member tries. The fault may be this machine's network.
+pub(crate) const FAILURES_TO_HAND_OVER: u32 = 4;
+
+/// How long a group may be down before points go on without it. Such points can have half a commit, so machines that fail
+/// one after another should leave none.
+pub(crate) const INCOMPLETE_AFTER: Duration = Duration::from_secs(60);
+
+/// Maintenance runs so many times within the time for which all points stay, so the store has at most an eighth too many.
+pub(crate) const MAINTENANCES_PER_RETENTION: u64 = 8;
+
+/// The longest interval of maintenance, and so the longest time for which a missing chunk goes unnoticed.
+pub(crate) const MAINTENANCE_INTERVAL_MS_MAX: u64 = 6 * 3600 * 1000;
+
+/// The wait after a maintenance that has failed. It may have read much.
+pub(crate) const MAINTENANCE_RETRY_DELAY_MS: u64 = 10 * 60 * 1000;
+
+/// How much higher the nice value of a backup's threads is. Beside a busy thread, each still gets a quarter of a core.
+pub(crate) const NICENESS: i32 = 5;

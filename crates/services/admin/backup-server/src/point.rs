@@ -1,0 +1,205 @@
+//! Pins the cluster, and writes what has changed as one point.
+
+use crate::records::{RECOVERY_KEY, below};
+use crate::runner::{Member, unavailable};
+use bytes::Bytes;
+use synod_access::{
+    BackupSource, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedService, PinnedState,
+};
+use synod_backup::repository::{Chain, PointName, PointWriter};
+use synod_backup::{BackupError, Cluster, KeySpace, Manifest, Missing, Part, SavedService, Source};
+use synod_consensus::GroupId;
+use synod_files_server::State;
+
+/// The name of the master secret of access keys among the secrets of a point.
+pub const ACCESS_KEYS_SECRET: &str = "secret/access-keys";
+
+/// The name of the master keys of encrypted objects there, which have the form of their file.
+pub const FILES_KEYS_SECRET: &str = "secret/files-keys";
+
+/// The other secrets are the records of group 0 with these prefixes.
+const SAVED_RECORDS: [&str; 2] = ["setup/", RECOVERY_KEY];
+
+/// How a point is made.
+pub(crate) struct Attempt<'a> {
+    pub(crate) member: &'a Member,
+    /// Whether no deleted file is freed meanwhile.
+    pub(crate) holds_files: bool,
+    /// Whether it goes on without the groups that cannot be read.
+    pub(crate) may_be_incomplete: bool,
+}
+
+/// A point that counts.
+pub(crate) struct Written {
+    pub(crate) name: PointName,
+    pub(crate) read_bytes: u64,
+    /// Why it is incomplete, if it is.
+    pub(crate) lack: Option<String>,
+}
+
+struct Saver<'a> {
+    attempt: Attempt<'a>,
+    point: PointWriter<'a>,
+    manifest: Manifest,
+    lack: Option<String>,
+}
+
+impl<'a> Attempt<'a> {
+    pub(crate) fn write(self, chain: &'a mut Chain) -> Result<Written, BackupError> {
+        let (member, backups) = (self.member, &self.member.backups);
+        // Without a hold, reading an object that was freed fails the attempt.
+        let _hold = self
+            .holds_files
+            .then(|| member.wait(backups.files.export(&backups.meta)))
+            .transpose()?;
+        let PinnedCluster { source, keys, key_spaces, services } =
+            member.ask(backups.meta.pin_cluster(Vec::new()))?;
+        let point = chain.begin(member.wait(backups.meta.environment().clock.stamp_ms())? + 1)?;
+        let mut saver =
+            Saver { attempt: self, manifest: manifest(&source, point.time()), point, lack: None };
+        saver.accounts_and_secrets()?;
+        let keys = saver.group(GroupId::DEFAULT, "the keys", Some(Box::new(keys)))?;
+        saver.manifest.parts.push(keys.map_err(BackupError::Source)?);
+        key_spaces.into_iter().try_for_each(|it| saver.key_space(it))?;
+        // The files come last: they can take long, and the other states keep their engines from freeing space.
+        let (files, others): (Vec<_>, Vec<_>) =
+            services.into_iter().zip(&source.services).partition(|(it, _)| it.service.has_chunks());
+        others.into_iter().try_for_each(|(pinned, (_, group))| saver.service(pinned, *group))?;
+        files.into_iter().try_for_each(|(pinned, _)| saver.files(pinned))?;
+        let Saver { mut point, manifest, lack, .. } = saver;
+        point.await_chunks()?;
+        member.record(|_| {})?;
+        Ok(Written { read_bytes: point.read_bytes, name: point.finish(manifest)?, lack })
+    }
+}
+
+fn manifest(source: &BackupSource, time: String) -> Manifest {
+    let cluster = Cluster {
+        id: source.cluster,
+        predecessor: source.predecessor,
+        consensus: Some(source.consensus.to_string()),
+    };
+    Manifest { time, cluster, is_restore_pending: source.is_restore_pending, ..Manifest::default() }
+}
+
+impl Saver<'_> {
+    fn accounts_and_secrets(&mut self) -> Result<(), BackupError> {
+        let (member, backups) = (self.attempt.member, &self.attempt.member.backups);
+        let (accounts, secret) = member.ask(
+            backups
+                .meta
+                .read_accounts(|it| (it.records([0; 32]), it.master_secret().map(|it| it.0))),
+        )?;
+        let mut secrets = Vec::from_iter(
+            secret.map(|it| (ACCESS_KEYS_SECRET.into(), Bytes::copy_from_slice(&it))),
+        );
+        secrets.push((FILES_KEYS_SECRET.into(), backups.files.master_keys().reveal().into()));
+        for prefix in SAVED_RECORDS {
+            let records = backups
+                .meta
+                .reader_now()
+                .and_then(|meta| below(&meta, prefix))
+                .map_err(unavailable)?;
+            secrets.extend(records.into_iter().map(|it| (it.key, it.value)));
+        }
+        self.point.accounts(GroupId::META.0, secrets)?;
+        self.point.accounts(GroupId::DEFAULT.0, accounts)
+    }
+
+    fn key_space(
+        &mut self,
+        PinnedKeySpace { settings, accounts, state }: PinnedKeySpace,
+    ) -> Result<(), BackupError> {
+        let KeySpaceSettings { name, group, port, quota_bytes } = settings;
+        match self.group(group, &format!("the key space {name}"), state)? {
+            Ok(part) => self.manifest.parts.push(Part {
+                key_space: Some(KeySpace { name, port, quota_bytes: quota_bytes.unwrap_or(0) }),
+                ..part
+            }),
+            Err(reason) => self.manifest.missing.push(Missing { key_space: name, reason }),
+        }
+        self.point.accounts(group.0, accounts.records([0; 32]))
+    }
+
+    fn service(
+        &mut self,
+        PinnedService { service, state, data }: PinnedService,
+        group: GroupId,
+    ) -> Result<(), BackupError> {
+        let what = service.group_names.in_sentence;
+        // Every member has this group, so the cluster is hardly running without it.
+        let state =
+            state.map_err(|failure| unavailable(format!("{what} cannot be read: {failure}")))?;
+        let part = self.group(group, what, Some(Box::new(state)))?.map_err(BackupError::Source)?;
+        let mut saved = SavedService {
+            name: service.name.to_owned(),
+            part,
+            data: Vec::new(),
+            missing: Vec::new(),
+        };
+        for (group, state) in data {
+            match self.group(
+                group,
+                &format!("the {} in group {}", saved.nouns().1, group.0),
+                state,
+            )? {
+                Ok(part) => saved.data.push(part),
+                Err(reason) => saved.missing.push((group.0, reason)),
+            }
+        }
+        self.manifest.services.push(saved);
+        Ok(())
+    }
+
+    fn files(&mut self, pinned: PinnedService) -> Result<(), BackupError> {
+        let saved = pinned
+            .state
+            .map_err(unavailable)
+            .and_then(|it| crate::files::save(self.attempt.member, &mut self.point, &State(it)));
+        let saved = self
+            .tolerate(saved, "the files")?
+            .or_else(|_| self.point.keep_stale_files().map(Some).ok_or(()));
+        (self.manifest.leaves_out_files, self.manifest.files) =
+            (saved.is_err(), saved.ok().flatten());
+        Ok(())
+    }
+
+    /// The inner error says why the point has no state of this group.
+    fn group(
+        &mut self,
+        group: GroupId,
+        what: &str,
+        state: Option<Box<dyn PinnedState>>,
+    ) -> Result<Result<Part, String>, BackupError> {
+        let member = self.attempt.member;
+        let saved = state.ok_or_else(|| unavailable("the group has no leader")).and_then(|state| {
+            self.point.group(group.0, |request| {
+                let mut pieces = state.delta(request);
+                std::iter::from_fn(move || {
+                    Some(member.wait(pieces.recv()).ok()??.map_err(|it| it.to_string()))
+                })
+            })
+        });
+        let source = self
+            .tolerate(saved, what)?
+            .or_else(|reason| self.point.keep_stale_group(group.0).ok_or(reason));
+        Ok(source.map(|source: Source| Part {
+            source,
+            key_space: None,
+            records: 0,
+            chunks: Vec::new(),
+            accounts: None,
+        }))
+    }
+
+    /// Turns the error of a part that cannot be read into the inner one, if the point may go on without that part.
+    fn tolerate<T>(
+        &mut self,
+        saved: Result<T, BackupError>,
+        what: &str,
+    ) -> Result<Result<T, String>, BackupError> {
+        let Err(BackupError::Source(reason)) = saved else { return saved.map(Ok) };
+        let lack = self.lack.insert(format!("{what} cannot be read: {reason}"));
+        if self.attempt.may_be_incomplete { Ok(Err(reason)) } else { Err(unavailable(lack)) }
+    }
+}
