@@ -12,6 +12,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.backups.stores import Store, back_up, destroy, second_synod
 from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_wrong
 from tests.cluster.lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Members, Monitoring, Sagas, Topics
 from tests.harness.cargo import SECOND_RELEASE, release
@@ -39,9 +40,9 @@ def slow_network() -> Iterator[None]:
 class Lifecycle:
     """The steps, which follow the procedures in docs/guides/."""
 
-    def __init__(self, cluster: Cluster, first: str) -> None:
+    def __init__(self, cluster: Cluster, first: str, store: Store) -> None:
         """The nodes begin with the binary `first`."""
-        self.cluster, self.old, self.new = cluster, first, cluster.synod
+        self.cluster, self.old, self.new, self.store = cluster, first, cluster.synod, store
         self.kinds = [kind(cluster) for kind in KINDS]
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
         self.monitoring = next(kind for kind in self.kinds if isinstance(kind, Monitoring))
@@ -205,6 +206,22 @@ class Lifecycle:
         self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
                          f"--key-secret-file={KEY_SECRET_FILE}", f"--files-key-file={MASTER_KEY_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
+        self.start_restored()
+
+    def schedule_backups(self) -> None:
+        """They run through the following steps."""
+        self.store.schedule(self.cluster, "--every=5s")
+
+    def restore_from_store(self) -> None:
+        """The master keys are lost with the disks."""
+        back_up(self.cluster)
+        self.cluster.run("backup", "verify", *self.store.words(), f"--backup={self.store.points(self.cluster)[0]}")
+        destroy(self.cluster)
+        (self.cluster.directory / MASTER_KEY_FILE).unlink()
+        self.store.restore(self.cluster, f"--files-key-file={MASTER_KEY_FILE}")
+        self.start_restored()
+
+    def start_restored(self) -> None:
         self.start(self.new, "n1")
         self.monitoring.backups.clear()
         eventually(lambda: expect(self.cluster.read("cluster", "clock")["state"] == "restored", "expiry does not wait"))
@@ -257,10 +274,11 @@ def test_whole(run: Run) -> None:
     """Five nodes are upgraded from the second release, and go through every step of `Lifecycle`."""
     need("tc")
     released = release(SECOND_RELEASE)
-    with run.secure_nodes(has_own_clocks=True) as cluster:
-        life = Lifecycle(cluster, released)
-        for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.replace_member,
-                     life.replace_all_disks, life.restore_key_space, life.restore_cluster, life.recover):
+    with second_synod(run.synod, run.directory) as store, run.secure_nodes(has_own_clocks=True) as cluster:
+        life = Lifecycle(cluster, released, store)
+        for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.schedule_backups,
+                     life.replace_member, life.replace_all_disks, life.restore_key_space, life.restore_from_store,
+                     life.restore_cluster, life.schedule_backups, life.recover):
             step()
 
 
@@ -268,7 +286,8 @@ def test_whole(run: Run) -> None:
 @pytest.mark.timeout(1800)
 def test_small(run: Run) -> None:
     """Three nodes of this binary lose their leader, a disk, a key space, and all disks."""
-    with run.secure_nodes(size=3) as cluster:
-        life = Lifecycle(cluster, run.synod)
-        for step in (life.begin, life.lose_leader, life.replace_member, life.restore_key_space, life.restore_cluster):
+    with second_synod(run.synod, run.directory) as store, run.secure_nodes(size=3) as cluster:
+        life = Lifecycle(cluster, run.synod, store)
+        for step in (life.begin, life.schedule_backups, life.lose_leader, life.replace_member, life.restore_key_space,
+                     life.restore_from_store, life.restore_cluster):
             step()

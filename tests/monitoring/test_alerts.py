@@ -18,8 +18,9 @@ import threading
 import time
 from collections.abc import Callable, Generator
 
+from tests.backups.stores import proxied, status
 from tests.files.test_repair import damage
-from tests.harness.checks import eventually, expect, need
+from tests.harness.checks import eventually, expect, need, wait_for
 from tests.harness.cluster import BUCKET, CLIENT_PORT, DISK_BYTES, PEER_PORT, SAGAS_ON_LOOPBACK, Cluster
 from tests.harness.processes import started
 from tests.harness.run import Run
@@ -311,6 +312,20 @@ def test_old_backup(run: Run) -> Steps:
         yield cluster, prometheus
         with backups():
             yield cluster, prometheus
+
+
+@causes("SynodBackupLate", "SynodBackupDamaged")
+def test_bad_store(run: Run) -> Steps:
+    """The store of the backups finds none of its chunks, and then refuses everything."""
+    with proxied(run.synod, run.directory) as way, running(run) as cluster, watching(cluster) as prometheus:
+        way.store.schedule(cluster, "--every=1s", "--warn-after=10s", "--verify-every=1s")
+        yield cluster, prometheus
+        way.before = lambda method, target: 404 if method == "GET" and "/chunks/" in target else None
+        wait_for("the damage is found", lambda: status(cluster)["damaged_objects"])
+        way.before = lambda *_: 403
+        yield cluster, prometheus
+        way.before = None
+        yield cluster, prometheus
 
 
 @causes("SynodBackupMissing")

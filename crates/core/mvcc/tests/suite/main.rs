@@ -5,6 +5,7 @@ mod common;
 mod command_codec;
 mod counts;
 mod decisions;
+mod delta;
 mod engine_calls;
 mod etcd_rules;
 mod history;

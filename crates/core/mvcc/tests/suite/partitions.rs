@@ -62,7 +62,7 @@ fn compaction(
     }))
 }
 
-fn command() -> impl Strategy<Value = PartitionCommand> {
+pub(crate) fn command() -> impl Strategy<Value = PartitionCommand> {
     let partition = || (0..4_u8).prop_map(id);
     let sequence = (0..2_i64, 0..2_i16, 0..4).prop_map(|(producer, epoch, first)| Sequence {
         producer,

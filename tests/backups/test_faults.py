@@ -1,0 +1,161 @@
+"""Stores that fail, damage, wrong keys, and other bad input."""
+
+import dataclasses
+import json
+import os
+import threading
+import urllib.request
+
+import pytest
+
+from tests.backups.stores import RECOVERY_KEY, back_up, destroy, proxied, second_synod, status
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
+from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content
+
+USAGE, INCOMPLETE = 2, 4
+CONTENTS = {f"{BUCKET}/small": Content("small", 10 * KIB), f"{BUCKET}/large": Content("large", 2 * MIB)}
+
+
+def ends(cluster: Cluster, code: int, text: str, *words: str) -> None:
+    ended = cluster.attempt("backup", *words)
+    assert ended.returncode == code and text in ended.stdout + ended.stderr, ended
+
+
+def await_findings(cluster: Cluster, *kinds: str) -> None:
+    def has_them() -> None:
+        findings = json.loads(cluster.attempt("--output=json", "cluster", "health").stdout)["findings"]
+        found = {it["kind"] for it in findings if it["kind"].startswith("backup")}
+        expect(found >= set(kinds) and bool(found) == bool(kinds), f"not {kinds}: {findings}")
+
+    eventually(has_them)
+
+
+def test_store_fails(run: Run) -> None:
+    """It hangs, errs now and then, is full, is down, and deletes nothing. Writes go on, and health tells."""
+    with proxied(run.synod, run.directory) as proxy, run.cluster(user=None) as cluster:
+        store, reached, released = proxy.store, threading.Event(), threading.Event()
+        store.schedule(cluster, "--every=1s", "--keep=8s", "--warn-after=8s")
+
+        def hang(method: str, _: str) -> None:
+            if method == "PUT":
+                reached.set()
+                released.wait(TIMEOUT_SECONDS)
+
+        proxy.before = hang
+        assert reached.wait(TIMEOUT_SECONDS)
+        cluster.gateway("n1").store(f"{BUCKET}/new", Content("new", MIB))
+        cluster.run("txn", "--then=put key 1", f"--then=mv s3://{BUCKET}/new s3://{BUCKET}/done")
+        await_findings(cluster, "backup-late")
+        proxy.before = proxy.after = lambda *_: run.chance.choice([500, 503, 0, *[None] * 12])
+        back_up(cluster)
+        released.set()
+        proxy.before, proxy.after = lambda method, _: 403 if method == "PUT" else None, None
+        runner = status(cluster)["member"]
+        ends(cluster, INCOMPLETE, "the store says Injected403", "run")
+        await_findings(cluster, "backup-failing", "backup-late")
+        wait_for("another member tries", lambda: status(cluster)["member"] != runner)
+        metrics = urllib.request.urlopen(f"http://{cluster.host('n2')}:{CLIENT_PORT}/metrics").read().decode()
+        assert "\nsynod_backup_failures " in metrics and "\nsynod_backup_failures 0" not in metrics
+        cluster.run("backup", "verify", *store.words())
+        proxy.before = lambda *_: 0
+        ends(cluster, INCOMPLETE, "cannot", "run")
+        proxy.before = lambda method, _: 403 if method == "POST" else None
+        back_up(cluster)
+        await_findings(cluster, "backup-not-pruned")
+        proxy.before = None
+        await_findings(cluster)
+        cluster.run("backup", "unschedule")
+        ends(cluster, 1, "no backups are scheduled", "status")
+        cluster.run("backup", "verify", *store.words())
+
+
+def test_damage(run: Run) -> None:
+    """A changed byte in any object fails the restore before it leaves anything. The cluster notices, and repairs."""
+    with second_synod(run.synod, run.directory) as store, run.cluster(size=1, ports=("s3", "kafka")) as cluster:
+        cluster.run("put", "key", "value")
+        cluster.run("produce", "topic", "message")
+        for name, content in CONTENTS.items():
+            cluster.gateway("n1").store(name, content)
+        cluster.run("backup", "schedule", *store.words(), "--every=1h")
+        wait_for("one backup is verified", lambda: status(cluster)["pruned"])
+        for name in store.objects():
+            whole, at = store.get(name), run.chance.randrange(9, 50)
+            store.put(name, whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:])
+            ends(cluster, REFUSED, name, "restore", *store.words(), "--data-dir=copy")
+            assert {it.name for it in cluster.directory.glob("copy/*")} <= {"LOCK"}
+            ends(cluster, 1, name, "verify", *store.words())
+            store.put(name, whole)
+        store.schedule(cluster, "--every=1s", "--verify-every=1s")
+        for name in sorted(store.objects("/chunks/"), key=lambda it: -len(store.get(it))):
+            store.put(name, b"rot") if run.chance.random() < 0.5 else store.gateway.delete(name)
+            eventually(lambda: cluster.run("backup", "verify", *store.words(),
+                                           f"--backup={back_up(cluster)['backup']}"))
+        await_findings(cluster, "backup-damaged")
+        destroy(cluster)
+        store.restore(cluster)
+        cluster.start("n1")
+        assert (cluster.run("get", "key"), cluster.run("consume", "topic", "--to-end")) == ("value\n", "message\n")
+        for name, content in CONTENTS.items():
+            eventually(lambda: cluster.gateway("n1").expect_content(name, content))
+
+
+def test_key_space_is_down(run: Run) -> None:
+    """Backups fail at first, and then go on with its last state. A restore says so."""
+    with second_synod(run.synod, run.directory) as store, run.etcd_cluster(size=5) as cluster:
+        cluster.run("keyspace", "create", "orders", "--port=24001")
+        eventually(lambda: cluster.run("put", "order", "1", port=24001))
+        store.schedule(cluster, "--every=5s")
+        hosts = [it["member"] for it in cluster.read("keyspace", "list")[0]["replicas"][:2]]
+        cluster.kill(*hosts)
+        cluster.wipe(*hosts)
+        eventually(lambda: cluster.run("put", "later", "1"))
+        wait_for("backups fail", lambda: "key space orders" in (status(cluster).get("error") or ""))
+        count = len(store.points(cluster))
+        eventually(lambda: expect(len(store.points(cluster)) > count, "no further point"), TIMEOUT_SECONDS)
+        await_findings(cluster, "backup-failing")
+        destroy(cluster)
+        ends(cluster, INCOMPLETE, "key space orders as of", "restore", *store.words(), "--name=n1", "--data-dir=n1",
+             f"--initial-advertise-peer-urls={cluster.peer_url('n1')}")
+        cluster.start("n1")
+        assert cluster.run("get", "later") == eventually(lambda: cluster.run("get", "order", port=24001)) == "1\n"
+
+
+def test_bad_input(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each is refused with its reason, and no output, log or unencrypted backup has a secret."""
+    for name in [it for it in os.environ if it.startswith(("AWS_", "SYNOD_RECOVERY"))]:
+        monkeypatch.delenv(name)
+    with second_synod(run.synod, run.directory) as store, run.cluster(size=1) as cluster:
+        location, endpoint, *login, _ = store.words()
+        ends(cluster, USAGE, "AWS_ENDPOINT_URL", "schedule", location, *login)
+        ends(cluster, USAGE, "AWS_ACCESS_KEY_ID", "schedule", location, endpoint)
+        ends(cluster, USAGE, "s3://BUCKET/PREFIX", "schedule", "/mnt/backups")
+        ends(cluster, USAGE, "https://HOST", "schedule", location, "--store-endpoint=127.0.0.1:1", *login)
+        ends(cluster, REFUSED, "NoSuchBucket", "schedule", "s3://absent", endpoint, *login)
+        ends(cluster, REFUSED, "refused", "schedule", location, "--store-endpoint=http://127.0.0.1:1", *login)
+        ends(cluster, REFUSED, "a second", "schedule", *store.words(), "--every=0")
+        ends(cluster, REFUSED, "this cluster itself", "schedule", f"s3://{BUCKET}/a b", *login,
+             f"--store-endpoint={cluster.gateway('n1').url()}")
+        ends(cluster, REFUSED, "no backups are scheduled", "run")
+        ends(cluster, REFUSED, "has no backups", "restore", *store.words())
+        drawn = cluster.read("backup", "schedule", location, endpoint, *login)["recovery_key"]
+        back_up(cluster)
+        assert cluster.read("backup", "schedule", location, endpoint, *login)["recovery_key"] is None
+        ends(cluster, USAGE, "encrypted", "restore", location, endpoint, *login)
+        ends(cluster, REFUSED, "needs the recovery key", "restore", *store.words())
+        ends(cluster, REFUSED, "new prefix", "schedule", *store.words())
+        assert not (cluster.directory / "default.synod").exists()
+        (store.directory / "recovery-key").write_text(f"{drawn.upper()}\r\n", "utf-16")
+        cluster.run("backup", "verify", *store.words())
+        ends(cluster, REFUSED, "The oldest is", "restore", *store.words(), "--at=1d")
+        (store.directory / "recovery-key").write_text(RECOVERY_KEY)
+        store = dataclasses.replace(store, prefix="new key/zürich")
+        shown = str(store.schedule(cluster)).encode()
+        cluster.run("backup", "verify", *store.words())
+        cluster.run("backup", "create", "plain")
+        files = [cluster.directory / "n1/audit.log", cluster.directory / "n1.log", *cluster.directory.glob("plain/*/*")]
+        everything = shown + b"".join(it.read_bytes() for it in files)
+        assert b"bucket=offsite" in everything
+        assert not [it for it in (store.gateway.key.secret.encode(), b"0badcafe", b"\x0b\xad\xca\xfe" * 8)
+                    if it in everything]
