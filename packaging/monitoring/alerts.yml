@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has never been backed up."
-          description: "Create a backup, and schedule the command."
+          description: "Create a backup, or run `synod backup schedule`."
           command: synod backup create DIRECTORY
 
       - alert: SynodBackupOld
@@ -242,6 +242,24 @@ groups:
           summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
           description: "Create a backup, and find out why the scheduled one fails."
           command: synod backup create DIRECTORY
+
+      - alert: SynodBackupLate
+        expr: min by (job) (synod_backup_age_seconds{job=~".*synod.*"}) > max by (job) (synod_backup_age_limit_seconds{job=~".*synod.*"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest scheduled backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
+          description: "A restore would lose what was written since. See whether the backups fail or are slow."
+          command: synod backup status
+
+      - alert: SynodBackupDamaged
+        expr: max by (job) (synod_backup_damaged_objects{job=~".*synod.*"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store of the backups of {{ $labels.job }} has {{ $value }} damaged or missing objects."
+          description: "New backups have that data again. Check the store, and that no rule expires its objects."
+          command: synod backup status
 
       - alert: SynodSagasStuck
         expr: max by (job) (synod_sagas_stuck{job=~".*synod.*"}) > 0
