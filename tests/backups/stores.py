@@ -15,7 +15,7 @@ from tests.harness.checks import eventually
 from tests.harness.cluster import RESERVE_BYTES, Cluster
 from tests.harness.installs import conda_program
 from tests.harness.paths import INSTALLS
-from tests.harness.processes import clean_environment, started
+from tests.harness.processes import Command, clean_environment, started
 from tests.harness.s3 import AccessKey, Gateway
 
 BUCKET = "offsite"
@@ -80,7 +80,7 @@ def destroy(cluster: Cluster) -> None:
 
 
 @contextlib.contextmanager
-def serving(command: list[str], parent: pathlib.Path, host: str) -> Iterator[Store]:
+def serving(command: Command, parent: pathlib.Path, host: str) -> Iterator[Store]:
     directory = pathlib.Path(tempfile.mkdtemp(prefix="store-", dir=parent))
     user = {"name": KEY.id, "credentials": [{"accessKey": KEY.id, "secretKey": KEY.secret}], "actions": ["Admin"]}
     for name, text in (("secret", KEY.secret), ("recovery-key", RECOVERY_KEY),

@@ -64,7 +64,7 @@ def test_runner_is_killed(run: Run) -> None:
           run.cluster(ports=PORTS, user=None, has_sagas=True) as cluster):
         load, store = Load(cluster), proxy.store
         with load.running():
-            first = store.schedule(cluster, "--every=2s", "--keep=12s")["backup"]
+            first = store.schedule(cluster, "--every=3s", "--keep=12s")["backup"]
             for step in [("before", "PUT", "/chunks/"), ("before", "PUT", "/points/"), ("after", "PUT", "/points/"),
                          ("before", "POST", "delete"), ("after", "POST", "delete")] * run.scaled(3):
                 kill_runner_at(cluster, proxy, *step)
@@ -78,4 +78,5 @@ def test_runner_is_killed(run: Run) -> None:
             cluster.start("n1")
             losses.append(load.first_loss())
             destroy(cluster)
+        run.say(f"{len(losses)} points restore")
         assert losses == sorted(losses) and losses[0] < began < losses[-1]

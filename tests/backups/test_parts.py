@@ -130,6 +130,7 @@ def test_topic(backups: Backups) -> None:
 
 
 @pytest.mark.smoke
+@pytest.mark.consensus("raft")
 def test_golden_sample(run: Run) -> None:
     """Two points of format 8 restore, with a key space, an encrypted object and a topic."""
     with (second_synod(run.synod, run.directory) as store, run.nodes(size=1, ports=("s3", "kafka")) as cluster,

@@ -5,6 +5,7 @@ import dataclasses
 import subprocess
 from typing import Any
 
+from tests.backups.stores import back_up, second_synod, status
 from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, expiry, rule
 from tests.hadoop.webhdfs import WebHdfs
@@ -284,5 +285,28 @@ class Queries(Kind):
             self.cluster.run("sql", f'DROP VIEW "{day.name}"', user=day.user)
 
 
+class Backups(Kind):
+    """Scheduled backups, which stay for a month."""
+
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.store = stack.enter_context(second_synod(cluster.synod, cluster.directory))
+        self.store.schedule(cluster, "--every=12h")
+        # The number of objects in the store, by month.
+        self.counts: list[int] = []
+
+    def live(self, day: Day) -> None:
+        if day.number % 30 == 0:
+            self.counts.append(len(self.store.objects()))
+
+    def check_old_clients(self, days: int) -> None:
+        back_up(self.cluster)
+        self.cluster.run("backup", "verify", *self.store.words())
+        print(f"  objects in the store: {self.counts}; {status(self.cluster)}")
+        expect(10 <= len(self.store.points(self.cluster)) <= 45, "the store has not about a month of backups")
+        expect(self.counts[-1] <= 1.3 * max(self.counts[:len(self.counts) // 2 + 1]), "the store grows")
+
+
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Queries)
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Queries,
+                                 Backups)

@@ -3,15 +3,18 @@
 The nodes run in the background. `test_service` in `tests/cluster/test_setup.py` covers systemd and the default paths.
 """
 
+import contextlib
 import pathlib
 import re
 import shlex
 import shutil
 import ssl
 import urllib.parse
+from collections.abc import Iterator
 
 import pytest
 
+from tests.backups.stores import second_synod
 from tests.console.browser import FLAGS, library
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.cargo import includes_engine
@@ -29,20 +32,33 @@ KCAT = ("kcat -b $KAFKA_BOOTSTRAP_SERVERS -X security.protocol=$KAFKA_SECURITY_P
         "-X sasl.username=$KAFKA_SASL_USERNAME -X sasl.password=$KAFKA_SASL_PASSWORD")
 
 
-def follow_guide(synod: str, directory: pathlib.Path) -> tuple[Machine, dict[str, str]]:
-    """Returns the first machine, and what `init` has printed."""
+def scripts(guide: str) -> list[str]:
+    return re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "guides" / guide).read_text(), re.DOTALL)
+
+
+# Three members and two spare machines, and what `init` has printed.
+Site = tuple[list[Machine], dict[str, str]]
+
+
+@pytest.fixture
+def site(synod: str, directory: pathlib.Path) -> Iterator[Site]:
     need("etcdctl")
-    guide = (ROOT / "docs" / "guides" / "production.md").read_text()
-    init, join, _backups, health, add_app, use = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
-    first, *others = machines(synod, directory, 3)
-    printed = dict(re.findall(r"^(\S.*?)  +(\S+)$", first.run(init), re.MULTILINE))
-    for other in others:
-        other.run(join.replace("TOKEN", printed["token"]))
-    first.await_healthy(3)
-    first.run(health)
-    first.run(add_app)
-    expect(first.run(use).endswith("billing/currency\nEUR\n"), "etcdctl does not read the key")
-    return first, printed
+    init, join, backups, health, add_app, use = scripts("production.md")
+    first, *others, offsite = machines(synod, directory, 6)
+    with contextlib.ExitStack() as stack:
+        with offsite.host.entered():
+            store = stack.enter_context(second_synod(synod, directory, offsite.address))
+        for machine in (first, *others):
+            machine.variables |= store.variables()
+        printed = dict(re.findall(r"^(\S.*?)  +(\S+)$", first.run(init), re.MULTILINE))
+        for other in others[:2]:
+            other.run(join.replace("TOKEN", printed["token"]))
+        first.run(backups)
+        first.await_healthy(3)
+        first.run(health)
+        first.run(add_app)
+        expect(first.run(use).endswith("billing/currency\nEUR\n"), "etcdctl does not read the key")
+        yield [first, *others], printed
 
 
 def use_zookeeper(app: dict[str, str]) -> None:
@@ -74,10 +90,10 @@ def use_files(app: dict[str, str]) -> None:
 
 
 @pytest.mark.smoke
-def test_production(synod: str, directory: pathlib.Path) -> None:
+def test_production(synod: str, site: Site) -> None:
     """Every protocol works with the printed variables, and only on the application's data. That survives a node."""
     need("kcat", "curl")
-    first, _ = follow_guide(synod, directory)
+    (first, *_), _ = site
     app = dict(it.split("=", 1) for it in shlex.split((first.directory / "billing.env").read_text(), comments=True))
     first.ends(REFUSED, AS_APP + "synod put billing-other 1", "permission denied")
     first.ends(REFUSED, AS_APP + "unset SYNOD_USER; synod get billing/currency", "needs a user")
@@ -97,10 +113,29 @@ def test_production(synod: str, directory: pathlib.Path) -> None:
     assert first.run(f"{AS_APP} {KCAT} -G billing.readers -o beginning -c 1 billing.events") == "paid\n"
 
 
-def test_browser(synod: str, directory: pathlib.Path) -> None:
+def test_restore(site: Site) -> None:
+    """On new machines, as scheduled-backups.md says. The application changes nothing but the addresses."""
+    (*old, new, second), printed = site
+    variables = (old[0].directory / "billing.env").read_text().replace(old[0].address, new.address)
+    old[0].run("synod backup run")
+    for machine in old:
+        machine.kill()
+        shutil.rmtree(machine.data)
+    for name, text in (("key.txt", printed["recovery key"]), ("root-password", printed["root password"]),
+                       ("billing.env", variables)):
+        (new.directory / name).write_text(text)
+    assert "recovery key:" not in new.run(scripts("scheduled-backups.md")[1].replace("sudo -E", "sudo"))
+    second.run(f"synod join {new.read('member invite')['token']}")
+    assert new.run(AS_APP + "synod get billing/currency") == "EUR\n"
+    use_files(dict(it.split("=", 1) for it in shlex.split(variables, comments=True)))
+    eventually(lambda: new.run("synod backup run"))
+    new.run("synod backup verify s3://offsite/synod --recovery-key-file - <key.txt")
+
+
+def test_browser(site: Site) -> None:
     """Chromium accepts the certificate once it has imported the CA, and logs in with root's password."""
     need("chromium", "certutil")
-    first, printed = follow_guide(synod, directory)
+    (first, *_), printed = site
     first.run("mkdir -p .pki/nssdb; certutil -d sql:.pki/nssdb -N --empty-password; "
               f"certutil -d sql:.pki/nssdb -A -t C,, -n synod -i {printed['CA file']}")
     flags = [it.replace("127.*", f"{NETWORK}.*") for it in FLAGS]

@@ -8,11 +8,15 @@ use crate::{Machine, Summary, incomplete, install};
 use clap::{Args, value_parser};
 use std::path::Path;
 use std::time::Duration;
+use synod_api::synod::backup::v1::SetScheduleRequest;
+use synod_api::synod::backup::v1::scheduled_backups_client::ScheduledBackupsClient;
+use synod_backup::repository::RecoveryKey;
 use synod_cli::connection::Cluster;
 use synod_cli::credentials::{generate_password, read_password};
 use synod_cli::problem::Problem;
 use synod_cli::tls::TlsFlags;
 use synod_cli::{CommandFuture, Global, profile};
+use synod_client::Kind;
 use synod_client_commands::member::invite::Invite;
 use synod_node::limits::VOTERS_MAX;
 use synod_setup::{ClusterRecord, Moment, NameConstraints, PRIVATE, Port, Subtree};
@@ -20,8 +24,10 @@ use synod_setup::{ClusterRecord, Moment, NameConstraints, PRIVATE, Port, Subtree
 /// Notes for the help.
 pub const HELP: &str = "\
 Creates the cluster's CAs and the user root, writes the node's configuration and a profile for client
-commands, and starts the node with every protocol. Prints root's password, and a token for the other
-machines. A directory with data is refused. If the command is interrupted, repeat it.
+commands, and starts the node with every protocol. Prints root's password, the recovery key of backups,
+and a token for the other machines.
+
+A directory with data is refused. If the command is interrupted, repeat it.
 
 Example:
   sudo synod init
@@ -113,6 +119,14 @@ impl Init {
 
     /// Asks the running cluster for the rest of the summary. A repeated command does so again.
     async fn as_root(&self, cluster: &Cluster, summary: &mut Summary) -> Result<(), Problem> {
+        let key = RecoveryKey::generate();
+        let request = &SetScheduleRequest { schedule: None, recovery_key: key.0.to_vec().into() };
+        let set =
+            |channel| async { ScheduledBackupsClient::new(channel).set(request.clone()).await };
+        if cluster.call(Kind::Repeatable, set).await?.recovery_key_id == key.id() {
+            summary.add("recovery key", key.reveal());
+            summary.advise("Keep the recovery key away from the cluster: no backup can be restored without it.\n`synod backup schedule s3://BUCKET/PREFIX` begins the backups.");
+        }
         if self.nodes > 1 {
             let invite = Invite { uses: self.nodes - 1, expires: TOKEN_LIFETIME, learner: false };
             summary.add("token", invite.token(cluster).await?);

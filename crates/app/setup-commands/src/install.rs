@@ -4,7 +4,7 @@ use crate::directories::{Account, Directories, PASSWORD_FILE, PUBLIC_DIRECTORY, 
 use crate::{Machine, incomplete};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, lchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use synod_auth::ROOT;
 use synod_cli::problem::Problem;
 use synod_setup::{CA_FILE, ENDPOINTS_FILE, PRIVATE, PUBLIC, replace_file};
@@ -52,6 +52,23 @@ fn hand_over(directories: &Directories, Account { user, group }: Account) -> Res
         change_owner(entry.map_err(incomplete)?.path(), Some(user), Some(group))?;
     }
     change_owner(&directories.config_file(), None, Some(group))
+}
+
+impl Machine {
+    /// Where a restore writes the master keys of encrypted objects. Creates its directory.
+    pub fn files_key_file(&self) -> Result<PathBuf, Problem> {
+        create_directory(&self.directories.config, PUBLIC_DIRECTORY_MODE)?;
+        Ok(self.directories.config.join("files.key"))
+    }
+
+    /// Has the node read its master keys from this file.
+    pub fn use_files_keys(&mut self, file: &Path) -> Result<(), Problem> {
+        let file = std::path::absolute(file).map_err(incomplete)?;
+        self.flags.set.push(format!("files-key-file={}", file.display()));
+        self.directories
+            .service_account()
+            .map_or(Ok(()), |it| change_owner(&file, Some(it.user), None))
+    }
 }
 
 fn change_owner(path: &Path, user: Option<u32>, group: Option<u32>) -> Result<(), Problem> {

@@ -97,8 +97,8 @@ pub(crate) async fn create_access_key(
         cluster.call(Kind::Once, create).await?;
     if has_new_master_secret {
         eprintln!(
-            "the cluster has a new master secret, which backups leave out: save it with `synod user key \
-             export-secret FILE` to keep access keys after a restore"
+            "the cluster has a new master secret, which only scheduled backups have. For others, save it with \
+             `synod user key export-secret FILE` to keep access keys after a restore"
         );
     }
     // Shells evaluate these lines.

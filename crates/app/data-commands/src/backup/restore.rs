@@ -1,6 +1,7 @@
 //! `synod backup restore`.
 
 mod choose;
+mod cluster;
 mod files;
 mod files_offline;
 mod files_online;
@@ -11,25 +12,22 @@ mod secrets;
 mod services;
 mod topic;
 
-use super::{lacks, lines, origin, refused, saved};
+use super::{lacks, origin, refused, saved};
 use crate::backup::location::{Location, StoreFlags};
 use crate::backup::master_secret::read_master_secret;
 use crate::etcd_data;
 use clap::{ArgAction, ArgGroup, Args};
 use files::{Only, Verified};
 use secrets::Secrets;
-use serde_json::json;
 use std::path::{Path, PathBuf};
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
-use synod_backup::{Backup, BackupDirectory, KeySpace, Part, Records};
+use synod_backup::{Backup, KeySpace, Part, Records};
 use synod_catalog::Service;
 use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
-use synod_cli::process::create_private_files;
 use synod_cli::text::parse_time_ms;
-use synod_cli::url::HostPort;
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_etcd_file::{FileError, Member};
 use synod_etcd_server::accounts_of_etcd;
@@ -39,7 +37,8 @@ use synod_node::bootstrap::RestoredFrom;
 use synod_node::{
     ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
 };
-use synod_server::{check_name, has_etcd_member, read_master_keys};
+use synod_server::read_master_keys;
+use synod_setup_commands::MachineFlags;
 use synod_transfer_commands::brokers::BrokerFlags;
 
 /// Notes for the help.
@@ -94,7 +93,10 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 10] = [
+const OF_NEW_CLUSTER: [&str; 13] = [
+    "address",
+    "set",
+    "no_start",
     "files_key_file",
     "skip_sagas",
     "skip_streams",
@@ -171,7 +173,7 @@ pub struct Restore {
     #[arg(long, conflicts_with_all = ["keyspace", "keys_first", "files_key_file"])]
     skip_encrypted_files: bool,
     /// The nodes' --files-key-file, if the backup has encrypted objects. A backup in a store has the keys,
-    /// and writes them here unless the file exists [default: DATA-DIR.files-key]
+    /// and writes them here unless the file exists [default: DATA-DIR.files-key, or files.key in --config-dir]
     #[arg(long, value_name = "FILE")]
     files_key_file: Option<PathBuf>,
     /// Key spaces to omit from the new cluster, such as damaged ones
@@ -186,19 +188,15 @@ pub struct Restore {
     /// The file of `synod user key export-secret`; without it, access keys must be created anew
     #[arg(long, value_name = "FILE")]
     key_secret_file: Option<PathBuf>,
-    /// Name of the node
-    #[arg(long, default_value = "default", value_name = "NAME")]
-    name: String,
-    /// The new data directory, which must be empty or missing [default: NAME.synod]
+    /// Name of the node [default: `default`, or as for `synod init`]
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// The new data directory, which must be empty or missing [default: NAME.synod, or as for `synod init`]
     #[arg(long, value_name = "DIRECTORY")]
     data_dir: Option<PathBuf>,
-    /// URLs where other nodes will reach the node
-    #[arg(
-        long,
-        value_delimiter = ',',
-        default_value = "http://127.0.0.1:2380",
-        value_name = "URLS"
-    )]
+    /// URLs where other nodes will reach the node. With them, the machine is never set up as by `synod init`
+    /// [default: http://127.0.0.1:2380]
+    #[arg(long, value_delimiter = ',', value_name = "URLS")]
     initial_advertise_peer_urls: Vec<String>,
     /// Consensus protocol of the new cluster, raft or paxos [default: that of the backup, or raft]
     #[arg(long, value_name = "PROTOCOL")]
@@ -210,6 +208,8 @@ pub struct Restore {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", action = ArgAction::Set)]
     mark_compacted: Option<bool>,
+    #[command(flatten, next_help_heading = "Options for a cluster of `synod init`")]
+    machine: MachineFlags,
     #[command(flatten, next_help_heading = "Options for --topic")]
     brokers: BrokerFlags,
     #[command(flatten)]
@@ -227,83 +227,13 @@ impl Restore {
             (_, _, Some(topic)) => self.restore_topic(topic, global).await,
             (Some(name), ..) => self.restore_key_space(name, global).await,
             _ if self.files => self.restore_files(global).await,
-            _ => self.restore_cluster(services).await,
+            _ => self.restore_cluster(global, services).await,
         }
     }
 
     fn policy(&self) -> RevisionPolicy {
         let compact = self.mark_compacted.unwrap_or(self.bump_revision > 0);
         RevisionPolicy { skipped: self.bump_revision, compact }
-    }
-
-    async fn restore_cluster(&mut self, services: &[&'static Service]) -> Result<Report, Problem> {
-        check_name("name", &self.name).map_err(Problem::Usage)?;
-        let flag = "initial-advertise-peer-urls";
-        let parse = |url: &String| HostPort::parse(flag, url.trim());
-        let urls =
-            self.initial_advertise_peer_urls.iter().map(parse).collect::<Result<Vec<_>, _>>();
-        let urls = urls.map_err(Problem::Usage)?;
-        if urls.iter().any(|url| url.port == 0) {
-            let text = format!("--{flag}: other nodes cannot connect to port 0; name the real one");
-            return Err(Problem::Usage(text));
-        }
-        let default_directory = || PathBuf::from(format!("{}.synod", self.name));
-        let member = FirstMember {
-            name: self.name.clone(),
-            data_directory: self.data_dir.clone().unwrap_or_else(default_directory),
-            consensus: self.consensus.unwrap_or_default(),
-            peer_url: urls[0].to_string(),
-            accounts: Accounts::default(),
-            // The members of an etcd have different files, so all its data counts as one backup.
-            restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
-            awaits_files: false,
-            lacks_files: false,
-            records: Vec::new(),
-        };
-        let policy = self.policy();
-        create_private_files();
-        let Restored { name, cluster: restored, exit_code } = match &self.source {
-            Location::Local(path) if path.is_file() || has_etcd_member(path) => {
-                self.restore_etcd(path, member.clone(), policy)?
-            }
-            _ => {
-                let backup = self.choose(BackupDirectory::newest_cluster)?;
-                let secrets = Secrets::of(&backup)?;
-                if let Some(keys) = secrets
-                    .files_keys()
-                    .filter(|_| !self.files_key_file.as_ref().is_some_and(|it| it.exists()))
-                {
-                    secrets::write_files_keys(
-                        self.files_key_file
-                            .get_or_insert(member.data_directory.with_added_extension("files-key")),
-                        keys,
-                    )?;
-                }
-                self.restore_backup((backup, &secrets), member.clone(), policy, services).await?
-            }
-        };
-        let urls: Vec<String> = urls.iter().map(HostPort::to_string).collect();
-        eprintln!(
-            "start the node with its own --listen-client-urls and --listen-peer-urls, and:\n  --name {} \
-             --data-dir {} --initial-advertise-peer-urls {}",
-            member.name,
-            member.data_directory.display(),
-            urls.join(",")
-        );
-        if let Some(file) = &self.files_key_file {
-            eprintln!("  --files-key-file {}", file.display());
-        }
-        let (cluster, store) = (restored.cluster.to_string(), format!("{:x}", restored.store.0));
-        let json = json!({ "backup": name, "cluster": cluster, "member": store });
-        let row = vec![name, cluster, store];
-        Ok(Report {
-            plain: lines(std::slice::from_ref(&row)),
-            columns: vec!["backup", "cluster", "member"],
-            rows: vec![row],
-            json,
-            exit_code,
-            ..Report::default()
-        })
     }
 
     async fn restore_backup(

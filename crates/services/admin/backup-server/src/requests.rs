@@ -81,7 +81,8 @@ impl ScheduledBackups {
         })
     }
 
-    /// Tries the store, and replaces the schedule and, unless it is empty, the key. Without a schedule, it replaces no key.
+    /// Tries the store, and replaces the schedule and, unless it is empty, the key. Without a schedule, only a cluster
+    /// that never had one takes the key.
     pub async fn set(&self, schedule: Option<BackupSchedule>, key: &[u8]) -> Result<(), Error> {
         self.meta.linearize().await?;
         if self.meta.status().cluster_version < CLUSTER_VERSION {
@@ -96,9 +97,9 @@ impl ScheduledBackups {
         };
         let Some(key) = key else { return refused("the request needs a recovery key of 32 bytes") };
         let Some(schedule) = schedule else {
-            return Ok(
-                Records::update(&self.meta, |it| _ = it.key.get_or_insert(key.clone())).await?
-            );
+            let replace =
+                |it: &mut Records| _ = (it.revision == 0).then(|| it.key = Some(key.clone()));
+            return Ok(Records::update(&self.meta, replace).await?);
         };
         self.try_store(check(&schedule)?.clone(), key.clone()).await?;
         let place = |it: &BackupSchedule| it.store.as_ref().map(|it| store_address(it).location());

@@ -142,6 +142,7 @@ struct Runner {
     /// The maintenance under way, and when the last one began.
     maintenance: Option<JoinHandle<Result<Maintained, BackupError>>>,
     maintenance_ms: u64,
+    has_maintained: bool,
     /// The end of the period whose chunks were verified. Only a later point records it, since that has repaired their damage.
     verified_ms: Option<u64>,
 }
@@ -239,7 +240,9 @@ impl Runner {
 
     /// The member that should try the store instead of this one.
     fn successor(&self, member: &Member) -> Result<Option<u64>, BackupError> {
-        if self.store_failures < FAILURES_TO_HAND_OVER || self.maintenance.is_some() {
+        // Pruning may be what frees a full store.
+        let awaits_pruning = self.maintenance.is_some() && !self.has_maintained;
+        if self.store_failures < FAILURES_TO_HAND_OVER || awaits_pruning {
             return Ok(None);
         }
         let (own, live) =
@@ -279,11 +282,13 @@ impl Runner {
 
     fn end_maintenance(&mut self, member: &Member) -> Result<(), BackupError> {
         let Some(thread) = self.maintenance.take_if(|it| it.is_finished()) else { return Ok(()) };
+        self.has_maintained = true;
         let found =
             match thread.join().unwrap_or_else(|_| Err(unavailable("its thread has panicked"))) {
                 Ok(found) => found,
                 Err(error) => {
-                    return member.record(|progress| progress.maintenance_error = error.to_string());
+                    return member
+                        .record(|progress| progress.maintenance_error = error.to_string());
                 }
             };
         self.target.iter_mut().for_each(|(_, chain)| chain.repair(&found));

@@ -15,7 +15,7 @@ use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::{Global, text};
 use synod_client::Kind;
-use synod_mvcc::{KeyRange, KeyValue, LeaseId, Range, SnapshotState, TREE_PREFIX};
+use synod_mvcc::{KeyRange, KeyValue, LeaseId, Range, RangeEnd, SnapshotState, TREE_PREFIX};
 
 /// The keys of one transaction. With their conditions, they stay within etcd's limit of 128 operations.
 const KEYS_MAX: u64 = 64;
@@ -41,8 +41,13 @@ impl Restore {
         let part = key_space.map_or(Ok(backup.manifest().first()), |it| part_of(&backup, it))?;
         let versions = SnapshotState::versions_below(&old);
         let copy = LocalCopy::of(&backup, part, move |key| key.starts_with(&versions))?;
-        let (mut range, [mut restored, mut existing, mut left_out]) =
-            (Range { limit: KEYS_MAX, ..Range::of(KeyRange::prefix(old.clone())) }, [0; 3]);
+        let (mut range, [mut restored, mut existing, mut left_out]) = (
+            Range {
+                limit: KEYS_MAX,
+                ..Range::of(KeyRange { start: old.clone().into(), end: RangeEnd::Unbounded })
+            },
+            [0; 3],
+        );
         loop {
             let mut keys = copy.state.reader().page(&range, BYTES_MAX).map_err(unreadable)?.keys;
             // The key that ends a page can be as large as a whole request.

@@ -11,7 +11,6 @@ use synod_cli::problem::Problem;
 use tempfile::NamedTempFile;
 
 /// Empty for a backup in a directory.
-#[derive(Default)]
 pub(super) struct Secrets(pub(super) Vec<Record>);
 
 impl Secrets {
@@ -41,6 +40,7 @@ impl Secrets {
 /// Creates a file that only its owner can read. One with other keys is never replaced.
 pub(super) fn write_files_keys(path: &Path, keys: &str) -> Result<(), Problem> {
     let write = || {
+        let path = &std::path::absolute(path)?;
         let directory = path.parent().unwrap_or(path);
         std::fs::create_dir_all(directory)?;
         let mut file = NamedTempFile::new_in(directory)?;
