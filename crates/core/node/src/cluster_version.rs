@@ -57,6 +57,8 @@ pub enum ClusterVersion {
     /// - The expiry of committed offsets, and the settings of topics that older releases would not follow.
     /// - The settings and sizes of buckets, the versions and properties of objects, and the right to manage files.
     /// - Backups of format 7, which labels the parts of services.
+    /// - Scheduled backups, with their records in group 0 and the deltas between nodes.
+    /// - The built-in CAs and their tokens in group 0.
     V4 = 4,
 }
 

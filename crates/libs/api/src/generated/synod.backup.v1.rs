@@ -1298,7 +1298,7 @@ pub struct BackupProgress {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetScheduleRequest {
-    /// Without one, only a cluster that has no recovery key takes that of the request.
+    /// Without one, only a cluster that never had a schedule takes the key.
     #[prost(message, optional, tag = "1")]
     pub schedule: ::core::option::Option<BackupSchedule>,
     /// 32 bytes; empty to keep the cluster's.
