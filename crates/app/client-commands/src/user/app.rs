@@ -21,7 +21,7 @@ pub(super) const HELP: &str = "\
 The user gets a role of the same name, which may use:
 
   keys and locks                                 NAME/...
-  znodes                                         /NAME, and below
+  znodes                                         /NAME, and below; it may also list /
   files                                          the bucket NAME, which it may create
   topics, consumer groups, transactional ids     NAME.*
   the ids of sagas and commits                   NAME.*
@@ -93,12 +93,11 @@ async fn grant_keys(cluster: &Cluster, name: &str) -> Result<(), Problem> {
         (format!("saga:{name}."), format!("saga:{name}/")),
         (format!("synod/commits/{name}."), format!("synod/commits/{name}/")),
     ];
-    for (key, end) in ranges {
-        let perm = Permission {
-            perm_type: Type::Readwrite.into(),
-            key: key.into(),
-            range_end: end.into(),
-        };
+    // kazoo's `makepath` asks for the root, and Curator follows the list of servers.
+    let shared =
+        ["zk:/", "zk:/zookeeper/config"].map(|key| (Type::Read, (key.to_owned(), String::new())));
+    for (allowed, (key, end)) in ranges.map(|it| (Type::Readwrite, it)).into_iter().chain(shared) {
+        let perm = Permission { perm_type: allowed.into(), key: key.into(), range_end: end.into() };
         let grant = etcd::AuthRoleGrantPermissionRequest { name: name.into(), perm: Some(perm) };
         send!(cluster, Repeatable, AuthClient.role_grant_permission(grant.clone()))?;
     }
