@@ -10,7 +10,7 @@ import pytest
 
 from tests.backups.stores import RECOVERY_KEY, back_up, destroy, proxied, second_synod, status
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
-from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, Cluster
+from tests.harness.cluster import BUCKET, CLIENT_PORT, MASTER_KEY_FILE, REFUSED, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
 
@@ -99,6 +99,66 @@ def test_damage(run: Run) -> None:
         assert (cluster.run("get", "key"), cluster.run("consume", "topic", "--to-end")) == ("value\n", "message\n")
         for name, content in CONTENTS.items():
             eventually(lambda: cluster.gateway("n1").expect_content(name, content))
+
+
+def test_store_is_emptied(run: Run) -> None:
+    """The next backup that succeeds is whole, long before a verification is due."""
+    with second_synod(run.synod, run.directory) as store, run.cluster(size=1) as cluster:
+        cluster.gateway("n1").store(f"{BUCKET}/small", CONTENTS[f"{BUCKET}/small"])
+        store.schedule(cluster, "--every=1h")
+        wait_for("the first verification", lambda: status(cluster)["pruned"])
+        for name in store.objects():
+            store.gateway.delete(name)
+        back_up(cluster)
+        cluster.run("backup", "verify", *store.words())
+
+
+def test_member_lacks_master_key(run: Run) -> None:
+    """Its backups take the key from the one before. If there is none, they fail."""
+    with (second_synod(run.synod, run.directory) as store,
+          run.cluster(size=1, has_master_key=True) as cluster):
+        cluster.gateway("n1").request("PUT", f"{BUCKET}/secret", b"text", headers={
+            "x-amz-server-side-encryption": "AES256"}).expect(200, "an encrypted object")
+        store.schedule(cluster, "--every=1h")
+        cluster.stop("n1")
+        (cluster.directory / MASTER_KEY_FILE).write_text("ab" * 32)
+        cluster.start("n1")
+        back_up(cluster)
+        other = dataclasses.replace(store, prefix="other")
+        cluster.run("backup", "schedule", *other.words())
+        ends(cluster, INCOMPLETE, "need the master key", "run")
+        destroy(cluster)
+        ends(cluster, REFUSED, "which it lacks", "restore", *other.words(), "--data-dir=n1")
+        store.restore(cluster)
+        cluster.flags.append("--files-key-file=n1.files-key")
+        cluster.start("n1")
+        read = eventually(lambda: cluster.gateway("n1").request("GET", f"{BUCKET}/secret").expect(200, "the object"))
+        assert read.body == b"text"
+
+
+def test_rehearsal_in_the_same_location(run: Run) -> None:
+    """A running cluster restores from its own backups. For a new one, the operator chooses."""
+    with second_synod(run.synod, run.directory) as store, run.etcd_cluster(size=1) as cluster:
+        cluster.run("put", "key", "production")
+        store.schedule(cluster, "--every=1h")
+        own = cluster.read("backup", "list", *store.words())[0]["cluster"]
+        cluster.run("backup", "unschedule")
+        cluster.stop("n1")
+        (cluster.directory / "n1").rename(cluster.directory / "production")
+        store.restore(cluster)
+        cluster.start("n1")
+        cluster.run("put", "key", "rehearsal")
+        store.schedule(cluster)
+        destroy(cluster)
+        (cluster.directory / "production").rename(cluster.directory / "n1")
+        cluster.start("n1")
+        cluster.run("backup", "restore", *store.words(), "--prefix=key", "--as=copy")
+        store.schedule(cluster)
+        destroy(cluster)
+        ends(cluster, REFUSED, "--from-cluster", "restore", *store.words())
+        store.restore(cluster, f"--from-cluster={own}")
+        cluster.start("n1")
+        assert cluster.run("get", "copy") == "production\n"
 
 
 def test_key_space_is_down(run: Run) -> None:

@@ -66,8 +66,7 @@ def use_zookeeper(app: dict[str, str]) -> None:
                                          auth_data=[("digest", app["ZOOKEEPER_DIGEST"])])
     client.start(timeout=60)
     try:
-        client.create("/billing")
-        client.create("/billing/leader", b"me")
+        client.create("/billing/leader", b"me", makepath=True)
         assert client.get("/billing/leader")[0] == b"me"
         with pytest.raises(kazoo("exceptions").NoAuthError):
             client.create("/billing-other")
@@ -117,13 +116,19 @@ def test_restore(site: Site) -> None:
     """On new machines, as scheduled-backups.md says. The application changes nothing but the addresses."""
     (*old, new, second), printed = site
     variables = (old[0].directory / "billing.env").read_text().replace(old[0].address, new.address)
-    old[0].run("synod backup run")
+    before_rotation = old[0].read("backup run")["backup"]
+    old[0].run("synod ca rotate")
+    eventually(lambda: old[0].run("synod ca rotate --finish"))
+    authority = eventually(lambda: old[0].run("synod backup run >&2 && synod ca export"))
     for machine in old:
         machine.kill()
         shutil.rmtree(machine.data)
     for name, text in (("key.txt", printed["recovery key"]), ("root-password", printed["root password"]),
                        ("billing.env", variables)):
         (new.directory / name).write_text(text)
+    new.run(f"synod backup restore s3://offsite/synod --recovery-key-file key.txt --backup {before_rotation} "
+            "--no-start --config-dir earlier --data-dir earlier/data")
+    assert (new.directory / "earlier/public/ca.pem").read_text() == authority, "a retired CA does not return"
     assert "recovery key:" not in new.run(scripts("scheduled-backups.md")[1].replace("sudo -E", "sudo"))
     second.run(f"synod join {new.read('member invite')['token']}")
     assert new.run(AS_APP + "synod get billing/currency") == "EUR\n"

@@ -92,7 +92,7 @@ pub fn ask_for_new(user: &str) -> Result<String, Problem> {
 pub fn ask(question: &str) -> Result<String, Problem> {
     read_hidden(question).map_err(|error| {
         Problem::Usage(format!(
-            "cannot ask for a password: {error}; without a terminal, put it into a file and give its name"
+            "cannot ask for a password: {error}; without a terminal, put it into a file and give its name, as with --password-file"
         ))
     })
 }

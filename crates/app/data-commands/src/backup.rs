@@ -285,9 +285,13 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
 }
 
 fn list_points(store: &Store) -> Result<Report, Problem> {
-    let points = store.points().map_err(refused)?;
+    let mut points = store.points().map_err(refused)?;
+    points.sort_by_key(|it| it.time_ms);
+    if points.is_empty() {
+        eprintln!("{}", BackupError::NoPoint { path: store.location().into(), oldest: None });
+    }
     let rows: Vec<_> =
-        points.iter().map(|it| vec![it.to_string(), format!("{:x}", it.cluster)]).collect();
+        points.iter().map(|it| vec![it.to_string(), format!("{:016x}", it.cluster)]).collect();
     let json = rows
         .iter()
         .zip(&points)

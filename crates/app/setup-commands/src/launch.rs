@@ -139,7 +139,7 @@ async fn await_serving(
             ),
         };
         return Err(incomplete(format!(
-            "{what}. See {}, and correct {}. `synod init` and `synod join` can be repeated",
+            "{what}. See {}, and correct {}. Then repeat `synod init` or `synod join`; after a restore, only start the node",
             process.log(machine),
             machine.directories.config_file().display()
         )));

@@ -99,7 +99,7 @@ impl MachineFlags {
         data_dir: Option<PathBuf>,
     ) -> Result<Machine, Problem> {
         let directories = Directories::of(self.config_dir.clone(), data_dir)?;
-        progress::check_unconfigured(&directories)?;
+        progress::check_unconfigured(&directories, None)?;
         Machine::new(self, name, directories, &[])
     }
 }

@@ -35,7 +35,7 @@ impl Task {
             return Ok(has_node);
         }
         self.check_empty(directories)?;
-        check_unconfigured(directories).map(|()| false)
+        check_unconfigured(directories, Some(directories.password_file())).map(|()| false)
     }
 
     fn check_empty(self, directories: &Directories) -> Result<(), Problem> {
@@ -74,9 +74,13 @@ impl Task {
     }
 }
 
-pub(crate) fn check_unconfigured(directories: &Directories) -> Result<(), Problem> {
-    let files = [directories.config_file(), directories.profile(), directories.password_file()];
-    files.iter().find(|file| file.exists()).map_or(Ok(()), |file| {
+/// Refuses a configuration, a profile, and the `other` file that the command would replace.
+pub(crate) fn check_unconfigured(
+    directories: &Directories,
+    other: Option<PathBuf>,
+) -> Result<(), Problem> {
+    let mut files = [directories.config_file(), directories.profile()].into_iter().chain(other);
+    files.find(|file| file.exists()).map_or(Ok(()), |file| {
         Err(Problem::Refused(format!(
             "{} exists, so this machine was set up before: move {} away, or choose another --config-dir",
             file.display(),

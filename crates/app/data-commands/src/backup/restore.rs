@@ -133,6 +133,9 @@ pub struct Restore {
     /// Take the last backup up to this time, such as 2026-12-31T09:00:00Z, or 2h for two hours ago
     #[arg(long, value_name = "TIME", value_parser = parse_time_ms, conflicts_with = "backup")]
     at: Option<u64>,
+    /// In a store, take the backups of this cluster, as shown by `synod backup list` [default: the running one]
+    #[arg(long, value_name = "ID", value_parser = |id: &str| u64::from_str_radix(id, 16), conflicts_with = "backup")]
+    from_cluster: Option<u64>,
     /// Restore only the absent keys with this prefix, into the running cluster
     #[arg(long, value_name = "PREFIX", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
     prefix: Option<String>,
@@ -345,7 +348,7 @@ impl Restore {
         match needed.find(|id| !self.skip_encrypted_files && !keys.has(**id)) {
             None => Ok(keys),
             Some(id) => Err(Problem::Refused(format!(
-                "the backup {} has objects that are encrypted with the master key {id:016x}, which backups omit. Give the nodes' \
+                "the backup {} has objects that are encrypted with the master key {id:016x}, which it lacks. Give the nodes' \
                  file with --files-key-file, or if it is lost, restore the rest with --skip-encrypted-files",
                 backup.name()
             ))),

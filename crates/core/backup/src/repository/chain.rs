@@ -2,7 +2,7 @@
 
 use super::chunks::{Folder, unless_store_fails};
 use super::point::{FILES, Groups, Kind, Point, utc_ms};
-use super::runs::{RunWriter, Table};
+use super::runs::{Overlay, RunWriter, Table};
 use super::uploads::Uploads;
 use super::{Maintained, Maintenance, PointName, RecoveryKey, Store};
 use crate::{BackupError, ChunkName, FilesPart, Manifest, Record, Source};
@@ -85,9 +85,16 @@ impl Chain {
     /// Begins a point with states that were pinned before `time_ms`.
     ///
     /// # Errors
-    /// The store fails.
+    /// The store fails, or has lost the last point. The next one then builds on nothing.
     pub fn begin(&mut self, time_ms: u64) -> Result<PointWriter<'_>, BackupError> {
         self.uploads.begin_attempt();
+        if let Some(last) = self.last.as_ref().map(|it| it.0.object())
+            && self.uploads.folder.store.get(&last, 0).wait()?.is_none()
+        {
+            self.forget_all();
+            let how = "it was deleted, so the next backup stores everything again".to_owned();
+            return Err(BackupError::Damaged { path: self.uploads.folder.store.path(&last), how });
+        }
         if !self.uploads.folder.damaged().is_empty() {
             self.forget_damaged_tables()?;
         }
@@ -139,9 +146,13 @@ impl Chain {
     pub fn repair(&mut self, found: &Maintained) {
         self.uploads.folder.damaged().extend(&found.damaged_in_newest);
         if found.lacks_newest {
-            (self.earlier, self.batches) = Default::default();
-            self.uploads.known.clear();
+            self.forget_all();
         }
+    }
+
+    fn forget_all(&mut self) {
+        (self.last, self.earlier, self.batches) = Default::default();
+        self.uploads.known.clear();
     }
 }
 
@@ -166,6 +177,15 @@ impl PointWriter<'_> {
         }
         self.groups.tables.insert((group, Kind::Accounts), Table::of(run.finish(uploads)?, 0));
         Ok(())
+    }
+
+    /// The cluster's own keys and settings in the point before.
+    ///
+    /// # Errors
+    /// They cannot be read.
+    pub fn earlier_secrets(&self) -> Result<Vec<Record>, BackupError> {
+        Overlay::of(&self.chain.uploads.folder, self.chain.earlier.runs((0, Kind::Accounts)))?
+            .collect()
     }
 
     /// Takes the state of a group from the point before, if that has it.

@@ -21,10 +21,17 @@ pub enum Choice<'a> {
     Named(&'a str),
     /// The last one that is not after this time, in milliseconds since 1970.
     At(u64),
+    /// The same among those of one cluster.
+    OfCluster {
+        /// Its id, or that of one of its key spaces, which has the same lower half.
+        cluster: u64,
+        /// The time.
+        at_ms: u64,
+    },
 }
 
 impl Store {
-    /// Opens a point. Only one that is named can be chosen among those of clusters that do not continue each other.
+    /// Opens a point. A time alone does not choose between clusters unless one continues the other.
     ///
     /// # Errors
     /// There is no such point, it needs another key, or it cannot be read.
@@ -34,6 +41,9 @@ impl Store {
         points.retain(|point| match choice {
             Choice::Named(name) => point.to_string() == name,
             Choice::At(time_ms) => point.time_ms <= time_ms,
+            Choice::OfCluster { cluster, at_ms } => {
+                point.cluster as u32 == cluster as u32 && point.time_ms <= at_ms
+            }
         });
         let mut chosen = Err(BackupError::NoPoint { path: self.location().into(), oldest });
         for of_cluster in points.chunk_by(|a, b| a.cluster == b.cluster) {
@@ -44,7 +54,8 @@ impl Store {
                 && (point.manifest.cluster.predecessor != Some(older.cluster)
                     || first.time_ms < older.time_ms)
             {
-                let origins = [*older, name].map(|it| format!("cluster {:x} ({it})", it.cluster));
+                let origins =
+                    [*older, name].map(|it| format!("cluster {:016x} ({it})", it.cluster));
                 return Err(BackupError::SeveralOrigins { path: self.location().into(), origins });
             }
             chosen = super::chunks::unless_store_fails(point)?;
@@ -64,6 +75,16 @@ impl Backup {
     /// They cannot be read.
     pub fn secrets(&self) -> Result<Vec<Record>, BackupError> {
         self.point.as_ref().map_or(Ok(Vec::new()), |point| point.accounts(0))
+    }
+
+    /// The same from the cluster's newest backup, which may have replaced a CA.
+    ///
+    /// # Errors
+    /// They cannot be read.
+    pub fn newest_secrets(&self) -> Result<Vec<Record>, BackupError> {
+        let Some(point) = &self.point else { return Ok(Vec::new()) };
+        let Folder { store, key, cluster, .. } = &*point.folder;
+        store.choose(key, Choice::OfCluster { cluster: *cluster, at_ms: u64::MAX })?.secrets()
     }
 
     /// What could not be read for this backup, each with the time of the older state that it has instead.

@@ -320,5 +320,10 @@ fn cause_of(error: &object_store::Error) -> String {
     let response = element("Code")
         .map(|code| format!("the store says {code}: {}", element("Message").unwrap_or_default()));
     let shown = response.as_ref().unwrap_or(&text).trim_end_matches(['.', ':', ' ']);
-    shown.replace(char::is_control, " ").chars().take(CAUSE_CHARACTERS_MAX).collect()
+    shown
+        .replace("&quot;", "\"")
+        .replace(char::is_control, " ")
+        .chars()
+        .take(CAUSE_CHARACTERS_MAX)
+        .collect()
 }

@@ -24,7 +24,7 @@ pub(crate) const RETRY_DELAY_MS_MAX: u64 = 30_000;
 /// After so many failures in a row, health warns. A single one is usual during an election.
 pub(crate) const FAILURES_TO_WARN: u32 = 3;
 
-/// After so many attempts that the store has taken nothing of, another member tries. The fault may be this machine's network.
+/// After so many failures that may be due to this machine's network or key file, another member tries.
 pub(crate) const FAILURES_TO_HAND_OVER: u32 = 4;
 
 /// How long a group may be down before points go on without it. Such points can have half a commit, so machines that fail

@@ -7,9 +7,11 @@ use synod_access::{
     BackupSource, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedService, PinnedState,
 };
 use synod_backup::repository::{Chain, PointName, PointWriter};
-use synod_backup::{BackupError, Cluster, KeySpace, Manifest, Missing, Part, SavedService, Source};
+use synod_backup::{
+    BackupError, Cluster, KeySpace, Manifest, Missing, Part, Record, SavedService, Source,
+};
 use synod_consensus::GroupId;
-use synod_files_server::State;
+use synod_files_server::{MasterKeys, State};
 
 /// The name of the master secret of access keys among the secrets of a point.
 pub const ACCESS_KEYS_SECRET: &str = "secret/access-keys";
@@ -35,6 +37,8 @@ pub(crate) struct Written {
     pub(crate) read_bytes: u64,
     /// Why it is incomplete, if it is.
     pub(crate) lack: Option<String>,
+    /// Whether it lacks a master key, which another member may have.
+    pub(crate) lacks_key: bool,
 }
 
 struct Saver<'a> {
@@ -57,7 +61,7 @@ impl<'a> Attempt<'a> {
         let point = chain.begin(member.wait(backups.meta.environment().clock.stamp_ms())? + 1)?;
         let mut saver =
             Saver { attempt: self, manifest: manifest(&source, point.time()), point, lack: None };
-        saver.accounts_and_secrets()?;
+        let secrets = saver.accounts()?;
         let keys = saver.group(GroupId::DEFAULT, "the keys", Some(Box::new(keys)))?;
         saver.manifest.parts.push(keys.map_err(BackupError::Source)?);
         key_spaces.into_iter().try_for_each(|it| saver.key_space(it))?;
@@ -66,10 +70,11 @@ impl<'a> Attempt<'a> {
             services.into_iter().zip(&source.services).partition(|(it, _)| it.service.has_chunks());
         others.into_iter().try_for_each(|(pinned, (_, group))| saver.service(pinned, *group))?;
         files.into_iter().try_for_each(|(pinned, _)| saver.files(pinned))?;
+        let lacks_key = saver.secrets(secrets)?;
         let Saver { mut point, manifest, lack, .. } = saver;
         point.await_chunks()?;
         member.record(|_| {})?;
-        Ok(Written { read_bytes: point.read_bytes, name: point.finish(manifest)?, lack })
+        Ok(Written { read_bytes: point.read_bytes, name: point.finish(manifest)?, lack, lacks_key })
     }
 }
 
@@ -83,7 +88,8 @@ fn manifest(source: &BackupSource, time: String) -> Manifest {
 }
 
 impl Saver<'_> {
-    fn accounts_and_secrets(&mut self) -> Result<(), BackupError> {
+    /// Returns the secrets of the same moment.
+    fn accounts(&mut self) -> Result<Vec<Record>, BackupError> {
         let (member, backups) = (self.attempt.member, &self.attempt.member.backups);
         let (accounts, secret) = member.ask(
             backups
@@ -93,7 +99,6 @@ impl Saver<'_> {
         let mut secrets = Vec::from_iter(
             secret.map(|it| (ACCESS_KEYS_SECRET.into(), Bytes::copy_from_slice(&it))),
         );
-        secrets.push((FILES_KEYS_SECRET.into(), backups.files.master_keys().reveal().into()));
         for prefix in SAVED_RECORDS {
             let records = backups
                 .meta
@@ -102,8 +107,38 @@ impl Saver<'_> {
                 .map_err(unavailable)?;
             secrets.extend(records.into_iter().map(|it| (it.key, it.value)));
         }
-        self.point.accounts(GroupId::META.0, secrets)?;
-        self.point.accounts(GroupId::DEFAULT.0, accounts)
+        self.point.accounts(GroupId::DEFAULT.0, accounts).map(|()| secrets)
+    }
+
+    /// Saves them with the master keys of this member. If the files need others, those come from the point before. Returns
+    /// whether one is still missing.
+    fn secrets(&mut self, mut secrets: Vec<Record>) -> Result<bool, BackupError> {
+        let missing = |keys: &str| {
+            let keys = MasterKeys::parse(keys).unwrap_or_default();
+            self.manifest.files.iter().flat_map(|it| &it.master_keys).find(|id| !keys.has(**id))
+        };
+        let mut keys = self.attempt.member.backups.files.master_keys().reveal();
+        if missing(&keys).is_some() {
+            let earlier = self
+                .point
+                .earlier_secrets()?
+                .into_iter()
+                .find(|it| it.0 == FILES_KEYS_SECRET)
+                .unwrap_or_default()
+                .1;
+            keys += &String::from_utf8_lossy(&earlier)
+                .split_inclusive('\n')
+                .filter(|it| !keys.contains(it))
+                .collect::<String>();
+        }
+        let missing = missing(&keys);
+        if let Some(id) = missing {
+            self.lack = Some(format!(
+                "encrypted objects need the master key {id:016x}: add it to the --files-key-file of every member"
+            ));
+        }
+        secrets.push((FILES_KEYS_SECRET.into(), keys.into()));
+        self.point.accounts(GroupId::META.0, secrets).map(|()| missing.is_some())
     }
 
     fn key_space(

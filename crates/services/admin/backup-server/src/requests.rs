@@ -97,8 +97,11 @@ impl ScheduledBackups {
         };
         let Some(key) = key else { return refused("the request needs a recovery key of 32 bytes") };
         let Some(schedule) = schedule else {
-            let replace =
-                |it: &mut Records| _ = (it.revision == 0).then(|| it.key = Some(key.clone()));
+            let replace = |it: &mut Records| {
+                if it.revision == 0 {
+                    it.key = Some(key.clone());
+                }
+            };
             return Ok(Records::update(&self.meta, replace).await?);
         };
         self.try_store(check(&schedule)?.clone(), key.clone()).await?;
@@ -146,7 +149,7 @@ impl ScheduledBackups {
                 refused(format!("{error}. To change the key, choose a new prefix as well"))
             }
             Err(error) => refused(format!(
-                "{error}. The members must reach the endpoint, the bucket must exist, and the access key must list, read, write and delete in it"
+                "{error}. The members must reach the endpoint and trust its CA (--store-ca-file), the bucket must exist, and the access key must list, read, write and delete in it"
             )),
         }
     }

@@ -135,8 +135,8 @@ struct Runner {
     target: Option<(Store, Chain)>,
     /// When the last attempt began, or if it has failed, when it ended.
     attempted_ms: u64,
-    /// The attempts in a row that the store has failed without taking anything.
-    store_failures: u32,
+    /// The attempts in a row that another member might not have failed: the store took nothing, or a master key was missing.
+    local_failures: u32,
     /// Since when a part of the cluster cannot be read.
     unreadable_since: Option<Instant>,
     /// The maintenance under way, and when the last one began.
@@ -178,19 +178,22 @@ impl Runner {
         let written_bytes = self.target.as_ref().map_or(0, |(_, chain)| chain.written_bytes());
         let error =
             written.as_ref().map_or_else(|error| Some(error.to_string()), |it| it.lack.clone());
-        let is_unreadable =
-            matches!(written, Err(BackupError::Source(_)) | Ok(Written { lack: Some(_), .. }));
+        let is_unreadable = matches!(
+            written,
+            Err(BackupError::Source(_)) | Ok(Written { lack: Some(_), lacks_key: false, .. })
+        );
         self.unreadable_since =
             is_unreadable.then(|| self.unreadable_since.unwrap_or_else(Instant::now));
         let is_refused = matches!(written, Err(BackupError::Store { .. })) && written_bytes == 0;
-        self.store_failures = if is_refused { self.store_failures + 1 } else { 0 };
+        let is_local = is_refused || written.as_ref().is_ok_and(|it| it.lacks_key);
+        self.local_failures = if is_local { self.local_failures + 1 } else { 0 };
         let successor = self.successor(member)?;
         member.record(|progress| {
             (progress.served_revision, progress.error) =
                 (records.revision, error.clone().unwrap_or_default());
             progress.failures = if error.is_some() { records.progress.failures + 1 } else { 0 };
             progress.runner = successor.unwrap_or(progress.runner);
-            let Ok(Written { name, read_bytes, lack }) = &written else { return };
+            let Ok(Written { name, read_bytes, lack, .. }) = &written else { return };
             (progress.sequence, progress.read_bytes, progress.written_bytes) =
                 (name.sequence, *read_bytes, written_bytes);
             progress.duration_ms = began.elapsed().as_millis() as u64;
@@ -230,7 +233,7 @@ impl Runner {
             member,
             // A hold stops the freeing of deleted files, which stay long enough for an ordinary point anyway.
             holds_files: self.unreadable_since.is_some()
-                || (records.progress.point.is_empty() && self.store_failures == 0),
+                || (records.progress.point.is_empty() && self.local_failures == 0),
             may_be_incomplete: self
                 .unreadable_since
                 .is_some_and(|it| it.elapsed() >= INCOMPLETE_AFTER),
@@ -238,11 +241,11 @@ impl Runner {
         attempt.write(chain)
     }
 
-    /// The member that should try the store instead of this one.
+    /// The member that should try instead of this one.
     fn successor(&self, member: &Member) -> Result<Option<u64>, BackupError> {
         // Pruning may be what frees a full store.
         let awaits_pruning = self.maintenance.is_some() && !self.has_maintained;
-        if self.store_failures < FAILURES_TO_HAND_OVER || awaits_pruning {
+        if self.local_failures < FAILURES_TO_HAND_OVER || awaits_pruning {
             return Ok(None);
         }
         let (own, live) =

@@ -1,13 +1,13 @@
 //! Restores a whole cluster: decides on its first member, and sets the machine up or says how to start the node.
 
-use super::secrets::{Secrets, write_files_keys};
+use super::secrets::{NewFile, Secrets, write_files_keys};
 use super::{Restore, Restored};
 use crate::backup::lines;
 use crate::backup::location::Location;
 use serde_json::json;
 use std::path::PathBuf;
 use synod_auth::Accounts;
-use synod_backup::BackupDirectory;
+use synod_backup::{Backup, BackupDirectory};
 use synod_catalog::Service;
 use synod_cli::Global;
 use synod_cli::output::Report;
@@ -40,28 +40,30 @@ impl Restore {
                 &urls,
             ));
         }
-        let backup = self.choose(BackupDirectory::newest_cluster)?;
+        let backup = self.choose(None, BackupDirectory::newest_cluster).await?;
         let secrets = Secrets::of(&backup)?;
-        let Some(setup) = SavedSetup::of_records(&secrets.0)?
-            .filter(|_| self.initial_advertise_peer_urls.is_empty())
+        let Some(setup) =
+            saved_setup(&backup, &secrets)?.filter(|_| self.initial_advertise_peer_urls.is_empty())
         else {
             self.refuse_machine_flags()?;
-            self.provide_files_keys(
+            let keys = self.provide_files_keys(
                 &secrets,
                 member.data_directory.with_added_extension("files-key"),
             )?;
             let restored = self
                 .restore_backup((backup, &secrets), member.clone(), self.policy(), services)
                 .await?;
+            keys.keep();
             return Ok(self.report(restored, &member, &urls));
         };
         let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
         (member.name, member.data_directory, member.peer_url) =
             (machine.name().into(), machine.data_directory().into(), machine.peer_url());
-        self.provide_files_keys(&secrets, machine.files_key_file()?)?;
+        let keys = self.provide_files_keys(&secrets, machine.files_key_file()?)?;
         self.files_key_file.iter().try_for_each(|file| machine.use_files_keys(file))?;
         let restored =
             self.restore_backup((backup, &secrets), member, self.policy(), services).await?;
+        keys.keep();
         let mut summary = finish(&machine, setup, global).await?;
         summary.add("backup", restored.name);
         summary.add("cluster", restored.cluster.cluster);
@@ -113,11 +115,15 @@ impl Restore {
     }
 
     /// Writes the master keys of the backup, unless the operator has brought a file.
-    fn provide_files_keys(&mut self, secrets: &Secrets, default: PathBuf) -> Result<(), Problem> {
+    fn provide_files_keys(
+        &mut self,
+        secrets: &Secrets,
+        default: PathBuf,
+    ) -> Result<NewFile, Problem> {
         let keys = secrets
             .files_keys()
             .filter(|_| !self.files_key_file.as_ref().is_some_and(|it| it.exists()));
-        keys.map_or(Ok(()), |keys| {
+        keys.map_or(Ok(NewFile::default()), |keys| {
             write_files_keys(self.files_key_file.get_or_insert(default), keys)
         })
     }
@@ -150,4 +156,13 @@ impl Restore {
             ..Report::default()
         }
     }
+}
+
+/// The CAs that clients trust are those of the newest backup. An older one may have a CA whose key was stolen.
+fn saved_setup(backup: &Backup, own: &Secrets) -> Result<Option<SavedSetup>, Problem> {
+    let Some(own) = SavedSetup::of_records(&own.0)? else { return Ok(None) };
+    let newest = backup.newest_secrets().inspect_err(|error| {
+        eprintln!("WARNING: the CAs are those of {}; if you have rotated them since, do so again. The newest backup cannot be read: {error}", backup.name());
+    });
+    Ok(SavedSetup::of_records(&newest.unwrap_or_default())?.or(Some(own)))
 }

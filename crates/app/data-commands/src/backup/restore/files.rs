@@ -119,6 +119,15 @@ impl Verified {
 
     /// The same files under another bucket and prefix. Refuses names that would be invalid.
     pub(super) fn renamed(self, target: Option<Only>) -> Result<Self, Problem> {
+        if let Some((from, to)) = self.only.as_ref().zip(target.as_ref())
+            && from.prefix.ends_with('/')
+            && !to.prefix.is_empty()
+            && !to.prefix.ends_with('/')
+        {
+            return Err(Problem::Usage(
+                "--only names a folder, so end --as with a slash, too".to_owned(),
+            ));
+        }
         let files = Self { target, ..self };
         if files.target.is_some() {
             let mut selected = files
@@ -158,7 +167,7 @@ impl Verified {
                 };
                 *name = Name::new(
                     &to.bucket,
-                    &format!("{}{}", to.prefix, &name.key()[from.prefix.len()..]),
+                    format!("{}{}", to.prefix, &name.key()[from.prefix.len()..]),
                 )
                 .map_err(invalid)?;
             }

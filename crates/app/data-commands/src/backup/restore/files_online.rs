@@ -36,7 +36,7 @@ impl Restore {
             .transpose()
             .map_err(|why| Problem::Usage(format!("--as: {why}")))?;
         let cluster = Cluster::new(global)?;
-        let backup = self.backup_with_files(cluster_id(&cluster).await?)?;
+        let backup = self.backup_with_files(&cluster).await?;
         let verified = Verified::check(
             &backup,
             self.only.clone(),
@@ -100,16 +100,17 @@ impl Restore {
         Ok(leaves_lost)
     }
 
-    fn backup_with_files(&self, cluster: u64) -> Result<Backup, Problem> {
-        let backup = self.choose(BackupDirectory::newest_with_files)?;
+    async fn backup_with_files(&self, cluster: &Cluster) -> Result<Backup, Problem> {
+        let own = cluster_id(cluster).await?;
+        let backup = self.choose(Some(cluster), BackupDirectory::newest_with_files).await?;
         let (name, manifest) = (backup.name(), backup.manifest());
         if manifest.files.is_none() {
             let text =
-                format!("the backup {name} has no files: `synod backup list` shows which has");
+                format!("the backup {name} has no files: choose another of `synod backup list`");
             return Err(Problem::Refused(text));
         }
         // It may have been made after an interrupted restore, and lack what that one has yet to write.
-        if manifest.cluster.id == cluster
+        if manifest.cluster.id == own
             && self.backup.is_none()
             && self.at.is_none()
             && self.only.is_none()

@@ -19,7 +19,8 @@ impl Restore {
         name: &str,
         global: &Global,
     ) -> Result<Report, Problem> {
-        let backup = self.choose(|directory| directory.newest_with(name))?;
+        let cluster = Cluster::new(global)?;
+        let backup = self.choose(Some(&cluster), |directory| directory.newest_with(name)).await?;
         let part = part_of(&backup, name)?;
         let (new_name, policy) = (self.new_name.as_deref().unwrap_or(name), self.policy());
         let port = self.port.or(part.key_space.as_ref().map(|it| it.port)).ok_or_else(|| {
@@ -35,7 +36,6 @@ impl Restore {
             bump_revision: policy.skipped,
             mark_compacted: policy.compact,
         };
-        let cluster = Cluster::new(global)?;
         upload(&cluster, &backup, part, start).await?;
         // The key space exists, whether or not the list can be read now.
         let list = keyspace::fetch(&cluster).await.unwrap_or_default();
@@ -60,7 +60,7 @@ pub(super) fn part_of<'a>(backup: &'a Backup, name: &str) -> Result<&'a Part, Pr
     manifest.key_space(name).or(unnamed).ok_or_else(|| {
         let backup = backup.name();
         Problem::Refused(format!(
-            "the backup {backup} has no key space {name}: `synod backup list` shows which has"
+            "the backup {backup} has no key space {name}: choose another of `synod backup list`"
         ))
     })
 }

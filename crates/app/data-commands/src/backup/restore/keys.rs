@@ -35,9 +35,11 @@ impl Restore {
             text::bytes(self.new_name.as_deref().unwrap_or(prefix), global.hex)?,
         );
         let (cluster, key_space) = (Cluster::new(global)?, self.from_keyspace.as_deref());
-        let backup = self.choose(|directory| {
-            key_space.map_or_else(|| directory.newest_cluster(), |it| directory.newest_with(it))
-        })?;
+        let backup = self
+            .choose(Some(&cluster), |directory| {
+                key_space.map_or_else(|| directory.newest_cluster(), |it| directory.newest_with(it))
+            })
+            .await?;
         let part = key_space.map_or(Ok(backup.manifest().first()), |it| part_of(&backup, it))?;
         let versions = SnapshotState::versions_below(&old);
         let copy = LocalCopy::of(&backup, part, move |key| key.starts_with(&versions))?;
@@ -79,7 +81,9 @@ impl Restore {
             )));
         }
         if existing > 0 {
-            eprintln!("{existing} keys exist and are unchanged: --overwrite replaces them");
+            eprintln!(
+                "{existing} keys were skipped because they exist, whatever their values: --overwrite replaces them"
+            );
         }
         if left_out > 0 {
             eprintln!(

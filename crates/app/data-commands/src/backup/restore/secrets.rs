@@ -3,7 +3,7 @@
 use crate::backup::refused;
 use bytes::Bytes;
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use synod_auth::MasterSecret;
 use synod_backup::{Backup, Record};
 use synod_backup_server::{ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, RECOVERY_KEY};
@@ -37,8 +37,25 @@ impl Secrets {
     }
 }
 
+/// The file that a restore has created, if any. It is deleted unless it is kept, so that another backup can be tried.
+#[derive(Default)]
+pub(super) struct NewFile(Option<PathBuf>);
+
+impl NewFile {
+    pub(super) fn keep(mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for NewFile {
+    fn drop(&mut self) {
+        // If it stays, the next restore names it.
+        let _ = self.0.take().map(std::fs::remove_file);
+    }
+}
+
 /// Creates a file that only its owner can read. One with other keys is never replaced.
-pub(super) fn write_files_keys(path: &Path, keys: &str) -> Result<(), Problem> {
+pub(super) fn write_files_keys(path: &Path, keys: &str) -> Result<NewFile, Problem> {
     let write = || {
         let path = &std::path::absolute(path)?;
         let directory = path.parent().unwrap_or(path);
@@ -48,7 +65,7 @@ pub(super) fn write_files_keys(path: &Path, keys: &str) -> Result<(), Problem> {
         file.persist_noclobber(path)?.sync_all()
     };
     if synod_text::read(path).is_ok_and(|it| it == keys) {
-        return Ok(());
+        return Ok(NewFile::default());
     }
-    write().map_err(|error: std::io::Error| Problem::Refused(format!("cannot write the master keys of encrypted objects to {}: {error}. Name a new file with --files-key-file", path.display())))
+    write().map(|()| NewFile(Some(path.into()))).map_err(|error: std::io::Error| Problem::Refused(format!("cannot write the master keys of encrypted objects to {}: {error}. Name a new file with --files-key-file", path.display())))
 }

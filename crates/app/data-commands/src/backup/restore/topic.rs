@@ -48,7 +48,7 @@ impl Restore {
         let (cluster, new_name) = (Cluster::new(global)?, self.new_name.as_deref().unwrap_or(name));
         let client = self.brokers.client(&cluster, global).await?;
         client.brokers().await?;
-        let backup = self.choose(BackupDirectory::newest_cluster)?;
+        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
         let (topic, groups) = read_topic(&backup, name)?;
         let settings = settings_to_fill().map(|(name, value)| Setting {
             name: name.to_owned(),
