@@ -48,7 +48,7 @@ use damage::Diagnosis;
 pub use damage::OpenEngineError;
 use extents::{Discards, Pin, Sealer, Segments};
 use large_batch::LARGE_BATCH_CHANGES;
-use lsm_tree::config::CompressionPolicy;
+use lsm_tree::config::{CompressionPolicy, PartitioningPolicy};
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
     SequenceNumberCounter,
@@ -278,6 +278,8 @@ impl Shared {
         });
         let tree = Config::new(directory, next.clone(), unused)
             .data_block_compression_policy(compression)
+            // Only the first level's filters are pinned. A whole filter can exceed a shard of the cache, and each get would read it.
+            .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
             .with_compaction_filter_factory(Some(Arc::new(filters)))
             .with_kv_separation(blobs)
             .use_cache(Arc::clone(&options.blocks))
