@@ -1322,7 +1322,7 @@ pub struct ScheduleStatus {
     #[prost(message, optional, tag = "3")]
     pub progress: ::core::option::Option<BackupProgress>,
     /// Identifies the recovery key; 0 if the cluster has none.
-    #[prost(fixed64, tag = "4")]
+    #[prost(uint64, tag = "4")]
     pub recovery_key_id: u64,
     /// The cluster time.
     #[prost(uint64, tag = "5")]
