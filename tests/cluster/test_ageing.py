@@ -43,7 +43,10 @@ EXPIRIES = {
 # records and threads last for seconds of real time, so their number depends on the machine's speed. Some bounded
 # buffers, and the allocator's free lists, still fill slowly.
 NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 3.0), "restart CPU seconds": (1.25, 0.1),
-         "restart MiB read": (1.25, 1.0)}
+         "restart MiB read": (1.25, 1.0),
+         # A node's writer ends after five idle seconds, so a slow machine has a new one each day, and a fast one hardly
+         # any. Writers that stayed would also show as leases.
+         "records of metadata of files, kind 0x20 w": (1.0, 30.0)}
 # The kinds of calls and outcomes are a fixed set, but each gets its series only when a node first sees it.
 CLOSED_LABELS = re.compile(r'\b(grpc_\w+|request|outcome)="[^"]*"')
 # The state of a socket in /proc.
@@ -182,7 +185,7 @@ def growth(middle: Figures, end: Figures) -> list[str]:
         low = 0 if "records" in name and len(values) < WEEK else min(values)
         peak = max(middle.get(name, [0]))
         figure = name.split(": ")[1]
-        factor, addend = NOISE.get(figure.split(" of ")[0], (1, 0))
+        factor, addend = NOISE.get(figure) or NOISE.get(figure.split(" of ")[0], (1, 0))
         line = f"{name}: at most {peak:.4g} in the middle, at least {low:.4g} at the end"
         if low > peak * factor + addend:
             grown.append(line)
