@@ -85,7 +85,7 @@ def test_objects(backups: Backups) -> None:
         bucket.request("DELETE", version.key, versionId=version.id).expect(204, "a deletion")
     backups.make()
     backups.is_refused("--files", f"--only={BUCKET}/ann/")
-    backups.is_refused(before, "--files", f"--only={BUCKET}/ann/", f"--as=rescued/{'x' * 1024}")
+    backups.is_refused(before, "--files", f"--only={BUCKET}/ann/", f"--as=rescued/{'x' * 1024}/")
     backups.restore(before, "--files", f"--only={BUCKET}/ann/", "--as=s3://rescued/of-ann/")
     backups.restore(before, "--files", f"--only={BUCKET}/bob/")
     assert (gateway.names("rescued"), gateway.names(BUCKET)) == (["of-ann/a", "of-ann/b"], ["bob/a"])
