@@ -96,7 +96,7 @@ impl Join {
     }
 }
 
-/// Returns a client that trusts only the token's CA. The certificate of that CA is public, so it may come from anybody.
+/// Returns a client that trusts only the token's CA. The certificate of that CA is public, so its source need not be trusted.
 async fn verified(token: &JoinToken, global: &Global) -> Result<Cluster, Problem> {
     let unverified = Cluster::new(&anonymous(global, &token.address, TlsFlags::unverified()))?;
     let offered = ca::trusted(&unverified).await?;

@@ -39,7 +39,7 @@ impl Invite {
         let request =
             InviteRequest { uses, lifetime_seconds: expires.as_secs(), is_learner: learner };
         let invite = |channel| async move { SetupClient::new(channel).invite(request).await };
-        // Nobody can use a token whose response was lost.
+        // A token whose response was lost stays unused.
         Ok(cluster.call(Kind::Repeatable, invite).await?.token)
     }
 

@@ -161,7 +161,7 @@ fn publish(directory: &Path, record: &ClusterRecord, meta: &Access) -> Result<()
     Ok(())
 }
 
-/// Whether an administrator has disabled authentication. A node that knows no users yet serves nobody.
+/// Whether an administrator has disabled authentication. A node that knows no users yet refuses all clients.
 fn is_open(meta: &Access) -> bool {
     let accounts = (!meta.checks_rights()).then(|| meta.known_accounts());
     accounts.is_some_and(|it| !it.is_new() && !it.settings().enabled)
