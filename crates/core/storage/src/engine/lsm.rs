@@ -190,6 +190,8 @@ struct Shared {
     writer: Mutex<Writer>,
     /// Locked while a large batch is written or the memtable is rotated.
     large_batch: Mutex<()>,
+    /// Locked from reading the tree's files until the writer has them, so that older files never replace newer ones.
+    replacing: Mutex<()>,
     /// Tables that the writer has replaced. The last owner of a table frees its memory and deletes its files, which takes
     /// milliseconds: that must be a thread that flushes or merges, not one that answers clients.
     replaced: Mutex<Vec<Tables>>,
@@ -296,7 +298,7 @@ impl Shared {
                     .map_err(|error| diagnosis.describe("opening", &error.into(), None))?,
             ),
         };
-        let files = LsmView::of_files(Tables::of(&tree, None), Arc::clone(&diagnosis));
+        let files = LsmView::of_files(Tables::of(&tree), Arc::clone(&diagnosis));
         let segments = Arc::new(Segments::open(
             (disk, directory),
             &files,
@@ -309,7 +311,7 @@ impl Shared {
                 .then(|| Pin { segments: Arc::clone(&segments), token: Arc::default() }),
             visible: first,
             memtable: Arc::default(),
-            tables: Tables::of(&tree, None),
+            tables: Tables::of(&tree),
             coalesced: BTreeMap::new(),
             large_sequence: None,
         };
@@ -327,6 +329,7 @@ impl Shared {
             next,
             writer: Mutex::new(writer),
             large_batch: Mutex::new(()),
+            replacing: Mutex::default(),
             replaced: Mutex::new(Vec::new()),
             pacing,
             stopped: Mutex::new(None),
@@ -398,12 +401,20 @@ impl Shared {
         self.diagnosis.of_read(operation, error, &tables)
     }
 
-    /// Lets new views read the current tables.
-    fn replace_tables(&self, writer: &mut Writer, sealed: Option<Arc<Memtable>>) {
-        let replaced = std::mem::replace(&mut writer.tables, Tables::of(&self.tree, sealed));
-        self.replaced().push(replaced);
+    /// Lets new views read the current files, and the memtable that `sealed` returns. Returns the writer, still locked.
+    fn replace_tables(
+        &self,
+        sealed: impl FnOnce(&mut Writer) -> Option<Arc<Memtable>>,
+    ) -> MutexGuard<'_, Writer> {
+        let _replacing = self.replacing.lock().unwrap_or_else(PoisonError::into_inner);
+        // The tree answers only between changes of its files. The writer is not locked yet, so writes need not wait with us.
+        let files = Tables::of(&self.tree);
         self.tree_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
         self.table_bytes.store(table_bytes(&self.tree), Ordering::Relaxed);
+        let mut writer = self.lock_writer_at_once();
+        let tables = files.with_sealed(sealed(&mut writer));
+        self.replaced().push(std::mem::replace(&mut writer.tables, tables));
+        writer
     }
 
     /// Lets go of the replaced tables that no view reads. Returns whether others are left.
@@ -424,18 +435,7 @@ impl Shared {
 
     /// Lets new views read the current files after a merge.
     fn refresh_tables(&self) {
-        // The lock comes first: tables taken before it may lack a memtable that was rotated in
-        // meanwhile, and new views would miss what is written to that.
-        let mut writer = self.lock_writer_between_changes();
-        let sealed = writer.tables.sealed().cloned();
-        self.replace_tables(&mut writer, sealed);
-    }
-
-    /// Waits for a change of files in progress before taking the lock, so that others need not
-    /// wait.
-    fn lock_writer_between_changes(&self) -> MutexGuard<'_, Writer> {
-        drop(self.tree.active_memtable());
-        self.lock_writer_at_once()
+        drop(self.replace_tables(|writer| writer.tables.sealed().cloned()));
     }
 
     /// Locks the writer, with sequence numbers for a batch.

@@ -117,8 +117,7 @@ impl Shared {
             registered.map_err(|error| self.diagnosis.describe("flushing", &error, None))?;
             self.count_unmerged_runs();
         }
-        let mut writer = self.lock_writer_between_changes();
-        self.replace_tables(&mut writer, None);
+        let mut writer = self.replace_tables(|_| None);
         if let Some(freed) = freed {
             let earlier = writer.extents.replace(pin());
             self.segments
@@ -150,14 +149,15 @@ impl Shared {
 
     pub(super) fn rotate_memtable(&self) -> Rotated {
         let _no_large_batch = self.wait_for_large_batch();
-        let mut writer = self.lock_writer_between_changes();
-        self.write_coalesced(&mut writer);
-        let sequences = [self.next.next(), self.next.next()];
-        writer.visible = sequences[1] + 1;
-        let memtable = (!writer.memtable.is_empty()).then(|| std::mem::take(&mut writer.memtable));
-        self.replace_tables(&mut writer, memtable.clone());
+        let mut sequences = [0; 2];
+        let writer = self.replace_tables(|writer| {
+            self.write_coalesced(writer);
+            sequences = [self.next.next(), self.next.next()];
+            writer.visible = sequences[1] + 1;
+            (!writer.memtable.is_empty()).then(|| std::mem::take(&mut writer.memtable))
+        });
         Rotated {
-            memtable,
+            memtable: writer.tables.sealed().cloned(),
             covered_bytes: self.pacing.unflushed_bytes.load(Ordering::Relaxed),
             sequences,
         }
@@ -165,7 +165,7 @@ impl Shared {
 
     /// The tree's files alone, with the records of extents as ordinary keys.
     fn view_of_files(&self) -> LsmView {
-        LsmView::of_files(Tables::of(&self.tree, None), Arc::clone(&self.diagnosis))
+        LsmView::of_files(Tables::of(&self.tree), Arc::clone(&self.diagnosis))
     }
 
     pub(super) fn sealer(&self) -> MutexGuard<'_, Sealer> {

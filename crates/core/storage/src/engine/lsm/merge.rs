@@ -72,8 +72,7 @@ impl Shared {
     /// Removes the files of a merge that its filter has ended. What remains is removed when the tree is opened again.
     fn remove_unused_files(&self) {
         let _no_flush = self.tree.get_flush_lock();
-        let mut used =
-            vec![Tables::of(&self.tree, None), self.lock_writer_at_once().tables.clone()];
+        let mut used = vec![Tables::of(&self.tree), self.lock_writer_at_once().tables.clone()];
         used.extend(self.replaced().iter().cloned());
         let tables: BTreeSet<_> =
             used.iter().flat_map(Tables::table_paths).filter_map(|it| number_of(&it)).collect();

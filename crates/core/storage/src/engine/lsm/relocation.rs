@@ -113,7 +113,7 @@ impl Shared {
         if files.is_empty() {
             return Ok(false);
         }
-        let tables = Tables::of(&self.tree, None);
+        let tables = Tables::of(&self.tree);
         *self.merges.relocation() = Some(Relocation { files, tables });
         let is_done = self.merge_all()? == Merged::Done;
         self.drop_dead_blob_files()?;

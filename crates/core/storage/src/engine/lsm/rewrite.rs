@@ -113,7 +113,7 @@ impl Shared {
 
     /// Reads all tables, but no blob file.
     fn measure_live(&self) -> Result<Live, EngineError> {
-        let (tables, mut live) = (Tables::of(&self.tree, None), Live::default());
+        let (tables, mut live) = (Tables::of(&self.tree), Live::default());
         for found in tables.range((Bound::Unbounded, Bound::Unbounded), Sequence::MAX) {
             let found = if self.merges.is_interrupted() {
                 Err(lsm_tree::Error::Unrecoverable)

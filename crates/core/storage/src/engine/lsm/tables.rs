@@ -33,9 +33,8 @@ struct Inner {
 type FindOnDisk = dyn Fn(&[u8], Sequence) -> lsm_tree::Result<Option<InternalValue>> + Send + Sync;
 
 impl Tables {
-    /// Returns the current tables. Waits for a change of files in progress. `sealed` is the memtable that is not
-    /// certainly on disk yet, if any.
-    pub(super) fn of(tree: &AnyTree, sealed: Option<Arc<Memtable>>) -> Self {
+    /// Returns the current files. Waits for a change of them in progress.
+    pub(super) fn of(tree: &AnyTree) -> Self {
         // Both must be of one version, whose blob files those of its tables are.
         let (version, files) = loop {
             let files = tree.current_version();
@@ -55,7 +54,7 @@ impl Tables {
                 Box::new(Tree::create_internal_range(version.clone(), &between, sequence, None))
             }),
             blob_file: Box::new(move |number| Some(blobs.get(number)?.path().to_owned())),
-            sealed,
+            sealed: None,
             find_on_disk: Box::new(move |key, sequence| {
                 let hash = Filter::get_hash(key);
                 let runs = files.iter_levels().flat_map(|level| level.iter());
@@ -68,6 +67,12 @@ impl Tables {
                 Ok(None)
             }),
         }))
+    }
+
+    /// Adds the memtable that is not certainly on disk yet, if any.
+    pub(super) fn with_sealed(mut self, sealed: Option<Arc<Memtable>>) -> Self {
+        Arc::get_mut(&mut self.0).expect("no view has these tables yet").sealed = sealed;
+        self
     }
 
     /// The files that may have keys within the bounds.

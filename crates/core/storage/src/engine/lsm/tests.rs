@@ -144,19 +144,35 @@ fn closing_interrupts_a_rewrite() {
     assert_eq!(engine.view().scan((Bound::Unbounded, Bound::Unbounded)).count(), 1);
 }
 
-/// The tree holds this lock while it syncs a change of its files.
+/// The tree holds this lock while it syncs a change of its files. A merge that ends just then waits for it, but alone.
 #[test]
 fn neither_writes_nor_reads_wait_for_a_change_of_files() {
     let (_directory, engine) = engine();
     put(&engine, "a");
     engine.flush().unwrap();
-    let _changing = engine.shared.tree.get_version_history_lock();
-    put(&engine, "b");
-    let view = engine.view();
-    let everything = (Bound::Unbounded, Bound::Unbounded);
-    let keys = view.scan(everything).map(|found| found.unwrap().0);
-    assert_eq!(keys.collect::<Vec<_>>(), ["a", "b"]);
-    assert_eq!(view.get(b"a").unwrap(), Some(Bytes::from("value")));
+    let write_and_read = || {
+        put(&engine, "b");
+        let view = engine.view();
+        assert_eq!(view.get(b"a").unwrap(), Some(Bytes::from("value")));
+        view.scan((Bound::Unbounded, Bound::Unbounded)).map(|it| it.unwrap().0).collect::<Vec<_>>()
+    };
+    let (sender, receiver) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        let merges = scope.spawn(|| {
+            (0..100_000).for_each(|_| {
+                engine.shared.refresh_tables();
+                engine.shared.drop_replaced();
+            })
+        });
+        for _ in (0..200).take_while(|round| *round == 0 || !merges.is_finished()) {
+            let _changing = engine.shared.tree.get_version_history_lock();
+            scope.spawn(|| sender.send(write_and_read()));
+            assert_eq!(
+                receiver.recv_timeout(std::time::Duration::from_secs(60)).unwrap(),
+                ["a", "b"]
+            );
+        }
+    });
 }
 
 /// A view may stay open for minutes, until a follower has received the state. Data written and
